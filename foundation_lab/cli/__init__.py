@@ -14,14 +14,17 @@ Commands import heavy modules only when they need them.
 import sys
 
 try:
-    from foundation_lab.cli import alerts as alerting
-    from foundation_lab.cli import audit_sleeps as auditing
-    from foundation_lab.cli import catalogue, recordings
-    from foundation_lab.cli import compare as comparing
-    from foundation_lab.cli import learn as learning
-    from foundation_lab.cli import new as starting
-    from foundation_lab.cli import run as running
-    from foundation_lab.cli import sweep as sweeping
+    from foundation_lab.cli import (
+        alerts as alerting,
+        audit_sleeps as auditing,
+        catalogue,
+        compare as comparing,
+        learn as learning,
+        new as starting,
+        recordings,
+        run as running,
+        sweep as sweeping,
+    )
     from foundation_lab.cli.app import app, main
 except KeyboardInterrupt:  # before the command line has been parsed
     print("interrupted: nothing was saved", file=sys.stderr)

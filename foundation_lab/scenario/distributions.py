@@ -6,8 +6,7 @@ from typing import TYPE_CHECKING, Annotated, Literal, Self, TypeAlias
 
 from pydantic import Field, model_validator
 
-from foundation_lab.distributions import compositions, quantiles
-from foundation_lab.distributions import distribution as distributions
+from foundation_lab.distributions import compositions, distribution as distributions, quantiles
 from foundation_lab.scenario.derived import ValueSection, one_of, register_type
 from foundation_lab.scenario.section import (
     NonEmpty,

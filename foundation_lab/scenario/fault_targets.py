@@ -5,8 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab import agents, faults
-from foundation_lab import services as classes
+from foundation_lab import agents, faults, services as classes
 from foundation_lab.scenario.agents import COORDINATOR
 from foundation_lab.scenario.documents.diagnostics import unknown
 from foundation_lab.scenario.faults import (

@@ -223,8 +223,10 @@ def _findings(findings: tuple[Finding, ...]) -> RenderableType:
 
 
 def _table(title: str, words: tuple[str, ...], numbers: tuple[str, ...]) -> Table:
-    from rich import box  # noqa: PLC0415
-    from rich import table as tables  # noqa: PLC0415
+    from rich import (  # noqa: PLC0415
+        box,
+        table as tables,
+    )
 
     shown = tables.Table(
         title=title, title_justify="left", caption_justify="left", box=box.SIMPLE_HEAD

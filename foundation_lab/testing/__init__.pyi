@@ -11,41 +11,21 @@ from foundation_lab.testing.configuration import (
 )
 from foundation_lab.testing.event_counts import (
     capture_events as capture_events,
-)
-from foundation_lab.testing.event_counts import (
     capture_telemetry as capture_telemetry,
 )
 from foundation_lab.testing.expectations import (
     assert_any as assert_any,
-)
-from foundation_lab.testing.expectations import (
     assert_count as assert_count,
-)
-from foundation_lab.testing.expectations import (
     assert_event as assert_event,
-)
-from foundation_lab.testing.expectations import (
     assert_sequence as assert_sequence,
-)
-from foundation_lab.testing.expectations import (
     assert_telemetry_any as assert_telemetry_any,
-)
-from foundation_lab.testing.expectations import (
     assert_telemetry_event as assert_telemetry_event,
-)
-from foundation_lab.testing.expectations import (
     assert_telemetry_sequence as assert_telemetry_sequence,
-)
-from foundation_lab.testing.expectations import (
     refute_event as refute_event,
-)
-from foundation_lab.testing.expectations import (
     refute_telemetry_event as refute_telemetry_event,
 )
 from foundation_lab.testing.expected_event import (
     bind as bind,
-)
-from foundation_lab.testing.expected_event import (
     mismatch as mismatch,
 )
 from foundation_lab.testing.exploration import Exploration as Exploration
@@ -57,41 +37,21 @@ from foundation_lab.testing.leaks import (
 )
 from foundation_lab.testing.monitors import (
     judge as judge,
-)
-from foundation_lab.testing.monitors import (
     monitor as monitor,
 )
 from foundation_lab.testing.properties import (
     always as always,
-)
-from foundation_lab.testing.properties import (
     eventually as eventually,
-)
-from foundation_lab.testing.properties import (
     leads_to as leads_to,
-)
-from foundation_lab.testing.properties import (
     never as never,
-)
-from foundation_lab.testing.properties import (
     never_after as never_after,
-)
-from foundation_lab.testing.properties import (
     sometimes as sometimes,
 )
 from foundation_lab.testing.resource_waits import (
     wait_for_agent_registration as wait_for_agent_registration,
-)
-from foundation_lab.testing.resource_waits import (
     wait_for_connection_pool_ready as wait_for_connection_pool_ready,
-)
-from foundation_lab.testing.resource_waits import (
     wait_for_coordination_completion as wait_for_coordination_completion,
-)
-from foundation_lab.testing.resource_waits import (
     wait_for_metric_threshold as wait_for_metric_threshold,
-)
-from foundation_lab.testing.resource_waits import (
     wait_for_resource_cleanup as wait_for_resource_cleanup,
 )
 from foundation_lab.testing.schedules import (
@@ -99,14 +59,8 @@ from foundation_lab.testing.schedules import (
 )
 from foundation_lab.testing.service_waits import (
     wait_for_health_improvement as wait_for_health_improvement,
-)
-from foundation_lab.testing.service_waits import (
     wait_for_process_restart as wait_for_process_restart,
-)
-from foundation_lab.testing.service_waits import (
     wait_for_service_health as wait_for_service_health,
-)
-from foundation_lab.testing.service_waits import (
     wait_for_service_ready as wait_for_service_ready,
 )
 from foundation_lab.testing.steps import (
@@ -120,8 +74,6 @@ from foundation_lab.testing.trial import (
 )
 from foundation_lab.testing.waits import (
     assert_condition as assert_condition,
-)
-from foundation_lab.testing.waits import (
     wait_for as wait_for,
 )
 from foundation_lab.virtual_runtime.loop_factory import LoopFactory as LoopFactory

@@ -4,8 +4,7 @@ from unittest.mock import patch
 
 import numpy as np
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.alerting import Evaluator, Observation, ThresholdRule, Transition
 from foundation_lab.alerting.conditions import Count, Mean, Ordered, WindowCondition

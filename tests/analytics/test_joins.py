@@ -1,8 +1,7 @@
 import pandas as pd
 import polars as pl
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.analytics import affected, causes, correlate, effects, journeys
 from foundation_lab.analytics.joins import How

@@ -4,8 +4,7 @@ from itertools import accumulate
 import numpy as np
 import polars as pl
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.analytics import align, red_metrics, tumbling
 

@@ -17,8 +17,7 @@ from unittest import mock
 import numpy as np
 import pytest
 import simpy
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab import Simulation, Slots, _core
 from foundation_lab.recording.columns import (

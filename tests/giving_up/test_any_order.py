@@ -11,8 +11,7 @@ from contextlib import suppress
 
 import pytest
 import simpy
-from hypothesis import given, settings
-from hypothesis import strategies as st
+from hypothesis import given, settings, strategies as st
 
 from foundation_lab.errors import TimedOut
 from foundation_lab.services import (

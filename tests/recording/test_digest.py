@@ -7,8 +7,7 @@ from typing import Any
 
 import pytest
 
-from foundation_lab.recording import recorder
-from foundation_lab.recording import tables as table
+from foundation_lab.recording import recorder, tables as table
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from tests.recording.models import SEED, busy

@@ -3,8 +3,7 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 import polars as pl
-from hypothesis import given, settings
-from hypothesis import strategies as st
+from hypothesis import given, settings, strategies as st
 
 from foundation_lab.recording.recording import Recording
 from foundation_lab.simulation.engine import Simulation

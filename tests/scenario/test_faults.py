@@ -7,8 +7,7 @@ from typing import TYPE_CHECKING, Any, get_args
 
 import pytest
 
-from foundation_lab import faults
-from foundation_lab import services as made
+from foundation_lab import faults, services as made
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.fault_targets import service_class, supports
 from foundation_lab.scenario.faults import KINDS, AnyWhen

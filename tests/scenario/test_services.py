@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING, Any, get_args
 import polars as pl
 import pytest
 
-from foundation_lab import errors
-from foundation_lab import services as made
+from foundation_lab import errors, services as made
 from foundation_lab.errors import ServiceError
 from foundation_lab.scenario.build import build, build_services
 from foundation_lab.scenario.model import Scenario

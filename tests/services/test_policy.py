@@ -7,8 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import simpy
-from hypothesis import given, settings
-from hypothesis import strategies as st
+from hypothesis import given, settings, strategies as st
 
 from foundation_lab.errors import BackendError, CircuitOpen, DeadlinePassed, ServiceError, TimedOut
 from foundation_lab.services import (

@@ -6,8 +6,7 @@ import pandas as pd
 import polars as pl
 import pytest
 import simpy
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab import Simulation, Slots
 from foundation_lab.simulation import simple_queues, waits_in_queue

@@ -7,8 +7,7 @@ from typing import Any
 
 import pytest
 import simpy
-from hypothesis import example, given, settings
-from hypothesis import strategies as st
+from hypothesis import example, given, settings, strategies as st
 
 from foundation_lab.simulation.engine import Simulation
 

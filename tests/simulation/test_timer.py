@@ -6,8 +6,7 @@ from typing import Any
 import numpy as np
 import pytest
 import simpy
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import SchedulingError, TimedOut
 from foundation_lab.simulation.engine import Simulation

@@ -7,8 +7,7 @@ import math
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry.record import AdHoc, Record

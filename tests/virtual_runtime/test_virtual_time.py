@@ -15,8 +15,7 @@ import subprocess
 import sys
 import threading
 import time
-from datetime import date
-from datetime import datetime as moment
+from datetime import date, datetime as moment
 from time import monotonic, sleep
 from types import ModuleType
 from typing import TYPE_CHECKING, Any

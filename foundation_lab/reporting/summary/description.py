@@ -5,8 +5,17 @@ from __future__ import annotations
 import re
 from functools import cache
 from types import NoneType
-from typing import TYPE_CHECKING, Annotated, Any, Final, Literal, NamedTuple, get_args, get_origin
-from typing import get_type_hints as hints_of
+from typing import (
+    TYPE_CHECKING,
+    Annotated,
+    Any,
+    Final,
+    Literal,
+    NamedTuple,
+    get_args,
+    get_origin,
+    get_type_hints as hints_of,
+)
 
 from foundation_lab.reporting.units import duration_text, moment_text, number_text, share_text
 

@@ -17,8 +17,10 @@ from foundation_lab.scenario.section import (
 )
 from foundation_lab.scenario.services.recorded_times import REPLAYING, RecordedTimes
 from foundation_lab.scenario.services.service import Parts, ServiceSection
-from foundation_lab.simulation import active_queue_management as shedding
-from foundation_lab.simulation import queue_disciplines as disciplines
+from foundation_lab.simulation import (
+    active_queue_management as shedding,
+    queue_disciplines as disciplines,
+)
 
 if TYPE_CHECKING:
     from foundation_lab.services.backend.event_loop import Step

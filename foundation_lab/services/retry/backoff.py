@@ -23,8 +23,7 @@ from foundation_lab.quantities import (
     Share,
     converts_arguments,
 )
-from foundation_lab.simulation.arguments import from_one, length, positive
-from foundation_lab.simulation.arguments import share as valid_share
+from foundation_lab.simulation.arguments import from_one, length, positive, share as valid_share
 
 if TYPE_CHECKING:
     import random

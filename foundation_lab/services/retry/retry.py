@@ -27,8 +27,7 @@ from foundation_lab.telemetry import events
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
-    from foundation_lab.services.retry.backoff import Backoff as Strategy
-    from foundation_lab.services.retry.backoff import Jitter
+    from foundation_lab.services.retry.backoff import Backoff as Strategy, Jitter
     from foundation_lab.simulation.engine import Simulation
 
 BACKOFFS: Final = "give fixed_backoff(seconds), exponential_backoff(base) or another backoff"

@@ -10,8 +10,7 @@ from __future__ import annotations
 import asyncio
 import sys
 import threading
-from concurrent.futures import Executor, ThreadPoolExecutor
-from concurrent.futures import Future as _Result
+from concurrent.futures import Executor, Future as _Result, ThreadPoolExecutor
 from concurrent.futures.thread import _worker
 from contextlib import suppress
 from math import inf

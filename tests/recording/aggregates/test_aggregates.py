@@ -11,15 +11,13 @@ import numpy as np
 import polars as pl
 import pytest
 import simpy
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 import foundation_lab
 from foundation_lab.alerting import InMemoryNotifier, PatternRule, watch
 from foundation_lab.distributions.distribution import exponential
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
-from foundation_lab.recording.aggregates import aggregates as recount
-from foundation_lab.recording.aggregates import summaries, tally
+from foundation_lab.recording.aggregates import aggregates as recount, summaries, tally
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.columns import ColumnTypeError
 from foundation_lab.recording.recording import Recording

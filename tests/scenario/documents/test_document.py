@@ -8,8 +8,7 @@ from datetime import date
 from typing import TYPE_CHECKING
 
 import pytest
-from hypothesis import HealthCheck, given, settings
-from hypothesis import strategies as st
+from hypothesis import HealthCheck, given, settings, strategies as st
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.documents.document import load, read_yaml, schema

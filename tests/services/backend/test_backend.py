@@ -5,8 +5,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import pytest
 import simpy
-from hypothesis import given, settings
-from hypothesis import strategies as st
+from hypothesis import given, settings, strategies as st
 
 from foundation_lab.distributions.distribution import exponential
 from foundation_lab.errors import LoadShed, ServiceError

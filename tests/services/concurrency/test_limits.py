@@ -6,8 +6,7 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.services import AIMDLimit, Gradient2Limit, VegasLimit, WindowedLimit
 from foundation_lab.services.concurrency.limits import SlowAverage

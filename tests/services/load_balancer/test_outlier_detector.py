@@ -6,8 +6,7 @@ import statistics
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import BackendError, UnknownName
 from foundation_lab.services import Health, OutlierDetector

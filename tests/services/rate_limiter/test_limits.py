@@ -8,8 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
+from hypothesis import given, settings, strategies as st
 
 from foundation_lab.errors import RateLimited, ServiceDown
 from foundation_lab.services import (
