@@ -7,18 +7,17 @@ from pathlib import Path
 
 import pytest
 
+from docs.site import keys, markers
 from foundation_lab import services
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.load import load_scenario
 from foundation_lab.scenario.services import KINDS
 from foundation_lab.services import Service
 from foundation_lab.telemetry import events
-from tests.scenario import key_tables
-from tests.test_event_coverage import EMITTERS, classes_of, shipped
+from tests.test_event_coverage import EMITTERS, classes_of
 
 DOCS = Path(__file__).parents[1] / "docs"
 PAGES = {page: page.read_text(encoding="utf-8") for page in sorted(DOCS.rglob("*.md"))}
-OF_SERVICES = {page: text for page, text in PAGES.items() if page.parent.name == "services"}
 BLOCKS = [
     pytest.param(block, id=f"{page.parent.stem}-{page.stem}-{number}")
     for page, text in PAGES.items()
@@ -60,33 +59,25 @@ def test_scenario_example_in_the_docs_runs(tmp_path: Path, block: str) -> None:
         sim.check_invariants()
 
 
-def test_key_tables_in_the_docs_are_up_to_date() -> None:
-    page = key_tables.PAGE.read_text(encoding="utf-8")
-    shown = [name for _, name, _ in key_tables.BLOCK.findall(page)]
-    assert {*KINDS, *key_tables.PARTS} <= set(shown)
-    assert len(shown) == len(set(shown))
-    assert key_tables.renewed(page) == page, "python -m tests.scenario.key_tables"
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(DOCS)))
+def test_markers_of_a_page_are_replaced(page: Path) -> None:
+    assert "<!--" not in re.sub(r"```.*?```", "", markers.expanded(PAGES[page]), flags=re.DOTALL)
+
+
+def test_every_part_of_scenario_files_has_one_table_of_keys() -> None:
+    found = [each for text in PAGES.values() for each in markers.MARKER.findall(text)]
+    assert {name for kind, name in found if kind == "keys"} == {*KINDS, *keys.PARTS}
 
 
 @pytest.mark.parametrize("name", [name for name in SERVICES if name != "Service"])
-def test_every_service_has_a_page_or_a_section_on_scenarios(name: str) -> None:
-    kind = getattr(services, name).kind
-    has_page = any(f"`{name}`" in text for text in OF_SERVICES.values())
-    assert has_page or f"<!-- keys: {kind} -->" in PAGES[key_tables.PAGE]
+def test_every_service_has_a_page(name: str) -> None:
+    assert any(f"`{name}`" in text for text in PAGES.values())
 
 
 @pytest.mark.parametrize("family", FAMILIES)
 def test_every_event_family_is_documented(family: str) -> None:
-    known = re.compile(rf"`(foundation\.)?{family}(\.\w+)?`")
-    assert [page.stem for page, text in OF_SERVICES.items() if known.search(text)]
-
-
-def test_event_tables_in_the_docs_are_complete() -> None:
-    rows = re.compile(r"^\| `(?:foundation\.)?([a-z_]+\.[a-z_]+)` \|", re.MULTILINE)
-    told = {event for text in OF_SERVICES.values() for event in rows.findall(text)}
-    families = {event.partition(".")[0] for event in told}
-    emitted = {cls.event_name.removeprefix("foundation.") for cls in shipped()}
-    assert told == {event for event in emitted if event.partition(".")[0] in families}
+    known = re.compile(rf"`(foundation\.)?{family}(\.\w+)?`|<!-- events: {family} -->")
+    assert [page.stem for page, text in PAGES.items() if known.search(text)]
 
 
 def headings(text: str) -> set[str]:

@@ -1,15 +1,8 @@
-"""Generate the tables of keys in docs/scenarios.md from the models.
-
-``python -m tests.scenario.key_tables`` updates the page: the text between
-``<!-- keys: backend -->`` and ``<!-- end -->`` is replaced by the table of that kind of service, or
-of the part of a scenario file with that name in `PARTS`.
-"""
+"""Tables of the keys of scenario files, derived from their models."""
 
 from __future__ import annotations
 
 import json
-import re
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, get_args, get_origin
 
 from pydantic_core import PydanticUndefined
@@ -34,12 +27,8 @@ if TYPE_CHECKING:
 
     from foundation_lab.scenario.section import Section
 
-PAGE = Path(__file__).parents[2] / "docs" / "scenarios.md"
-
 SECONDS = ["number", "string"]
 """The type of a length of time in the JSON Schema."""
-
-BLOCK = re.compile(r"(<!-- keys: ([\w ]+) -->\n).*?(<!-- end -->)", re.DOTALL)
 
 
 def members(union: Any) -> list[type[Section]]:
@@ -194,12 +183,3 @@ def _scalar(about: dict[str, Any]) -> str:
     ]
     kind = "seconds" if about["type"] == SECONDS else kinds[about["type"]]
     return " ".join([kind, ", ".join(limit for limit in limits if limit)]).strip()
-
-
-def renewed(page: str) -> str:
-    """Return the text of a page with updated tables."""
-    return BLOCK.sub(lambda found: found[1] + "\n" + table(found[2]) + "\n" + found[3], page)
-
-
-if __name__ == "__main__":
-    PAGE.write_text(renewed(PAGE.read_text(encoding="utf-8")), encoding="utf-8")
