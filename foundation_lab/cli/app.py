@@ -102,6 +102,8 @@ def examples(*arguments: str) -> str:
 def main() -> NoReturn:
     """Run the command line; report an error as one message and an exit code."""
     _collect_garbage_rarely()
+    # Looking for plugins reads the metadata of every installed package.
+    os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "__all__")
     try:
         from foundation_lab.errors import FoundationLabError, SimulationFailed
 

@@ -23,6 +23,7 @@ from foundation_lab.alerting.rules import (
 )
 from foundation_lab.alerting.series_rules import EVERY, alert_rules, series_rules
 from foundation_lab.output.reservation import expanded
+from foundation_lab.scenario.deferred import Deferred
 from foundation_lab.scenario.derived import Derived
 from foundation_lab.scenario.documents.diagnostics import refuse, shortened
 from foundation_lab.scenario.documents.document import read_documents, read_yaml, validated
@@ -164,10 +165,10 @@ def _complete_schema(schema: dict[str, Any]) -> None:
 
 
 AnyRule = Annotated[
-    Annotated[ThresholdRuleSpec, Tag("threshold")]
-    | Annotated[PatternRuleSpec, Tag("pattern")]
-    | Annotated[PrometheusRuleSpec, Tag("prometheus")]
-    | Annotated[RuleFileSpec, Tag("file")],
+    Annotated[ThresholdRuleSpec, Deferred(), Tag("threshold")]
+    | Annotated[PatternRuleSpec, Deferred(), Tag("pattern")]
+    | Annotated[PrometheusRuleSpec, Deferred(), Tag("prometheus")]
+    | Annotated[RuleFileSpec, Deferred(), Tag("file")],
     Discriminator(kind_of),
     BeforeValidator(lambda rule: {"file": rule} if isinstance(rule, str) else rule),
     Field(json_schema_extra=_complete_schema),

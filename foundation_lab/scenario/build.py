@@ -5,12 +5,8 @@ from __future__ import annotations
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab import agents
 from foundation_lab.faults import Node, inject
-from foundation_lab.scenario import agents as agent_specs
-from foundation_lab.scenario.agents import COORDINATOR
 from foundation_lab.scenario.call_graph import CallGraph
-from foundation_lab.scenario.distributions import distribution
 from foundation_lab.scenario.fault_growth import is_unlimited, limit_load, limit_triggers
 from foundation_lab.scenario.fault_targets import directions, node_of, nodes_of
 from foundation_lab.scenario.faults import ClockSkewSpec, LoadStepSpec, OnServices
@@ -25,6 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
     from pathlib import Path
 
+    from foundation_lab.agents import AgentRegistry
     from foundation_lab.recording.retention import Keep
     from foundation_lab.scenario.faults import FaultSection
     from foundation_lab.scenario.model import Scenario
@@ -58,8 +55,11 @@ def build(
     if any(workload.kind == "replay" for workload in scenario.workloads.values()):
         REPLAYING[sim] = ServiceTimes()
     registry = None
-    if scenario.agents is not None and _has_supervised_agents(scenario):
-        registry = register_agents(sim, scenario.agents)
+    if scenario.agents is not None:
+        from foundation_lab.scenario import build_agents  # noqa: PLC0415  (few scenarios have agents)
+
+        is_needed = _has_supervised_agents(scenario)
+        registry = build_agents.register_agents(sim, scenario.agents) if is_needed else None
     services = build_services(sim, scenario, registry)
     _set_clocks(sim, scenario, services)
     of_load = [fault for fault in scenario.faults if isinstance(fault, LoadStepSpec)]
@@ -82,15 +82,15 @@ def build(
     limit_triggers(sim, scenario)
     if scenario.agents is not None:
         if registry is None:
-            registry = register_agents(sim, scenario.agents)
-        start_sessions(sim, scenario.agents, registry)
+            registry = build_agents.register_agents(sim, scenario.agents)
+        build_agents.start_sessions(sim, scenario.agents, registry)
         for fault in of_agents:
             _schedule(sim, fault, services, registry)
     return sim
 
 
 def build_services(
-    sim: Simulation, scenario: Scenario, registry: agents.AgentRegistry | None = None
+    sim: Simulation, scenario: Scenario, registry: AgentRegistry | None = None
 ) -> Parts:
     """Return the scenario's services by name, each built after the services that it refers to.
 
@@ -122,59 +122,11 @@ def _has_supervised_agents(scenario: Scenario) -> bool:
     return not parts <= with_endpoints(scenario.services).keys()
 
 
-def register_agents(sim: Simulation, spec: agent_specs.AgentsSpec) -> agents.AgentRegistry:
-    """Return the agents of a scenario, with the network between them."""
-    network = agents.Network(
-        sim,
-        latency=distribution(spec.network.latency),
-        loss=spec.network.loss,
-        fifo=spec.network.fifo,
-        duplication=spec.network.duplication,
-    )
-    registry = agents.AgentRegistry(sim, network=network)
-    for member in spec.members:
-        registry.register(
-            member,
-            spec.capabilities,
-            think_time=distribution(spec.think_time),
-            health_interval=spec.health_interval,
-            node=member,
-        )
-    return registry
-
-
-def start_sessions(
-    sim: Simulation, spec: agent_specs.AgentsSpec, registry: agents.AgentRegistry
-) -> None:
-    """Schedule the coordination sessions of the agents."""
-    coordinator = agents.Coordinator(sim, registry, name=COORDINATOR)
-    sessions = spec.sessions
-    coordinator.repeat(
-        spec.members,
-        _protocol(sessions.protocol),
-        interval=sessions.interval,
-        timeout=sessions.timeout,
-        times=sessions.times,
-    )
-
-
-def _protocol(spec: Any) -> agents.MajorityVote | agents.Assignment:
-    if isinstance(spec, agent_specs.AssignmentSpec):
-        return agents.Assignment(spec.task, resend_interval=spec.resend_interval)
-    return agents.MajorityVote(
-        spec.question,
-        spec.choices,
-        weights=spec.weights,
-        quorum=spec.quorum,
-        resend_interval=spec.resend_interval,
-    )
-
-
 def _affects_agents(fault: FaultSection, services: Mapping[str, Any]) -> bool:
     return any(name not in services for _, name in fault.targets())
 
 
-def _targets(name: str, parts: Mapping[str, Any], registry: agents.AgentRegistry | None) -> Any:
+def _targets(name: str, parts: Mapping[str, Any], registry: AgentRegistry | None) -> Any:
     """Return the services, agents or links with a name."""
     if name in parts or registry is None:
         return [parts[name]]
@@ -186,7 +138,7 @@ def _schedule(
     sim: Simulation,
     fault: FaultSection,
     parts: Mapping[str, Any],
-    registry: agents.AgentRegistry | None = None,
+    registry: AgentRegistry | None = None,
 ) -> None:
     target: Any
     match fault:

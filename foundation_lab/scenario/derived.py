@@ -8,10 +8,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from functools import reduce
 from inspect import Parameter, cleandoc, get_annotations, signature
 from math import inf
-from operator import or_
 from types import GenericAlias, new_class
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self
 
@@ -21,6 +19,7 @@ from pydantic_core import PydanticCustomError
 
 from foundation_lab import quantities
 from foundation_lab.scenario import section
+from foundation_lab.scenario.deferred import by_kind
 from foundation_lab.scenario.section import Section
 from foundation_lab.scenario.table_section import tables_in
 
@@ -227,7 +226,7 @@ def one_of(**kinds: Any) -> Any:
     parts = [
         of if hasattr(of, "model_fields") else value_section(kind, of) for kind, of in kinds.items()
     ]
-    return Annotated[reduce(or_, parts), Field(discriminator="kind")]
+    return by_kind(parts)
 
 
 def _default_of(field: FieldInfo) -> Any:

@@ -131,9 +131,6 @@ else:
 register_type("Duration", Duration)
 register_type("Distribution", AnyDistribution)
 
-MixtureDuration.model_rebuild()
-ShiftedDuration.model_rebuild()
-
 
 def distribution(spec: Duration) -> Distribution:
     """Return the distribution for a duration; a number is a constant."""

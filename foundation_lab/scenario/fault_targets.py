@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab import agents, faults, services as classes
+from foundation_lab import faults, services as classes
 from foundation_lab.scenario.agents import COORDINATOR
 from foundation_lab.scenario.documents.diagnostics import unknown
 from foundation_lab.scenario.faults import (
@@ -92,6 +92,8 @@ def _invalid_agent(
     fault: FaultSection, place: DataPath, name: str, scenario: Scenario
 ) -> Iterator[tuple[DataPath, str]]:
     """Yield a message if an agent or a link is unknown or does not support the fault."""
+    from foundation_lab import agents  # noqa: PLC0415  (few scenarios have agents)
+
     members = [] if scenario.agents is None else scenario.agents.members
     is_link = bool(directions(name))
     if wrong := wrong_link(name, scenario.agents):

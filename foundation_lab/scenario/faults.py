@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from functools import reduce
 from inspect import get_annotations
 from math import inf
-from operator import or_
 from types import new_class
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self, TypeAlias, get_args
 
@@ -15,6 +13,7 @@ from pydantic import Field, ValidationInfo, field_validator, model_validator
 from foundation_lab import faults
 from foundation_lab.alerting.observation import STAMP_FIELDS
 from foundation_lab.errors import UnknownName
+from foundation_lab.scenario.deferred import by_kind
 from foundation_lab.scenario.derived import Derived, ValueSection, one_of
 from foundation_lab.scenario.distributions import PositiveDuration
 from foundation_lab.scenario.documents.diagnostics import refuse
@@ -340,4 +339,4 @@ KINDS = {section.tag(): section for section in SECTIONS}
 if TYPE_CHECKING:
     AnyFault: TypeAlias = FaultSection
 else:
-    AnyFault = Annotated[reduce(or_, KINDS.values()), Field(discriminator="kind")]
+    AnyFault = by_kind(KINDS.values())

@@ -9,6 +9,7 @@ from pydantic import Field, field_validator, model_validator
 
 from foundation_lab.scenario.agents import AgentsSpec
 from foundation_lab.scenario.alert_rules import AnyRule, check_names
+from foundation_lab.scenario.deferred import Deferred
 from foundation_lab.scenario.documents.diagnostics import refuse
 from foundation_lab.scenario.faults import AnyFault
 from foundation_lab.scenario.notifications import AnyNotifier, InhibitSpec, RouteSpec, SilenceSpec
@@ -54,7 +55,7 @@ class Scenario(Section):
     """Workloads by client name."""
     faults: list[AnyFault] = Field(default_factory=list)
     """Faults to inject, each with its time."""
-    agents: AgentsSpec | None = None
+    agents: Annotated[AgentsSpec, Deferred()] | None = None
     """Agents, their network and their coordination sessions."""
     alerts: list[AnyRule] = Field(default_factory=list)
     """Alert rules to evaluate during the run: rules of Prometheus, names of its rule files, and

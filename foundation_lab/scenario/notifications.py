@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import fields, is_dataclass
 from math import inf
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal
+from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from pydantic import ConfigDict, Field, model_validator
 
@@ -27,6 +27,7 @@ from foundation_lab.alerting import (
 )
 from foundation_lab.alerting.receivers import ENQUEUE
 from foundation_lab.errors import InvalidFile
+from foundation_lab.scenario.deferred import by_kind
 from foundation_lab.scenario.derived import ValueSection
 from foundation_lab.scenario.section import (
     Name,
@@ -137,7 +138,7 @@ class PagerDutySpec(NotifierSpec):
         )
 
 
-AnyNotifier = Annotated[WebhookSpec | SlackSpec | PagerDutySpec, Field(discriminator="kind")]
+AnyNotifier = by_kind((WebhookSpec, SlackSpec, PagerDutySpec))
 
 
 class _RoutingSection(ValueSection):

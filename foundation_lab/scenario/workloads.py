@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal, Self, get_args
 from pydantic import Discriminator, Field, Tag, field_validator, model_validator
 
 from foundation_lab.scenario.arrivals import AnyArrivals
+from foundation_lab.scenario.deferred import Deferred
 from foundation_lab.scenario.derived import register_type
 from foundation_lab.scenario.distributions import (
     Duration,
@@ -274,15 +275,15 @@ def _add_discriminator(schema: dict[str, Any]) -> None:
 
 
 WorkloadSpec = Annotated[
-    Annotated[OpenSpec, Tag("open")]
-    | Annotated[ClosedLoopSpec, Tag("closed_loop")]
-    | Annotated[PacedSpec, Tag("paced")]
-    | Annotated[UserSessionsSpec, Tag("sessions")]
-    | Annotated[TraceReplaySpec, Tag("trace_replay")]
-    | Annotated[ReplaySpec, Tag("replay")],
+    Annotated[OpenSpec, Deferred(), Tag("open")]
+    | Annotated[ClosedLoopSpec, Deferred(), Tag("closed_loop")]
+    | Annotated[PacedSpec, Deferred(), Tag("paced")]
+    | Annotated[UserSessionsSpec, Deferred(), Tag("sessions")]
+    | Annotated[TraceReplaySpec, Deferred(), Tag("trace_replay")]
+    | Annotated[ReplaySpec, Deferred(), Tag("replay")],
     Discriminator(kind_of),
     Field(json_schema_extra=_add_discriminator),
 ]
 
-KINDS = [get_args(each)[1].tag for each in get_args(get_args(WorkloadSpec)[0])]
+KINDS = [get_args(each)[-1].tag for each in get_args(get_args(WorkloadSpec)[0])]
 """All kinds of workloads."""

@@ -1,12 +1,9 @@
 """Services in a scenario file: a section for each kind, which validates and builds it."""
 
-from functools import reduce
-from operator import or_
-from typing import TYPE_CHECKING, Annotated, TypeAlias
-
-from pydantic import Field
+from typing import TYPE_CHECKING, TypeAlias
 
 from foundation_lab import services as classes
+from foundation_lab.scenario.deferred import by_kind
 from foundation_lab.scenario.services.backend import (
     BackendSpec,
     EventLoopSpec,
@@ -73,4 +70,4 @@ KINDS: dict[str, type[ServiceSection]] = {
 if TYPE_CHECKING:
     ServiceSpec: TypeAlias = ServiceSection
 else:
-    ServiceSpec = Annotated[reduce(or_, KINDS.values()), Field(discriminator="kind")]
+    ServiceSpec = by_kind(KINDS.values())

@@ -86,9 +86,6 @@ else:
     )
 """A queue discipline: a name for one with default options, or a mapping with options."""
 
-for _spec in SHEDDING.values():
-    _spec.model_rebuild()
-
 register_type("QueueDiscipline", AnyDiscipline, discipline_of)
 
 
