@@ -133,6 +133,12 @@ def mixture(parts: NonEmpty[tuple[NotNegative, Duration]]) -> Mixture:
 
     Raises:
         ValueError: There is no part, a weight is negative or not finite, or all weights are 0.
+
+    Examples:
+        >>> from foundation_lab import Simulation, mixture, uniform
+        >>> time, stream = mixture([(9, 0.01), (1, uniform(1, 2))]), Simulation(seed=7).stream("db")
+        >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
+        (0.159, [0.01, 1.77, 0.01, 0.01])
     """
     weights = [weight for weight, _ in parts]
     wrong = [weight for weight in weights if not (math.isfinite(weight) and weight >= 0)]
@@ -157,6 +163,12 @@ def hyperexponential(parts: NonEmpty[tuple[NotNegative, PositiveSeconds]]) -> Mi
 
     Raises:
         ValueError: There is no part, or a number is out of range.
+
+    Examples:
+        >>> from foundation_lab import Simulation, hyperexponential
+        >>> time, stream = hyperexponential([(9, 0.1), (1, 2)]), Simulation(seed=7).stream("db")
+        >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
+        (0.29, [0.7, 0.03, 0.02, 0.18])
     """
     return mixture([(weight, exponential(mean)) for weight, mean in parts])
 
@@ -171,6 +183,12 @@ def shifted(offset: Seconds, rest: Duration) -> Shifted:
 
     Raises:
         ValueError: The offset is negative or not finite.
+
+    Examples:
+        >>> from foundation_lab import Simulation, exponential, shifted
+        >>> time, stream = shifted(0.1, exponential(0.05)), Simulation(seed=7).stream("db")
+        >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
+        (0.15, [0.11, 0.45, 0.17, 0.11])
     """
     return Shifted(_duration("offset", offset, zero=True), as_distribution(rest, "rest"))
 
@@ -186,6 +204,12 @@ def triangular(low: Seconds, mode: Seconds, high: Seconds) -> Triangular:
 
     Raises:
         ValueError: A number is negative or not finite, or the numbers are not in this order.
+
+    Examples:
+        >>> from foundation_lab import Simulation, triangular
+        >>> time, stream = triangular(low=0.1, mode=0.2, high=0.6), Simulation(seed=7).stream("db")
+        >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
+        (0.3, [0.21, 0.59, 0.38, 0.21])
     """
     if not 0 <= low <= mode <= high < math.inf:
         message = (
@@ -199,6 +223,8 @@ def triangular(low: Seconds, mode: Seconds, high: Seconds) -> Triangular:
 def empirical(values: Sequence[Seconds], *, interpolate: bool = False) -> Empirical:
     """Return the distribution of a sample of durations in seconds, in any order.
 
+    With `interpolate`, the quantiles lie on straight lines between the values.
+
     Args:
         values: The sample.
         interpolate: Whether to draw values between those of the sample, too.
@@ -206,6 +232,12 @@ def empirical(values: Sequence[Seconds], *, interpolate: bool = False) -> Empiri
     Raises:
         ValueError: The sample is empty or has too few values to interpolate (2), or a value is
             negative or not finite.
+
+    Examples:
+        >>> from foundation_lab import Simulation, empirical
+        >>> time, stream = empirical([0.1, 0.2, 0.9]), Simulation(seed=7).stream("db")
+        >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
+        (0.4, [0.1, 0.9, 0.9, 0.1])
     """
     least = 2 if interpolate else 1
     if len(values) < least:

@@ -125,6 +125,11 @@ def constant(value: Seconds) -> Constant:
 
     Args:
         value: Duration in seconds.
+
+    Examples:
+        >>> from foundation_lab import constant
+        >>> constant("200ms").mean
+        0.2
     """
     return Constant(_duration("value", value, zero=True))
 
@@ -135,6 +140,12 @@ def exponential(mean: PositiveSeconds) -> Exponential:
 
     Args:
         mean: Mean in seconds.
+
+    Examples:
+        >>> from foundation_lab import Simulation, exponential
+        >>> time, stream = exponential(mean=0.2), Simulation(seed=7).stream("db")
+        >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
+        (0.2, [0.05, 1.41, 0.29, 0.06])
     """
     return Exponential(_duration("mean", mean))
 
@@ -146,6 +157,12 @@ def uniform(low: Seconds, high: Seconds) -> Uniform:
     Args:
         low: Minimum in seconds.
         high: Maximum in seconds.
+
+    Examples:
+        >>> from foundation_lab import Simulation, uniform
+        >>> time, stream = uniform(0.1, 0.3), Simulation(seed=7).stream("db")
+        >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
+        (0.2, [0.15, 0.3, 0.25, 0.15])
     """
     limits = Uniform(_duration("low", low, zero=True), _duration("high", high, zero=True))
     if low > high:
@@ -158,9 +175,17 @@ def uniform(low: Seconds, high: Seconds) -> Uniform:
 def lognormal(median: PositiveSeconds, sigma: NotNegative) -> LogNormal:
     """Return the log-normal distribution, which has a long right tail.
 
+    Its mean is ``median * exp(sigma ** 2 / 2)``.
+
     Args:
         median: Median in seconds.
         sigma: Standard deviation of the logarithm; 0.5 is mild, 1.5 is heavy.
+
+    Examples:
+        >>> from foundation_lab import Simulation, lognormal
+        >>> time, stream = lognormal(median=0.1, sigma=1), Simulation(seed=7).stream("db")
+        >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
+        (0.165, [0.17, 4.13, 0.11, 0.05])
     """
     return LogNormal(_duration("median", median), _duration("sigma", sigma, zero=True))
 
@@ -172,6 +197,12 @@ def erlang(mean: PositiveSeconds, stages: Many) -> Erlang:
     Args:
         mean: Mean in seconds.
         stages: Number of stages; more stages reduce the variability.
+
+    Examples:
+        >>> from foundation_lab import Simulation, erlang
+        >>> time, stream = erlang(mean=0.2, stages=10), Simulation(seed=7).stream("db")
+        >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
+        (0.2, [0.25, 0.21, 0.21, 0.21])
     """
     if isinstance(stages, bool) or not isinstance(stages, int) or stages < 1:
         message = f"stages={stages!r}; an Erlang distribution has a whole number of stages, from 1"
@@ -284,6 +315,12 @@ def gamma(mean: PositiveSeconds, shape: Shape) -> Gamma:
     Args:
         mean: Mean in seconds.
         shape: Shape parameter; 1 is exponential, larger values reduce the variability.
+
+    Examples:
+        >>> from foundation_lab import Simulation, gamma
+        >>> time, stream = gamma(mean=0.2, shape=0.5), Simulation(seed=7).stream("db")
+        >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
+        (0.2, [0.33, 0.01, 0.0, 0.51])
     """
     return Gamma(_duration("mean", mean), _shape(shape))
 
@@ -292,9 +329,17 @@ def gamma(mean: PositiveSeconds, shape: Shape) -> Gamma:
 def weibull(scale: PositiveSeconds, shape: Shape) -> Weibull:
     """Return the Weibull distribution, which has a long tail if the shape is below 1.
 
+    Its mean is ``scale * Γ(1 + 1 / shape)``.
+
     Args:
         scale: Scale in seconds; 63.2 % of the durations are shorter.
         shape: Shape parameter; 1 is exponential, larger values reduce the variability.
+
+    Examples:
+        >>> from foundation_lab import Simulation, weibull
+        >>> time, stream = weibull(scale=0.1, shape=0.5), Simulation(seed=7).stream("db")
+        >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
+        (0.2, [0.01, 4.97, 0.21, 0.01])
     """
     return Weibull(_duration("scale", scale), _shape(shape))
 
@@ -305,6 +350,8 @@ def pareto(
 ) -> Pareto:
     """Return the Pareto distribution, a power law with a heavy tail.
 
+    With `largest`, its mean is that of the truncated distribution.
+
     Args:
         smallest: Minimum in seconds.
         shape: Exponent of the tail; larger values make it lighter. Above 1 unless `largest` is
@@ -314,6 +361,12 @@ def pareto(
     Raises:
         ValueError: A number is out of range, or the mean is infinite: without truncation, the shape
             must be above 1.
+
+    Examples:
+        >>> from foundation_lab import Simulation, pareto
+        >>> time, stream = pareto(smallest=0.1, shape=2), Simulation(seed=7).stream("db")
+        >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
+        (0.2, [0.11, 3.4, 0.21, 0.12])
     """
     _duration("smallest", smallest)
     if not largest > smallest:

@@ -76,6 +76,8 @@ def quantiles(
 ) -> Quantiles:
     """Return a distribution with the given percentiles; it is log-normal between and beyond them.
 
+    Its mean is computed by integration.
+
     Args:
         p1: 1st percentile in seconds.
         p10: 10th percentile.
@@ -97,9 +99,11 @@ def quantiles(
     Raises:
         ValueError: A value is negative or not finite, or smaller than one before it.
 
-    Example:
-        >>> round(quantiles(p50="4ms", p99="30ms").mean, 4)
-        0.0058
+    Examples:
+        >>> from foundation_lab import Simulation, quantiles
+        >>> time, stream = quantiles(p50="40ms", p99="300ms"), Simulation(seed=7).stream("db")
+        >>> round(time.mean, 3), [round(time.sample(stream), 2) for _ in range(4)]
+        (0.058, [0.07, 0.03, 0.01, 0.12])
     """
     values = (p1, p10, p25, p40, p50, p60, p70, p75, p80, p85, p90, p95, p98, p99, p999, largest)
     given = {k: v for k, v in zip([*LEVELS, "largest"], values, strict=True) if v is not None}

@@ -31,6 +31,15 @@ class ClockSkew(Fault, frozen=True, kw_only=True):
     Attributes:
         offset: Seconds by which the clock is ahead; negative if it is behind.
         drift: Seconds that the clock gains per second; negative if it loses time.
+
+    Examples:
+        >>> from foundation_lab import ClockSkew, NodeClock, Once, Simulation, inject
+        >>> sim = Simulation(seed=1)
+        >>> clock = NodeClock(sim, "a")
+        >>> ids = inject(sim, clock, ClockSkew(offset=-30), when=Once(at=60))
+        >>> sim.run(until=100)
+        >>> clock.now
+        70.0
     """
 
     kind: ClassVar[str] = "clock_skew"
@@ -65,6 +74,15 @@ class LoadStep(Fault, frozen=True, kw_only=True):
 
     Attributes:
         factor: Factor by which the normal load is multiplied.
+
+    Examples:
+        >>> from foundation_lab import LoadStep, Simulation, Window, Workload, constant_rate, inject
+        >>> sim = Simulation(seed=1)
+        >>> web = Workload(sim, "web", constant_rate(1), lambda: None)
+        >>> ids = inject(sim, web, LoadStep(factor=10), when=Window(start=20, duration=5))
+        >>> sim.run(until=30.5)
+        >>> web.sent  # 25 s with 1 per second, 5 s with 10
+        75
     """
 
     kind: ClassVar[str] = "load_step"
@@ -96,6 +114,16 @@ class CacheFlush(Fault, frozen=True, kw_only=True):
     """Clears a cache at one instant.
 
     The target needs a method ``flush()``.
+
+    Examples:
+        >>> from foundation_lab import Cache, CacheFlush, Once, Simulation, inject
+        >>> sim = Simulation(seed=1)
+        >>> cache = Cache(sim, "prices", ttl=3600)
+        >>> cache.put("tea", 3)
+        >>> ids = inject(sim, cache, CacheFlush(), when=Once(at=60))
+        >>> sim.run(until=61)
+        >>> len(cache)
+        0
     """
 
     kind: ClassVar[str] = "cache_flush"
@@ -120,6 +148,17 @@ class QueueRedrive(Fault, frozen=True, kw_only=True):
     Attributes:
         rate: Messages moved per second, the first immediately; by default all at the same time.
         to: Queue that receives all messages; by default each returns to its source queue.
+
+    Examples:
+        >>> from foundation_lab import Periodic, Queue, QueueRedrive, Simulation, inject
+        >>> sim = Simulation(seed=1)
+        >>> letters = Queue(sim, "letters")
+        >>> jobs = Queue(sim, "jobs", ttl=60, dead_letters=letters)
+        >>> message = jobs.offer("expires without a consumer")
+        >>> ids = inject(sim, letters, QueueRedrive(rate=2), when=Periodic(every=600))
+        >>> sim.run(until=1300)
+        >>> sim.recording.frame(Queue.Redriven)["time"].to_list()
+        [600.0, 1200.0]
     """
 
     kind: ClassVar[str] = "queue_redrive"
@@ -171,11 +210,27 @@ class Crash(Fault, frozen=True, kw_only=True):
     A supervisor may restart the service earlier. While another crash keeps the service down, the
     end of this one does not restart it.
 
+    Requests that are in service, queued, paused or hanging end with `ServiceDown`.
+
+    With ``volatile`` state, a cache is empty after the restart, a rate limiter full and a breaker
+    closed. With ``durable`` state, time continues for the state: a breaker whose reset timeout has
+    passed restarts half-open. The queue of a backend is always lost, because its callers have lost
+    their connections. A service of your own checks `keeps_state` in `on_exit` and `on_restart`.
+
     Attributes:
         down_for: Seconds until the restart; by default the duration of the fault. If both are
             unlimited, the restart is left to a supervisor.
         state: Whether state, such as cache entries, is lost (``volatile``) or back after the
             restart (``durable``).
+
+    Examples:
+        >>> from foundation_lab import Backend, Crash, Once, Simulation, inject
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Crash(down_for=30), when=Once(at=60))
+        >>> sim.run()
+        >>> sim.recording.frame("service.restarted")["time"].to_list()
+        [90.0]
     """
 
     kind: ClassVar[str] = "crash"
@@ -225,10 +280,22 @@ class RollingDeploy(Fault, frozen=True, kw_only=True):
     end. The fault ends when the last service is up again. Services that are already down count as
     stopped, and services that other code restarts are not restarted again.
 
+    Services are taken down with `stop`, in the order of the list; supervisors do not react to that.
+    Only services that the deploy has taken down count for `max_unavailable`.
+
     Attributes:
         down_for: Seconds from the exit of each service to its restart; only for a list of services.
         max_unavailable: Maximum number of services that the deploy keeps down at the same time; 0
             only for a replica set, which starts the new replica before it stops the old one.
+
+    Examples:
+        >>> from foundation_lab import Once, RollingDeploy, Service, Simulation, inject
+        >>> sim = Simulation(seed=1)
+        >>> servers = [Service(sim, name) for name in "abc"]
+        >>> ids = inject(sim, servers, RollingDeploy(down_for=10), when=Once(at=60))
+        >>> sim.run()
+        >>> sim.recording.frame("service.restarted").select("time", "service").rows()
+        [(70.0, 'a'), (80.0, 'b'), (90.0, 'c')]
     """
 
     kind: ClassVar[str] = "rolling_deploy"

@@ -27,6 +27,14 @@ class Node(msgspec.Struct, frozen=True):
 
     The node of a service (its attribute `node`) is that of the context in which it was created:
     ``with sim.telemetry.context(node="a"): Backend(...)``.
+
+    Examples:
+        >>> from foundation_lab import Backend, Node, Once, Outage, Simulation, inject
+        >>> sim = Simulation(seed=1)
+        >>> with sim.telemetry.context(node="a"):
+        ...     db, web = Backend(sim, "db", service_time=1), Backend(sim, "web", service_time=1)
+        >>> inject(sim, Node("a"), Outage(), when=Once(at=60))
+        ['outage:db:60', 'outage:web:60']
     """
 
     name: str
@@ -52,6 +60,17 @@ def inject(
     Each occurrence emits ``fault.injected`` when it begins, ``fault.cleared`` when it ends, and
     ``fault.struck`` for every affected request, as the process of that request.
 
+    - Faults of the same instant begin and end in the order in which they were scheduled.
+    - A request to a backend draws its losses and latencies when it is sent. After the delay, the
+      backend accepts or refuses it. In its slot it waits for pauses and hangs to end, and is then
+      served, slowed by the faults active at that time. Then errors are drawn, the slot is released,
+      and the response may be lost.
+    - An id is ``kind:target:when``, such as ``outage:db:poisson``. Further faults and occurrences
+      with the same id get the suffixes ``#2``, ``#3`` and so on.
+    - Random streams: ``fault.<id>`` for requests, ``fault.<id>.when`` for times and durations.
+    - ``Outage(service="db", start=5, duration=2)`` without `when` is an older spelling of
+      ``Outage()`` with ``when=Window(start=5, duration=2)``.
+
     Args:
         sim: The simulation.
         target: A service, a workload, a clock, an agent, a mailbox or a link of a network; a list
@@ -69,6 +88,18 @@ def inject(
         TypeError: `faults` contains another object, a target is only a name, or `when` is no
             schedule.
         SchedulingError: A fault would begin in the past.
+
+    Examples:
+        >>> from foundation_lab import Backend, Latency, Simulation, Window, Workload, constant_rate
+        >>> from foundation_lab import inject
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> inject(sim, db, Latency(delay=0.5), when=Window(start=15, duration=10))
+        ['latency:db:15']
+        >>> web = Workload(sim, "web", constant_rate(0.1), db.request)
+        >>> sim.run(until=35)
+        >>> sim.recording.frame("request.finished").select("time", "duration").rows()
+        [(11.0, 1.0), (21.5, 1.5), (31.0, 1.0)]
     """
     if when is not None and not isinstance(when, When):
         message = f"when={when!r}; give Once(at=...), Window(start=..., duration=...), ..."
@@ -96,6 +127,16 @@ def crash(sim: Simulation, target: Any, *, at: Seconds) -> str:
 
     Returns:
         The id of the fault.
+
+    Examples:
+        >>> from foundation_lab import Service, Simulation, Supervisor, crash
+        >>> sim = Simulation(seed=1)
+        >>> db = Service(sim, "db")
+        >>> root = Supervisor(sim, "root", [db], restart_delay=5)
+        >>> fault_id = crash(sim, db, at=60)
+        >>> sim.run()
+        >>> sim.recording.frame("service.restarted")["time"].to_list()
+        [65.0]
     """
     return inject(sim, target, Crash(), when=Once(at=at))[0]
 

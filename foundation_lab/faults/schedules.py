@@ -115,6 +115,15 @@ class Once(When, frozen=True, kw_only=True):
 
     Attributes:
         at: Start of the fault in seconds.
+
+    Examples:
+        >>> from foundation_lab import Backend, Once, Outage, Simulation, inject
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Outage(), when=Once(at=60))
+        >>> sim.run()
+        >>> sim.recording.frame("fault.injected")["time"].to_list()
+        [60.0]
     """
 
     at: Seconds
@@ -145,6 +154,15 @@ class Window(When, frozen=True, kw_only=True):
 
     Attributes:
         start: Start of the fault in seconds.
+
+    Examples:
+        >>> from foundation_lab import Backend, Outage, Simulation, Window, inject
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Outage(), when=Window(start="1m", duration="30s"))
+        >>> sim.run()
+        >>> sim.recording.frame("fault.cleared")["time"].to_list()
+        [90.0]
     """
 
     start: Seconds
@@ -224,6 +242,15 @@ class Periodic(Recurring, frozen=True, kw_only=True):
     Attributes:
         every: Seconds from the start of one occurrence to the next.
         first: Start of the first occurrence in seconds; by default after one interval.
+
+    Examples:
+        >>> from foundation_lab import Backend, Outage, Periodic, Simulation, inject
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Outage(), when=Periodic(every=60, duration=5, times=3))
+        >>> sim.run()
+        >>> sim.recording.frame("fault.injected")["time"].to_list()
+        [60.0, 120.0, 180.0]
     """
 
     every: PositiveSeconds
@@ -255,6 +282,15 @@ class Poisson(Recurring, frozen=True, kw_only=True):
     Attributes:
         rate: Mean number of occurrences per second.
         start: Time in seconds from which on occurrences can start.
+
+    Examples:
+        >>> from foundation_lab import Backend, Outage, Poisson, Simulation, inject
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Outage(), when=Poisson(rate=1 / 60, duration=5, times=3))
+        >>> sim.run()
+        >>> sim.recording.frame("fault.injected")["time"].round().to_list()
+        [45.0, 82.0, 83.0]
     """
 
     rate: Positive
@@ -288,6 +324,17 @@ class OnEvent(When, frozen=True, kw_only=True):
         where: Required values of the event's fields.
         delay: Seconds from the event to the fault.
         times: Maximum number of occurrences; null (``None``) sets no limit.
+
+    Examples:
+        >>> from foundation_lab import Backend, OnEvent, Service, Simulation, SlowDown, inject
+        >>> sim = Simulation(seed=1)
+        >>> db, cache = Backend(sim, "db", service_time=1), Service(sim, "cache")
+        >>> after_the_cache = OnEvent(event="service.stopped", where={"service": "cache"}, delay=2)
+        >>> ids = inject(sim, db, SlowDown(factor=5), when=after_the_cache)
+        >>> timer = sim.call_at(60, cache.kill)
+        >>> sim.run()
+        >>> sim.recording.frame("fault.injected")["time"].to_list()
+        [62.0]
     """
 
     event: Any

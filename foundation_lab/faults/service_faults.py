@@ -52,10 +52,20 @@ class Latency(RequestFault, frozen=True, kw_only=True):
 
     The parameters are those of the toxic `latency` of Toxiproxy (toxics/latency.go).
 
+    Several latencies add up.
+
     Attributes:
         delay: Seconds of delay: a number or a distribution.
         jitter: Maximum deviation from the delay in seconds, up or down, uniformly distributed; the
             sum is never below 0.
+
+    Examples:
+        >>> from foundation_lab import Backend, Latency, Simulation, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Latency(delay=0.5))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('ok', 1.5)
     """
 
     kind: ClassVar[str] = "latency"
@@ -80,8 +90,18 @@ class Latency(RequestFault, frozen=True, kw_only=True):
 class ErrorRate(Impairment, frozen=True, kw_only=True):
     """Makes requests fail at random, in addition to the service's own errors.
 
+    A request is served, and then fails with `BackendError`.
+
     Attributes:
         rate: Probability that a request fails.
+
+    Examples:
+        >>> from foundation_lab import Backend, ErrorRate, Simulation, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, ErrorRate(rate=1))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('error', 1.0)
     """
 
     kind: ClassVar[str] = "error_rate"
@@ -101,9 +121,19 @@ class ErrorRate(Impairment, frozen=True, kw_only=True):
 class Hang(RequestFault, frozen=True, kw_only=True):
     """Makes requests hang: each keeps its slot until the caller gives up.
 
+    A request that continues after the fault is served in full.
+
     Attributes:
         release: Whether requests continue when the fault ends; otherwise only their callers or the
             end of the service release them.
+
+    Examples:
+        >>> from foundation_lab import Backend, Hang, Simulation, Window, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Hang(), when=Window(start=0, duration=10))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('ok', 11.0)
     """
 
     kind: ClassVar[str] = "hang"
@@ -117,9 +147,19 @@ class Reset(RequestFault, frozen=True, kw_only=True):
     The caller gets `ConnectionReset`. A request whose service ends before the reset is not
     affected, nor is one whose reset would be at the end of the fault or later.
 
+    It has the effect of Toxiproxy's toxic `reset_peer`.
+
     Attributes:
         after: Seconds of service before the reset: a number or a distribution; by default
             uniformly distributed over the service time.
+
+    Examples:
+        >>> from foundation_lab import Backend, Reset, Simulation, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Reset(after=0.25))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('error', 0.25)
     """
 
     kind: ClassVar[str] = "connection_reset"
@@ -161,19 +201,46 @@ class Loss(RequestFault, frozen=True, kw_only=True):
 
 
 class LostRequest(Loss, frozen=True, kw_only=True):
-    """Loses requests before they reach the service, which does no work and occupies no slot."""
+    """Loses requests before they reach the service, which does no work and occupies no slot.
+
+    Examples:
+        >>> from foundation_lab import Backend, LostRequest, Simulation, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, LostRequest(detect_after=5))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('error', 5.0)
+    """
 
     kind: ClassVar[str] = "lost_request"
 
 
 class LostResponse(Loss, frozen=True, kw_only=True):
-    """Loses answers: the request counts as served and its slot is free, but the caller waits."""
+    """Loses answers: the request counts as served and its slot is free, but the caller waits.
+
+    Examples:
+        >>> from foundation_lab import Backend, LostResponse, Simulation, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, LostResponse(detect_after=5))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('error', 6.0)
+    """
 
     kind: ClassVar[str] = "lost_response"
 
 
 class Partition(Loss, frozen=True, kw_only=True):
-    """Loses all requests, and the answers to earlier ones. The end of the fault recovers none."""
+    """Loses all requests, and the answers to earlier ones. The end of the fault recovers none.
+
+    Examples:
+        >>> from foundation_lab import Backend, Partition, Simulation, Window, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Partition(detect_after=30), when=Window(start=0, duration=10))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('error', 30.0)
+    """
 
     kind: ClassVar[str] = "partition"
 
@@ -188,7 +255,19 @@ class Duplication(RequestFault, frozen=True, kw_only=True):
 
 
 class Outage(Impairment, frozen=True, kw_only=True):
-    """Makes a service refuse all requests, and drop those in service."""
+    """Makes a service refuse all requests, and drop those in service.
+
+    Queued requests are dropped, too. All get `ServiceDown`. The service is down while any outage is
+    active.
+
+    Examples:
+        >>> from foundation_lab import Backend, Once, Outage, Simulation, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Outage(), when=Once(at=0.5))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('error', 0.5)
+    """
 
     kind: ClassVar[str] = "outage"
 
@@ -203,6 +282,17 @@ class Pause(Impairment, frozen=True, kw_only=True):
 
     Requests in service end later by the length of the pause, and new requests are queued. Work that
     is due to end at the instant when the pause begins still ends.
+
+    A paused backend has 0 slots, and the time limits of callers keep running. The service is paused
+    while any pause is active. A pause affects the machine, so it outlasts a crash and a restart.
+
+    Examples:
+        >>> from foundation_lab import Backend, Pause, Simulation, Window, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Pause(), when=Window(start=0.5, duration=10))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('ok', 11.0)
     """
 
     kind: ClassVar[str] = "pause"
@@ -225,8 +315,18 @@ class Slowing(Impairment, frozen=True, kw_only=True):
 class SlowDown(Slowing, frozen=True, kw_only=True):
     """Makes service times longer.
 
+    It affects the service times that begin during the fault. Several factors multiply.
+
     Attributes:
         factor: Factor by which service times are multiplied.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation, SlowDown, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, SlowDown(factor=3))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('ok', 3.0)
     """
 
     kind: ClassVar[str] = "slow_down"
@@ -245,7 +345,17 @@ class SlowDown(Slowing, frozen=True, kw_only=True):
 
 
 class SlowNode(SlowDown, frozen=True, kw_only=True):
-    """Slows a machine: makes the service times of all services on it longer."""
+    """Slows a machine: makes the service times of all services on it longer.
+
+    Examples:
+        >>> from foundation_lab import Backend, Node, Simulation, SlowNode, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> with sim.telemetry.context(node="a"):
+        ...     db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, Node("a"), SlowNode(factor=3))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('ok', 3.0)
+    """
 
     kind: ClassVar[str] = "slow_node"
 
@@ -253,9 +363,19 @@ class SlowNode(SlowDown, frozen=True, kw_only=True):
 class CpuStress(Slowing, frozen=True, kw_only=True):
     """Takes a share of the processor, which makes service times longer.
 
+    It is a `SlowDown` with the factor ``1 / (1 - share)``.
+
     Attributes:
         share: Share of the processor that is taken: with 0.75, service times are four times as
             long.
+
+    Examples:
+        >>> from foundation_lab import Backend, CpuStress, Simulation, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, CpuStress(share=0.75))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('ok', 4.0)
     """
 
     kind: ClassVar[str] = "cpu_stress"
@@ -281,6 +401,15 @@ class CapacityLoss(Impairment, frozen=True, kw_only=True):
     Attributes:
         places: Number of slots removed; or give `share`.
         share: Share of the slots removed, rounded up to whole slots; or give `places`.
+
+    Examples:
+        >>> from foundation_lab import Bulkhead, CapacityLoss, Simulation, inject
+        >>> sim = Simulation(seed=1)
+        >>> reports = Bulkhead(sim, "reports", max_concurrent=10)
+        >>> ids = inject(sim, reports, CapacityLoss(share=0.25))
+        >>> sim.run(until=1)
+        >>> reports.max_concurrent
+        7
     """
 
     kind: ClassVar[str] = "capacity_loss"

@@ -19,6 +19,10 @@ def start(sim: Simulation, operation: str, fn: Callable[[], Any]) -> Process:
 
     The operation emits ``async.started``, then ``async.completed`` or ``async.failed``.
 
+    The operation inherits the node and correlation id of the process that starts it; the last event
+    of that process is its cause. If it is interrupted at the instant of its start, it still emits
+    ``async.started`` before ``async.failed``.
+
     Args:
         sim: The simulation.
         operation: Name of the operation.
@@ -27,6 +31,18 @@ def start(sim: Simulation, operation: str, fn: Callable[[], Any]) -> Process:
     Returns:
         The process: yield it to wait for the result, interrupt it to cancel the operation. If
         nothing waits for it, a failure or an interrupt ends only the operation.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.services import async_operation
+        >>> sim = Simulation(seed=1)
+        >>> def client():
+        ...     job = async_operation.start(sim, "upload", lambda: sim.sleep(4))
+        ...     yield 2  # other work
+        ...     yield job
+        ...     return sim.now
+        >>> sim.run(sim.process(client()))
+        4.0
     """
     operation_id = f"{operation}-{sim.telemetry.new_id()[:8]}"
     process = sim.process(_run(sim, operation, operation_id, fn), name=operation)

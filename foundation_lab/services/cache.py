@@ -1,11 +1,4 @@
-"""Cache with a time to live, which loads each missing key once for all concurrent callers.
-
-A missing key is loaded in the process of the first caller. Callers that request the key in the
-meantime wait for the same load, and get its result or its error. If the loading caller is
-interrupted, or reaches a deadline set outside the cache, the others do not fail with it: the caller
-that has waited longest loads the key instead. With ``single_flight=False`` every caller loads, and
-the expiry of a popular key causes a stampede.
-"""
+"""Cache with a time to live, which loads each missing key once for all concurrent callers."""
 
 from __future__ import annotations
 
@@ -56,6 +49,17 @@ class Entry:
 class Cache(Service):
     """Caches loaded values by key.
 
+    A missing key is loaded in the process of the first caller, and cached when the load ends.
+    Callers that request the key in the meantime get the same result or error. If the loading caller
+    is interrupted or reaches an outer time limit, the caller that has waited longest loads the key
+    with its own function.
+
+    - An expired key is removed at its next use, and counts in ``len(cache)`` until then.
+    - Hits and `put` count as uses of a key.
+    - Bugs, interrupts and outer time limits are never cached. ``None``, 0 and "" are cached.
+    - With `jitter`, a time to live is ``ttl * (1 - jitter * u)``; u is uniform in [0, 1), from the
+      stream ``cache.<name>.jitter``.
+
     Args:
         sim: The simulation.
         name: Name of the cache, `service_id` in its events.
@@ -68,6 +72,16 @@ class Cache(Service):
         jitter: Largest fraction by which a time to live is shortened at random, so that keys that
             were stored together do not expire together.
         clock: Clock that determines the age of entries; by default that of the simulation.
+
+    Examples:
+        >>> from foundation_lab import Backend, Cache, Simulation, Workload, timestamps
+        >>> sim = Simulation(seed=1)
+        >>> cache, db = Cache(sim, "prices", ttl=10), Backend(sim, "db", service_time=1)
+        >>> arrivals = timestamps([0, 0.5, 5, 11])
+        >>> shop = Workload(sim, "shop", arrivals, lambda: cache.call(db.request, key="tea"))
+        >>> sim.run()
+        >>> sim.recording.frame(Cache.Miss).select("time", "joined").rows()  # expired at 1 + 10
+        [(0.0, False), (0.5, True), (11.0, False)]
     """
 
     kind: ClassVar[str] = "cache"
@@ -145,6 +159,8 @@ class Cache(Service):
 
     def put(self, key: Hashable, value: Any) -> None:
         """Store a value, which a load in progress will not overwrite.
+
+        Calls that wait for that load still get its result.
 
         Raises:
             ServiceDown: The cache is down.

@@ -25,6 +25,8 @@ class Fallback(Service):
     Interrupts and the expiry of outer time limits are passed on, because the caller no longer waits
     for an answer.
 
+    Bugs are replaced only if `on` names them. An error of `function` is raised in the caller.
+
     Args:
         sim: The simulation.
         name: Name of the fallback, `service_id` in its events.
@@ -36,6 +38,14 @@ class Fallback(Service):
         on: Errors that lead to the alternative answer, including their subtypes; by default every
             failure of the simulated world. In Python: exception types, or a predicate on the
             exception.
+
+    Examples:
+        >>> from foundation_lab import Backend, Fallback, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=2, error_rate=1)
+        >>> prices = Fallback(sim, "prices", value="yesterday's prices")
+        >>> sim.run(sim.process(prices.call(db.request)))
+        "yesterday's prices"
     """
 
     kind: ClassVar[str] = "fallback"

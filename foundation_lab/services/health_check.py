@@ -1,8 +1,4 @@
-"""Health checks, with the thresholds and defaults of Kubernetes probes.
-
-``period`` is 10 s, ``timeout`` 1 s; three consecutive failures or one success change the status.
-Source: the reference of ``core/v1 Probe``.
-"""
+"""Health checks, with the thresholds and defaults of Kubernetes probes."""
 
 from __future__ import annotations
 
@@ -34,6 +30,12 @@ BADNESS: Final = {
 class HealthCheck(msgspec.Struct, frozen=True, eq=False):
     """A health check of one target: a function, its schedule and its thresholds.
 
+    Healthy and degraded are successes. Unhealthy, unknown, a simulated failure and a timeout are
+    failures; a check that times out is interrupted. Any other exception is a bug and is raised. The
+    thresholds apply only to becoming unhealthy and to recovering: while a target is healthy or
+    degraded, each success sets its status. The defaults are those of Kubernetes (``core/v1
+    Probe``).
+
     Attributes:
         check: Function without arguments that returns a `Health`, the name of one, or ``True`` for
             healthy and ``False`` for unhealthy. To take virtual time, it returns a generator or an
@@ -44,6 +46,15 @@ class HealthCheck(msgspec.Struct, frozen=True, eq=False):
         initial_delay: Seconds before the first check.
         failure_threshold: Number of consecutive failures that make the target unhealthy.
         success_threshold: Number of consecutive successes that make the target healthy again.
+
+    Examples:
+        >>> from foundation_lab import HealthCheck, HealthMonitor, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> monitor = HealthMonitor(sim, "monitor")
+        >>> monitor.watch("disk", HealthCheck(lambda: False, interval=10, failure_threshold=3))
+        >>> sim.run(until=60)
+        >>> sim.recording.frame(HealthMonitor.StatusChanged).select("time", "to").rows()
+        [(20.0, 'unhealthy')]
     """
 
     check: Callable[[], Any]

@@ -28,6 +28,17 @@ class HealthMonitor(Service):
     Args:
         sim: The simulation.
         name: The monitor's name.
+
+    Examples:
+        >>> from foundation_lab import HealthMonitor, Service, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> db, monitor = Service(sim, "db"), HealthMonitor(sim, "monitor")
+        >>> monitor.watch(db)
+        >>> monitor.watch("shop", lambda: True, depends_on=["db"])
+        >>> timer = sim.call_at(4.5, db.kill)
+        >>> sim.run(until=5)
+        >>> monitor.status_of("db").value, monitor.lost("shop")
+        ('unhealthy', ['db'])
     """
 
     kind: ClassVar[str] = "health_monitor"
@@ -54,6 +65,8 @@ class HealthMonitor(Service):
 
         A service that goes down becomes unhealthy at that instant, regardless of its thresholds. It
         becomes healthy again only through its checks.
+
+        Checks that are in progress when it goes down are ignored.
 
         Args:
             target: A service, or a name for any other target.
@@ -114,7 +127,11 @@ class HealthMonitor(Service):
         return [name for name in needs if name in self._targets and self._targets[name].lost]
 
     def overall(self) -> Health:
-        """Return the overall health of the targets."""
+        """Return the overall health of the targets.
+
+        This is the worst status of the critical targets, in the order healthy, degraded, unknown,
+        unhealthy. It is at best degraded if another target is not healthy.
+        """
         return overall(
             (t.standing.status for t in self._targets.values() if t.critical),
             (t.standing.status for t in self._targets.values() if not t.critical),

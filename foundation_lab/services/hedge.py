@@ -1,12 +1,4 @@
-"""Hedging: further attempts of a call while the first is still running; the first success wins.
-
-The attempts overlap, so each runs in a process of its own, which inherits the caller's context.
-Their errors are raised in the caller. When the call ends, for any reason, the remaining attempts
-are interrupted at that instant, and release what they hold.
-
-Semantics as in gRPC proposal A6, "Hedging Policy"; the idea is the "hedged requests" of Dean and
-Barroso, "The Tail at Scale", CACM 56(2), 2013.
-"""
+"""Hedging: further attempts of a call while the first is still running; the first success wins."""
 
 from __future__ import annotations
 
@@ -37,6 +29,17 @@ if TYPE_CHECKING:
 class Hedge(Service):
     """Sends another attempt when an answer is late or an attempt has failed.
 
+    Each attempt runs in its own process, ``<hedge>.<attempt>``, with the context of the caller.
+
+    - `delay` counts from the last attempt that was sent. Two non-fatal errors at one instant send
+      two attempts.
+    - Of two responses at one instant, the first in the order of events is returned. But a success
+      goes before a failure, and a bug before both. If the discarded response is a slot, item,
+      message or connection, it is released.
+    - An interrupt of the caller or an outer time limit ends all attempts at that instant.
+    - A success calls ``succeeded`` of the budget with the cost of its attempt.
+    - A hedge that is down raises `ServiceDown`; calls in progress continue.
+
     Args:
         sim: The simulation.
         name: Name of the hedge, `service_id` in its events.
@@ -48,6 +51,15 @@ class Hedge(Service):
             types, or a predicate on the exception.
         budget: Limits the attempts after the first, for all calls together; retries and hedges may
             share one. When it is used up, a call continues with its running attempts.
+
+    Examples:
+        >>> from foundation_lab import Hedge, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> hedge = Hedge(sim, "search", delay=2, max_attempts=3)
+        >>> latencies = iter([9, 4, 7])
+        >>> sim.run(sim.process(hedge.call(lambda: sim.sleep(next(latencies)))))
+        >>> sim.recording.frame(Hedge.Won).select("attempt", "duration").rows()  # sent at 2 s
+        [(2, 6.0)]
     """
 
     kind: ClassVar[str] = "hedge"

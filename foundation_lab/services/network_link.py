@@ -1,9 +1,4 @@
-"""Network link between a caller and a service.
-
-A call sends two messages over the link, the request and the answer; each has a latency and may be
-lost. The caller is not notified of a lost message: it waits until a timeout of its own, or for the
-link's `detect_after`.
-"""
+"""Network link between a caller and a service."""
 
 from __future__ import annotations
 
@@ -42,6 +37,12 @@ class NetworkLink(Service):
     breaks the connection and cancels the work; without `after`, it breaks the connection when the
     answer is sent.
 
+    A call passes, in order: faults on the way there (`LostRequest`, `Partition`, `Latency`), the
+    latency and loss of the request, the work, faults on the way back (`LostResponse`, `Partition`),
+    the latency and loss of the response. Each message draws its latency, then whether it is lost,
+    from the streams ``network_link.<name>.latency`` and ``.loss``. `ConnectionLost` and
+    `DeadlinePassed` do not travel back, because no caller is left to receive them.
+
     Args:
         sim: The simulation.
         name: Name of the link, `service_id` in its events.
@@ -49,6 +50,14 @@ class NetworkLink(Service):
         loss: Probability that a message is lost, for each direction, from 0 to 1.
         detect_after: Seconds after which the caller gets `ConnectionLost` for a lost message; by
             default never.
+
+    Examples:
+        >>> from foundation_lab import Backend, NetworkLink, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> db, net = Backend(sim, "db", service_time=1), NetworkLink(sim, "net", latency=0.25)
+        >>> answer = sim.run(sim.process(net.call(db.request)))
+        >>> sim.now  # there, served, and back
+        1.5
     """
 
     kind: ClassVar[str] = "network_link"

@@ -1,16 +1,4 @@
-"""Policies: services around a call, and the errors that they handle.
-
-`pipeline` combines several into one object with a `call` method:
-
-```python
-policy = pipeline(timeout, retry, breaker, bulkhead)
-answer = yield from policy.call(database.request)
-```
-
-is short for ``timeout.call(lambda: retry.call(lambda: breaker.call(lambda: bulkhead.call(...))))``.
-The order matters: a timeout outside a retry limits all attempts together, a timeout inside it
-limits each attempt.
-"""
+"""Policies: services around a call, and the errors that they handle."""
 
 from __future__ import annotations
 
@@ -61,12 +49,27 @@ class Pipeline:
 def pipeline(*stages: Caller | Callable[..., Any]) -> Pipeline:
     """Return a pipeline of `stages`, the first of which is the outermost.
 
+    ``pipeline(a, b).call(fn)`` is ``a.call(lambda: b.call(fn))``. A pipeline is not a service: it
+    has no name, events or life cycle, and any number of callers may share it.
+
     Args:
         *stages: Services with a `call` method, other pipelines, or functions that take the call and
             return a generator: ``lambda fn: cache.call(fn, key="prices")``.
 
     Raises:
         TypeError: A stage is none of these.
+
+    Examples:
+        >>> from foundation_lab import Retry, Simulation, Timeout, fixed_backoff, pipeline, request
+        >>> sim = Simulation(seed=1)
+        >>> retry = Retry(sim, "api", max_attempts=3, backoff=fixed_backoff(1))
+        >>> timeout = Timeout(sim, "api", 2)
+        >>> policies = {"all": pipeline(timeout, retry), "each": pipeline(retry, timeout)}
+        >>> for name, policy in policies.items():
+        ...     call = request(sim, name, lambda: policy.call(lambda: sim.sleep(10)))
+        ...     outcome = sim.run(sim.process(call))
+        >>> sim.recording.frame("request.finished").select("client", "duration").rows()
+        [('all', 2.0), ('each', 8.0)]
     """
     return Pipeline(stages)
 

@@ -1,7 +1,4 @@
-"""Resource manager: limited tokens of any kind, such as licences or file handles.
-
-A token whose owner ends without releasing it is reclaimed at that instant.
-"""
+"""Resource manager: limited tokens of any kind, such as licences or file handles."""
 
 from __future__ import annotations
 
@@ -41,6 +38,11 @@ class Token(Lease, eq=False):
 class ResourceManager(Service):
     """Limits the number of tokens of each resource that are in use.
 
+    A token belongs to the process or task that acquired it, with the same rules as a connection of
+    a `ConnectionManager`. `acquire` outside of a process or task is an error. A ``with`` block
+    accepts a token that was released by hand. Token names are never reused: ``licence-1``,
+    ``licence-2``, …
+
     Args:
         sim: The simulation.
         name: Name of the resource manager.
@@ -49,6 +51,18 @@ class ResourceManager(Service):
     Raises:
         ValueError: A limit is not a whole number of at least 1.
         TypeError: `limits` is not a mapping.
+
+    Examples:
+        >>> from foundation_lab import ResourceManager, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> manager = ResourceManager(sim, "lab", {"licence": 1})
+        >>> def job():
+        ...     with (yield from manager.acquire("licence")):
+        ...         yield 2
+        >>> jobs = [sim.process(job()) for _ in range(3)]
+        >>> sim.run()
+        >>> sim.recording.frame(ResourceManager.Acquired)["time"].to_list()
+        [0.0, 2.0, 4.0]
     """
 
     kind: ClassVar[str] = "resource_manager"

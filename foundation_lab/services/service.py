@@ -23,7 +23,15 @@ if TYPE_CHECKING:
 
 
 class Health(StrEnum):
-    """Health of a service."""
+    """Health of a service.
+
+    Examples:
+        >>> from foundation_lab import Health, Service, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> db = Service(sim, "db")
+        >>> db.health() is Health.HEALTHY
+        True
+    """
 
     HEALTHY = "healthy"
     DEGRADED = "degraded"
@@ -39,6 +47,8 @@ class Service:
     ``service.restarted``. `stop` is an orderly shutdown, which may take time: the service is up and
     `stopping` until `wind_down` has finished.
 
+    After it went down and emitted its event, it calls the functions of `when_it_exits`.
+
     Args:
         sim: The simulation.
         name: Name of the service, unique among services of its kind.
@@ -49,6 +59,17 @@ class Service:
         keeps_state: Whether the state at the last stop or crash survives the restart.
         node: The node that the service runs on, from the telemetry context of its construction.
         stop_time: Duration of an orderly shutdown in seconds; by default 0.
+
+    Examples:
+        >>> from foundation_lab import Service, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> db = Service(sim, "db")
+        >>> db.kill("out of memory")
+        >>> db.status
+        'down'
+        >>> db.restart()
+        >>> db.status, db.restart_count
+        ('up', 1)
     """
 
     kind: ClassVar[str] = "service"

@@ -1,10 +1,4 @@
-"""Timeout for calls, and work that continues after its caller has stopped waiting.
-
-`Abandon` determines what happens to work whose caller has stopped waiting. ``interrupt`` ends it:
-it leaves queues and releases what it holds, as when the client's cancellation reaches the server.
-``ghost`` lets it continue: it occupies its slot at the server until its end, as when the server is
-not notified.
-"""
+"""Timeout for calls, and work that continues after its caller has stopped waiting."""
 
 from __future__ import annotations
 
@@ -40,6 +34,16 @@ class Timeout(Service):
     Services inside the timeout get `DeadlinePassed`, which is never retried; the caller gets
     `TimedOut`.
 
+    A breaker inside counts `DeadlinePassed` as a failure; a retry and a fallback pass it on.
+
+    - A call that would end at the instant of the limit succeeds only if its last event was
+      scheduled before the call began, and never with ``abandon="ghost"``.
+    - With ``ghost``, a call runs in the process ``<name>.call`` from the start, with the
+      correlation id of its request. A slot, item, message or connection that a ghost returns is
+      released.
+    - Of nested limits, the one that expires emits the event; at the same instant, the outer one.
+    - While the timeout is down, calls in progress continue with their limits.
+
     Args:
         sim: The simulation.
         name: Name of the timeout, `service_id` in its events.
@@ -47,6 +51,16 @@ class Timeout(Service):
         abandon: What happens to the work when the caller stops waiting, because of this limit, an
             outer one or an interrupt. ``interrupt`` ends it. ``ghost`` lets it continue in a
             process of its own; a later failure is ignored, any other error ends the run.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation, Timeout, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=5)
+        >>> limit = Timeout(sim, "db", 2, abandon="ghost")
+        >>> sim.run(sim.process(request(sim, "web", lambda: limit.call(db.request))))
+        'timeout'
+        >>> sim.now, db.serving  # the database still works on the request
+        (2.0, 1)
     """
 
     kind: ClassVar[str] = "timeout"

@@ -97,12 +97,26 @@ class Shedding:
 class CoDel(Shedding):
     """Controlled delay (CoDel) as in RFC 8289; see `DropControl`.
 
+    A wait of `target` or more is too long. The first request is shed when waits have been too long
+    for `interval`, the k-th ``interval / sqrt(k)`` after the one before. A phase of shedding that
+    begins within 16 intervals of the last one continues at its rate, as in Linux. An empty queue
+    resets the state.
+
     Args:
         target: Acceptable persistent queue delay in seconds.
         interval: Seconds within which a burst should drain.
         keep: No request is shed while at most this many are behind it; RFC 8289 keeps one packet of
             full size.
         order: Queue discipline that determines the order; by default first in, first out.
+
+    Examples:
+        >>> from foundation_lab import Backend, CoDel, Simulation, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1, discipline=CoDel(target=1, interval=2))
+        >>> requests = [sim.process(request(sim, "web", db.request)) for _ in range(8)]
+        >>> sim.run()
+        >>> [each.value for each in requests]
+        ['ok', 'ok', 'ok', 'rejected', 'ok', 'ok', 'ok', 'ok']
     """
 
     @converts_arguments
@@ -159,10 +173,21 @@ class ControlledDelay(Shedding):
     longer is shed at its turn. Source: Maurer, "Fail at Scale", ACM Queue 13 (8), 2015, with its
     figures as defaults. The article combines it with `AdaptiveLifo`.
 
+    The state of the queue when a request joins decides. A wait of exactly the limit is in time.
+
     Args:
         target: Maximum wait in seconds if the queue has not been empty within the last `interval`.
         interval: Maximum wait in seconds otherwise.
         order: Queue discipline that determines the order; by default first in, first out.
+
+    Examples:
+        >>> from foundation_lab import Backend, ControlledDelay, Simulation, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1, discipline=ControlledDelay(1, interval=2))
+        >>> requests = [sim.process(request(sim, "web", db.request)) for _ in range(4)]
+        >>> sim.run()
+        >>> [each.value for each in requests]
+        ['ok', 'ok', 'ok', 'rejected']
     """
 
     @converts_arguments
@@ -201,6 +226,9 @@ class DeadlineAware(Shedding):
     The deadline is checked at arrival, where a backend rejects the request at once, and at the
     request's turn, but not in between.
 
+    A request is too late if ``now >= deadline`` or ``now + needs > deadline``. Set `needs` to the
+    service time: with 0, an overloaded backend begins requests whose responses come too late.
+
     Args:
         needs: Minimum service time of a request in seconds.
         earliest_first: Whether to serve the earliest deadline first instead of the first arrival.
@@ -208,6 +236,15 @@ class DeadlineAware(Shedding):
 
     Raises:
         ValueError: Both `earliest_first` and `order` are given.
+
+    Examples:
+        >>> from foundation_lab import Backend, DeadlineAware, Simulation, Workload, timestamps
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1, discipline=DeadlineAware(needs=1))
+        >>> web = Workload(sim, "web", timestamps([0, 0, 0]), lambda: db.request(deadline=2.5))
+        >>> sim.run()
+        >>> sim.recording.frame("request.finished")["outcome"].sort().to_list()
+        ['ok', 'ok', 'rejected']
     """
 
     @converts_arguments

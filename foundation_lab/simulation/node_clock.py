@@ -34,6 +34,14 @@ class NodeClock:
         name: Name of the clock, usually that of its node.
         offset: Seconds by which the clock is fast from the beginning.
         drift: Seconds that the clock gains per second; more than -1.
+
+    Examples:
+        >>> from foundation_lab import NodeClock, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> clock = NodeClock(sim, "a", offset=5, drift=0.5)
+        >>> sim.run(until=10)
+        >>> clock.now, clock.monotonic
+        (20.0, 15.0)
     """
 
     kind: ClassVar[str] = "clock"

@@ -78,7 +78,17 @@ class QueueDiscipline(Protocol):
 
 
 class Fifo(deque["Waiter"]):
-    """First in, first out."""
+    """First in, first out.
+
+    Examples:
+        >>> from foundation_lab import Backend, Fifo, Simulation, Workload, timestamps
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1, discipline=Fifo())
+        >>> web = Workload(sim, "web", timestamps([0, 0.25, 0.5]), db.request)
+        >>> sim.run()
+        >>> sim.recording.frame(Backend.Served)["wait"].to_list()
+        [0.0, 0.75, 1.5]
+    """
 
     slots: Slots | None = None
 
@@ -106,6 +116,15 @@ class Lifo(Fifo):
     Args:
         longest: Maximum length of the queue, above which the oldest request is shed; unlimited by
             default.
+
+    Examples:
+        >>> from foundation_lab import Backend, Lifo, Simulation, Workload, timestamps
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1, discipline=Lifo())
+        >>> web = Workload(sim, "web", timestamps([0, 0.25, 0.5]), db.request)
+        >>> sim.run()
+        >>> sim.recording.frame(Backend.Served)["wait"].to_list()
+        [0.0, 0.5, 1.75]
     """
 
     @converts_arguments
@@ -138,6 +157,16 @@ class AdaptiveLifo(Lifo):
         threshold: Longest queue, including the next request, that is served first in, first out.
         longest: Maximum length of the queue, above which the oldest request is shed; unlimited by
             default.
+
+    Examples:
+        >>> from foundation_lab import AdaptiveLifo, Backend, Simulation, Workload, timestamps
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=10, discipline=AdaptiveLifo(threshold=2))
+        >>> web = Workload(sim, "web", timestamps([0, 1, 2, 3]), db.request)
+        >>> sim.run()
+        >>> served = sim.recording.frame(Backend.Served)
+        >>> (served["time"] - served["duration"]).to_list()  # the arrivals, in the order of service
+        [0.0, 3.0, 1.0, 2.0]
     """
 
     @converts_arguments
@@ -202,7 +231,17 @@ class Ranked:
 
 
 class Priority(Ranked):
-    """Smallest priority first; requests in service are not preempted."""
+    """Smallest priority first; requests in service are not preempted.
+
+    Examples:
+        >>> from foundation_lab import Backend, Priority, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1, discipline=Priority())
+        >>> first, batch, urgent = (sim.process(db.request(priority=p)) for p in (5, 9, 0))
+        >>> sim.run(until=2.5)
+        >>> batch.is_alive, urgent.is_alive
+        (True, False)
+    """
 
     def rank(self, ticket: Ticket) -> float:
         """Return the priority."""
@@ -210,7 +249,17 @@ class Priority(Ranked):
 
 
 class EarliestDeadline(Ranked):
-    """Earliest deadline first; requests without one come last."""
+    """Earliest deadline first; requests without one come last.
+
+    Examples:
+        >>> from foundation_lab import Backend, EarliestDeadline, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1, discipline=EarliestDeadline())
+        >>> first, patient, hurried = (sim.process(db.request(deadline=t)) for t in (9, 60, 2))
+        >>> sim.run(until=2.5)
+        >>> patient.is_alive, hurried.is_alive
+        (True, False)
+    """
 
     def rank(self, ticket: Ticket) -> float:
         """Return the deadline."""

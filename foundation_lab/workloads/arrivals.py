@@ -145,6 +145,12 @@ def constant_rate(rate: Positive) -> ConstantRate:
 
     Args:
         rate: Arrivals per second.
+
+    Examples:
+        >>> from foundation_lab import Simulation, constant_rate
+        >>> times = constant_rate(2).times(Simulation(seed=1).stream("web"), 0)
+        >>> [next(times) for _ in range(4)]
+        [0.5, 1.0, 1.5, 2.0]
     """
     return ConstantRate(float(positive("rate", rate)))
 
@@ -155,6 +161,12 @@ def poisson(rate: Positive) -> Poisson:
 
     Args:
         rate: Arrivals per second.
+
+    Examples:
+        >>> from foundation_lab import Simulation, poisson
+        >>> times = poisson(2).times(Simulation(seed=1).stream("web"), 0)
+        >>> [round(next(times), 1) for _ in range(6)]
+        [0.7, 0.7, 1.0, 1.4, 1.7, 1.7]
     """
     return Poisson(float(positive("rate", rate)))
 
@@ -176,6 +188,15 @@ def piecewise(
 
     Raises:
         ValueError: The table is empty or not in order, a rate is negative, or all rates are 0.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, piecewise
+        >>> sim = Simulation(seed=1)
+        >>> web = Workload(sim, "web", piecewise([(0, 1), (20, 10), (40, 1)]), lambda: None)
+        >>> sim.run(until=60)
+        >>> times = sim.recording.frame("request.started")["time"]
+        >>> [times.is_between(begin, begin + 20).sum() for begin in (0, 20, 40)]
+        [22, 193, 23]
     """
     times = [time for time, _ in table]
     rates = [rate for _, rate in table]
@@ -211,6 +232,12 @@ def timestamps(seconds: Sequence[Seconds], *, period: PositiveSeconds | None = N
     Args:
         seconds: Arrival times in seconds after the start, in any order.
         period: Seconds after which the arrivals begin again; by default they happen once.
+
+    Examples:
+        >>> from foundation_lab import Simulation, timestamps
+        >>> times = timestamps([1, 3], period=10).times(Simulation(seed=1).stream("web"), 0)
+        >>> [next(times) for _ in range(4)]
+        [1, 3, 11, 13]
     """
     wrong = [s for s in seconds if not (math.isfinite(s) and s >= 0)]
     if wrong:
@@ -237,6 +264,12 @@ def counts_per_interval(
         counts: Number of arrivals in each interval.
         interval: Length of all intervals in seconds, or a list with the length of each.
         starts: Start of each interval in seconds; by default each follows the one before.
+
+    Examples:
+        >>> from foundation_lab import Simulation, counts_per_interval
+        >>> times = counts_per_interval([3, 0, 1], 60).times(Simulation(seed=1).stream("web"), 0)
+        >>> [round(next(times), 1) for _ in range(4)]
+        [5.1, 29.1, 44.1, 148.0]
     """
     if isinstance(interval, Iterable):
         interval = given = lengths = tuple(interval)
@@ -292,6 +325,15 @@ def ramp(
 
     Raises:
         ValueError: A number is out of range, or both rates are 0.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, ramp
+        >>> sim = Simulation(seed=1)
+        >>> web = Workload(sim, "web", ramp(0, 10, duration=60), lambda: None)
+        >>> sim.run(until=60)
+        >>> times = sim.recording.frame("request.started")["time"]
+        >>> [times.is_between(begin, begin + 20).sum() for begin in (0, 20, 40)]
+        [35, 95, 163]
     """
     positive("start_rate", start_rate, zero=True)
     positive("end_rate", end_rate, zero=True)
@@ -315,6 +357,15 @@ def staircase(
 
     Raises:
         ValueError: A number is out of range, or all rates are 0.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, staircase
+        >>> sim = Simulation(seed=1)
+        >>> web = Workload(sim, "web", staircase([1, 5, 10], interval=20), lambda: None)
+        >>> sim.run(until=60)
+        >>> times = sim.recording.frame("request.started")["time"]
+        >>> [times.is_between(begin, begin + 20).sum() for begin in (0, 20, 40)]
+        [22, 92, 200]
     """
     positive("interval", interval)
     positive("hold", hold, zero=True, infinity=True)
@@ -339,6 +390,15 @@ def spikes(
 
     Raises:
         ValueError: A number is out of range, or two spikes overlap.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, spikes
+        >>> sim = Simulation(seed=1)
+        >>> web = Workload(sim, "web", spikes(1, peaks=[(20, 20, 10)]), lambda: None)
+        >>> sim.run(until=60)
+        >>> times = sim.recording.frame("request.started")["time"]
+        >>> [times.is_between(begin, begin + 20).sum() for begin in (0, 20, 40)]
+        [22, 193, 23]
     """
     table = [(0.0, rate)]
     for begin, length, peak in peaks:
@@ -375,6 +435,15 @@ def sinusoidal(
 
     Raises:
         ValueError: A number is out of range.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, sinusoidal
+        >>> sim = Simulation(seed=1)
+        >>> web = Workload(sim, "web", sinusoidal(5, amplitude=5, period=60), lambda: None)
+        >>> sim.run(until=60)
+        >>> times = sim.recording.frame("request.started")["time"]
+        >>> [times.is_between(begin, begin + 30).sum() for begin in (0, 30)]
+        [251, 54]
     """
     positive("mean_rate", mean_rate)
     positive("period", period)
@@ -410,6 +479,15 @@ def diurnal(
 
     Raises:
         ValueError: A number is out of range.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, diurnal
+        >>> sim = Simulation(seed=1)
+        >>> web = Workload(sim, "web", diurnal(low=0.001, high=0.01), lambda: None)
+        >>> sim.run(until="24h")
+        >>> hours = sim.recording.frame("request.started")["time"] / 3600
+        >>> [hours.is_between(begin, begin + 4).sum() for begin in (0, 12)]  # night, afternoon
+        [16, 150]
     """
     positive("period", period)
     if positive("low", low, zero=True) > positive("high", high):

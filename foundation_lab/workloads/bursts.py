@@ -102,6 +102,15 @@ def on_off(rate: Positive, on: PositiveDuration, off: PositiveDuration) -> Switc
 
     Raises:
         ValueError: A number is out of range.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, constant, on_off
+        >>> sim = Simulation(seed=1)
+        >>> web = Workload(sim, "web", on_off(5, on=constant(20), off=constant(20)), lambda: None)
+        >>> sim.run(until=60)
+        >>> times = sim.recording.frame("request.started")["time"]
+        >>> [times.is_between(begin, begin + 20).sum() for begin in (0, 20, 40)]
+        [94, 0, 103]
     """
     return switching([positive("rate", rate), 0.0], [_stay("on", on), _stay("off", off)])
 
@@ -116,6 +125,16 @@ def switching(rates: NonEmpty[NotNegative], stays: NonEmpty[PositiveDuration]) -
 
     Raises:
         ValueError: A number is out of range, or there are not as many stays as rates.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, constant, switching
+        >>> sim = Simulation(seed=1)
+        >>> arrivals = switching([1, 10], stays=[constant(40), constant(20)])
+        >>> web = Workload(sim, "web", arrivals, lambda: None)
+        >>> sim.run(until=60)
+        >>> times = sim.recording.frame("request.started")["time"]
+        >>> [times.is_between(begin, begin + 20).sum() for begin in (0, 20, 40)]
+        [14, 26, 203]
     """
     if len(rates) != len(stays):
         message = f"{len(stays)} stays for {len(rates)} rates; give one each"
@@ -150,6 +169,8 @@ def bootstrap_arrivals(
 ) -> Bootstrap:
     """Return arrivals whose gaps are drawn from a sample.
 
+    Blocks of neighbouring gaps preserve the bursts of the sample.
+
     Args:
         gaps: Seconds between successive arrivals, in order.
         times: Two or more arrival times in order, instead of `gaps`.
@@ -158,6 +179,12 @@ def bootstrap_arrivals(
     Raises:
         ValueError: Not exactly one sample is given; it is empty, contains a negative gap or only
             gaps of 0; or the block is longer than the sample.
+
+    Examples:
+        >>> from foundation_lab import Simulation, bootstrap_arrivals
+        >>> times = bootstrap_arrivals(gaps=[1, 1, 10]).times(Simulation(seed=1).stream("web"), 0)
+        >>> [next(times) for _ in range(6)]
+        [10.0, 11.0, 12.0, 13.0, 14.0, 15.0]
     """
     if (gaps is None) == (times is None):
         message = "give gaps, or times; one of both"

@@ -54,6 +54,8 @@ class ClosedLoop(Sender):
     number of users falls, the newest leave first: at once if they are thinking, otherwise after the
     response.
 
+    A user whose think time ends at the instant of the change sends no further request.
+
     Args:
         sim: The simulation.
         name: Name of the workload: `client` in the events.
@@ -66,6 +68,15 @@ class ClosedLoop(Sender):
 
     Raises:
         ValueError: A workload of this name exists, or a number is out of range.
+
+    Examples:
+        >>> from foundation_lab import Backend, ClosedLoop, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1, concurrency=5)
+        >>> users = ClosedLoop(sim, "users", users=5, think_time=4, call=db.request)
+        >>> sim.run(until=100)
+        >>> users.finished  # 5 / (1 + 4) per second
+        100
     """
 
     @converts_arguments
@@ -128,6 +139,8 @@ class ClosedLoop(Sender):
     @converts_arguments
     def ramp_to(self, users: int, seconds: Seconds) -> None:
         """Change the number of users evenly within some seconds, and cancel remaining stages.
+
+        Users join or leave one at a time, the last one at the end.
 
         Raises:
             ValueError: A number is out of range.

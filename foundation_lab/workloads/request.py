@@ -50,6 +50,13 @@ def request(sim: Simulation, client: str, call: Callable[[], Any]) -> Generator[
 
     Returns:
         ``ok``, ``error``, ``timeout``, ``rejected`` or ``cancelled``.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1, error_rate=1)
+        >>> sim.run(sim.process(request(sim, "web", db.request)))
+        'error'
     """
     telemetry = sim.telemetry
     own = telemetry.new_id() if telemetry.running.context.correlation_id is None else None

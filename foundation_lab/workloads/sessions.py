@@ -38,6 +38,9 @@ class Sessions(Workload):
     after the same think time. The steps and think times of a user are drawn on arrival, so they do
     not depend on the outcomes of requests.
 
+    Without `max_failures` and after 100 failures, a think time below 1 % of its mean is drawn
+    again.
+
     Args:
         sim: The simulation.
         name: Name of the workload: `client` in the events.
@@ -52,6 +55,16 @@ class Sessions(Workload):
     Raises:
         ValueError: A workload of this name exists, there are no steps, or `max_failures` is not a
             whole number from 1.
+
+    Examples:
+        >>> from foundation_lab import Backend, Sessions, Simulation, timestamps
+        >>> sim = Simulation(seed=1)
+        >>> shop = Backend(sim, "shop", service_time=1)
+        >>> steps = [("home", shop.request), ("cart", shop.request)]
+        >>> visitors = Sessions(sim, "visitors", timestamps([0]), steps, think_time=5)
+        >>> sim.run()
+        >>> sim.recording.frame("workload.session_step").select("time", "page").rows()
+        [(0.0, 'home'), (6.0, 'cart')]
     """
 
     @converts_arguments
@@ -216,6 +229,17 @@ class PageGraph:
     Raises:
         ValueError: A page does not exist, a probability is out of range, or users can never leave a
             page.
+
+    Examples:
+        >>> from foundation_lab import Backend, PageGraph, Sessions, Simulation, timestamps
+        >>> sim = Simulation(seed=1)
+        >>> shop = Backend(sim, "shop", service_time=0.05)
+        >>> pages = {"home": shop.request, "search": shop.request, "cart": shop.request}
+        >>> graph = PageGraph(pages, {"home": {"search": 0.8}, "search": {"cart": 0.5}})
+        >>> visitors = Sessions(sim, "visitors", timestamps(range(100)), graph)
+        >>> sim.run()
+        >>> sim.recording.frame("workload.session_step")["page"].value_counts(sort=True).rows()
+        [('home', 100), ('search', 82), ('cart', 35)]
     """
 
     @converts_arguments

@@ -78,6 +78,15 @@ class TraceReplay(Workload):
     Raises:
         ValueError: A workload of this name exists, there are no rows, a time is not a number or is
             before the origin, or a number is out of range.
+
+    Examples:
+        >>> from foundation_lab import Simulation, TraceReplay
+        >>> sim = Simulation(seed=1)
+        >>> rows = [{"time": 1700.0, "seconds": 0.5}, {"time": 1703.0, "seconds": 2.0}]
+        >>> trace = TraceReplay(sim, "trace", rows, lambda row: sim.sleep(row["seconds"]), speed=2)
+        >>> sim.run()
+        >>> sim.recording.frame("request.finished").select("time", "duration").rows()
+        [(0.5, 0.5), (3.5, 2.0)]
     """
 
     @converts_arguments
@@ -150,6 +159,15 @@ def from_recording(
 
     Raises:
         ValueError: A request is before the origin.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, from_recording, timestamps
+        >>> sim = Simulation(seed=1)
+        >>> web = Workload(sim, "web", timestamps([1, 4]), lambda: None)
+        >>> sim.run()
+        >>> arrivals = from_recording(sim.recording.frame("request.started"), client="web")
+        >>> list(arrivals.times(sim.stream("again"), 0))
+        [1.0, 4.0]
     """
     own = (row for row in _rows(rows) if client is None or row["client"] == client)
     return timestamps([row["time"] - origin for row in own])

@@ -54,6 +54,15 @@ class Workload(Sender):
         ValueError: A workload of this name exists (they would share their random stream), or
             `max_in_flight` is not a whole number from 1.
         TypeError: `arrivals` or `call` has the wrong type.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation, Workload, constant_rate
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1.5)  # too slow for one request per second
+        >>> web = Workload(sim, "web", constant_rate(1), db.request)
+        >>> sim.run(until=6)
+        >>> sim.recording.frame("request.finished")["duration"].to_list(), web.in_flight
+        ([1.5, 2.0, 2.5], 2)
     """
 
     @converts_arguments
@@ -101,8 +110,20 @@ class Workload(Sender):
         The rest of the current gap is rescaled, so a Poisson process stays one, with the new rate.
         An arrival that is due at this very instant still happens.
 
+        The random numbers stay the same, and other workloads are unaffected. If the rate varies
+        over time, its curve runs faster, too. After a pause, the rest of the gap continues.
+
         Raises:
             ValueError: The factor is negative or not finite.
+
+        Examples:
+            >>> from foundation_lab import Simulation, Workload, constant_rate
+            >>> sim = Simulation(seed=1)
+            >>> web = Workload(sim, "web", constant_rate(1), lambda: None)
+            >>> timer = sim.call_at(2.5, lambda: web.change_load(2))
+            >>> sim.run(until=4)
+            >>> sim.recording.frame("request.started")["time"].to_list()
+            [1.0, 2.0, 2.75, 3.25, 3.75]
         """
         self._repace(factor=load_factor(factor))
 
@@ -259,6 +280,17 @@ class PacedUsers(Workload):
 
     Raises:
         ValueError: A workload of this name exists, or `connections` is not a whole number from 1.
+
+    Examples:
+        >>> from foundation_lab import Backend, PacedUsers, Simulation, constant_rate
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1.5)
+        >>> load = PacedUsers(sim, "load", 1, constant_rate(1), db.request)
+        >>> sim.run(until=6)
+        >>> sim.recording.frame("request.finished")["duration"].to_list()
+        [1.5, 2.0, 2.5]
+        >>> sim.recording.frame("request.delayed")["delay"].to_list()
+        [0.5, 1.0, 1.5]
     """
 
     @converts_arguments

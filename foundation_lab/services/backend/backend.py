@@ -1,8 +1,4 @@
-"""A backend: a service with limited concurrency and a queue of requests.
-
-With Poisson arrivals and exponential service times it is an M/M/c queue. The queue discipline
-determines the order of the queue and the requests that are dropped from it.
-"""
+"""A backend: a service with limited concurrency and a queue of requests."""
 
 from __future__ import annotations
 
@@ -102,6 +98,15 @@ class Responder(Service):
 class Backend(Responder):
     """Serves up to `concurrency` requests at a time and queues the others.
 
+    - A request that finds a free slot and an empty queue is served at once. Only a discipline with
+      deadlines may still reject it.
+    - Checks at arrival, in order: the backend is down or in an outage (`ServiceDown`), the queue is
+      full (`QueueFull`), the discipline rejects the request (`LoadShed`).
+    - However a request ends, the next one gets its slot at that instant.
+    - With ``abandoned="served"``, an abandoned request counts in `ghosts`, and in `waiting` or
+      `serving`. It emits ``backend.served`` with its correlation id; an error is discarded.
+    - Random streams: ``backend.<name>.service_time`` and ``backend.<name>.errors``.
+
     Args:
         sim: The simulation.
         name: Name of the backend; `service_id` in its events.
@@ -117,6 +122,15 @@ class Backend(Responder):
             cancellation reached the server. ``served``: the server does not notice and completes
             the request; each request then runs in its own process.
         health_interval: Seconds between health checks; by default there are none.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=2, concurrency=2)
+        >>> requests = [sim.process(db.request()) for _ in range(5)]
+        >>> sim.run()
+        >>> sim.recording.frame(Backend.Served)["wait"].to_list()
+        [0.0, 0.0, 2.0, 2.0, 4.0]
     """
 
     kind: ClassVar[str] = "backend"
@@ -264,7 +278,10 @@ class Backend(Responder):
 
     @converts_arguments
     def resize(self, concurrency: int) -> None:
-        """Change the maximum number of requests served at the same time; none is interrupted."""
+        """Change the maximum number of requests served at the same time; none is interrupted.
+
+        Added slots serve the queue at once. Removed slots finish their work first.
+        """
         self._capacity = whole("concurrency", concurrency)
         self.fault_changed()
 
@@ -340,9 +357,18 @@ class Backend(Responder):
 class WarmUp(msgspec.Struct, frozen=True):
     """Slowdown of a service after its start.
 
+    A request gets the factor of the time at which its service begins. A restart begins the warm-up
+    again; an outage does not.
+
     Attributes:
         seconds: Duration of the warm-up in seconds.
         factor: Factor on service times at the start; it decreases linearly to 1.
+
+    Examples:
+        >>> from foundation_lab import WarmUp
+        >>> warm_up = WarmUp(seconds=60, factor=5)  # Backend(..., warm_up=warm_up)
+        >>> [warm_up.factor_at(age) for age in (0, 30, 60)]
+        [5.0, 3.0, 1.0]
     """
 
     seconds: Seconds

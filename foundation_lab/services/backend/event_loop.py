@@ -1,9 +1,4 @@
-"""An event loop: all requests share one thread, or a few.
-
-A request is a sequence of steps. A computation (`Cpu`) occupies a thread until it ends; during a
-wait (`Io`) the thread is free for other requests. So one long computation delays all requests, and
-a request with three computations queues three times.
-"""
+"""An event loop: all requests share one thread, or a few."""
 
 from __future__ import annotations
 
@@ -58,6 +53,14 @@ class EventLoop(Responder):
     Computations run in the order in which they became ready. One that has started runs to its end
     even if its caller gives up, unless the event loop itself goes down.
 
+    An `Io` step begins at once, and ends at once if its caller gives up.
+
+    - Other requests may run between two `Cpu` steps, as with an ``await`` that yields.
+    - A slow-down affects the `Cpu` and `Io` steps that begin during it.
+    - In a `ReplicaSet`, the utilisation is the share of computing threads, and the queue consists
+      of the ready steps.
+    - Random streams: ``event_loop.<name>.cpu``, ``.io``, ``.steps`` and ``.errors``.
+
     Args:
         sim: The simulation.
         name: Name of the event loop; `service_id` in its events.
@@ -70,6 +73,16 @@ class EventLoop(Responder):
             `slow_callback_duration`.
         error_rate: Probability from 0 to 1 that a request fails after it was served.
         health_interval: Seconds between health checks; by default there are none.
+
+    Examples:
+        >>> from foundation_lab import Cpu, EventLoop, Io, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> node = EventLoop(sim, "node", steps=[Cpu(0.25), Io(1)])
+        >>> blocker = sim.process(node.request(steps=[Cpu(5)]))
+        >>> victim = sim.process(node.request())
+        >>> sim.run()
+        >>> sim.recording.frame(EventLoop.Served).select("lag", "duration").rows()
+        [(0.0, 5.0), (5.0, 6.25)]
     """
 
     kind: ClassVar[str] = "event_loop"
@@ -300,13 +313,33 @@ class Step(msgspec.Struct, frozen=True):
 
 
 class Cpu(Step, frozen=True):
-    """A computation, which occupies a thread until it ends."""
+    """A computation, which occupies a thread until it ends.
+
+    Examples:
+        >>> from foundation_lab import Cpu, EventLoop, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> node = EventLoop(sim, "node", steps=[Cpu(1)])  # seconds, or a distribution
+        >>> requests = [sim.process(node.request()) for _ in range(3)]
+        >>> sim.run()
+        >>> sim.now  # one after the other
+        3.0
+    """
 
     stage: ClassVar[str] = "cpu"
 
 
 class Io(Step, frozen=True):
-    """A wait, such as for a database, during which the thread is free."""
+    """A wait, such as for a database, during which the thread is free.
+
+    Examples:
+        >>> from foundation_lab import EventLoop, Io, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> node = EventLoop(sim, "node", steps=[Io(1)])  # seconds, or a distribution
+        >>> requests = [sim.process(node.request()) for _ in range(3)]
+        >>> sim.run()
+        >>> sim.now  # all at the same time
+        1.0
+    """
 
     stage: ClassVar[str] = "io"
 

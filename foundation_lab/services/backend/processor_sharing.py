@@ -1,9 +1,4 @@
-"""Processor sharing: a backend whose requests run at the same time and share its cores equally.
-
-This models a web server with one thread per request on a busy machine: requests do not queue, but
-each additional one slows down the others. With Poisson arrivals and one core it is an M/G/1-PS
-queue.
-"""
+"""Processor sharing: a backend whose requests run at the same time and share its cores equally."""
 
 from __future__ import annotations
 
@@ -44,6 +39,15 @@ class ProcessorSharing(Backend):
     share. The events are those of `Backend`; their `service_time` is the actual time in service,
     including the slowdown.
 
+    - The pace of all requests changes at the instant when one arrives or leaves, and when a
+      slow-down begins or ends.
+    - Requests with the same remaining work end at the same instant, in the order of their start.
+    - Without `concurrency` there is no queue, and a `discipline` only rejects requests.
+    - Time in the queue is not work. A warm-up multiplies the work.
+    - There are no time slices: one timer covers the next completion, and a change costs O(log n).
+      The method is the virtual time of fair queueing (Parekh and Gallager, IEEE/ACM Transactions on
+      Networking 1 (3), 1993).
+
     Args:
         sim: The simulation.
         name: Name of the backend; `service_id` in its events. Unique among all backends.
@@ -60,6 +64,15 @@ class ProcessorSharing(Backend):
         abandoned: Treatment of a request whose caller gives up: ``dropped`` at once, or ``served``
             to the end.
         health_interval: Seconds between health checks; by default there are none.
+
+    Examples:
+        >>> from foundation_lab import ProcessorSharing, Simulation, Workload, timestamps
+        >>> sim = Simulation(seed=1)
+        >>> web = ProcessorSharing(sim, "web", service_time=2, cores=1)
+        >>> clients = Workload(sim, "clients", timestamps([0, 1]), web.request)
+        >>> sim.run()  # from 1 s to 3 s, both requests run at half the pace
+        >>> sim.recording.frame("backend.served").select("time", "service_time").rows()
+        [(3.0, 3.0), (4.0, 3.0)]
     """
 
     possible_faults: ClassVar[tuple[type[Fault], ...]] = (

@@ -1,20 +1,8 @@
 """A circuit breaker: rejects calls after too many failures and probes for recovery later.
 
-```
-          too many failures                 reset_timeout expires
-closed ───────────────────────► open ─────────────────────────────► half_open
-   ▲                             ▲                                     │  │
-   │                             └──── probes fail or take too long ───┘  │
-   └──────────────────────── enough probes succeed ───────────────────────┘
-```
-
 `state_machine` implements the states, including the manual ones, and the evaluation of probes.
-`windows` determines when a breaker opens, `break_duration` how long it stays open.
-
-The state changes before any event is emitted, including the event of the call's end. By default a
-timer makes the breaker half-open at exactly ``opened + reset_timeout``, even without calls. A call
-at that very instant is a probe, even if it runs before the timer. A call that was admitted before
-the last state change does not affect the state when it ends.
+`opening` determines when a breaker opens, and how long it stays open. The state changes before any
+event is emitted, including the event of the call's end.
 """
 
 from __future__ import annotations
@@ -50,8 +38,17 @@ if TYPE_CHECKING:
 class CircuitBreaker(Service):
     """Rejects calls to a service that keeps failing.
 
-    ``CircuitBreaker(sim, "db", **breaker_presets.resilience4j())`` uses the defaults of another
-    library.
+    - The breaker counts a call when it ends, and then decides whether to open. Time alone never
+      opens it. A slow failure counts as both slow and failed.
+    - A call counts only if the state has not changed since its admission. A late result emits its
+      success or failure, but no ``slow_call``, and it returns no permit of a probe.
+    - The breaker is half-open at exactly ``opened + reset_timeout``; a call at that instant is a
+      probe. Calls beyond the probes are rejected with ``retry_after=None``.
+    - The rule ``rate`` decides when ``min(minimum_calls, half_open_calls)`` probes have ended.
+    - A backoff as `reset_timeout` counts consecutive openings, also those by `half_open_max_wait`.
+      It starts again when the breaker closes or is set to a manual state. A function as
+      `reset_timeout` must return a finite number from 0, or a `ValueError` is raised.
+    - A breaker that is down rejects calls with the state ``down``. It restarts closed.
 
     Args:
         sim: The simulation.
@@ -79,6 +76,16 @@ class CircuitBreaker(Service):
         ignore: Errors that do not count as failures, even if `failure_on` includes them.
         call_timeout: Timeout of a call in seconds; the call then fails with `TimedOut`.
         health_interval: Seconds between health checks; by default there are none.
+
+    Examples:
+        >>> from foundation_lab import Backend, CircuitBreaker, Simulation, Workload, constant_rate
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=0, error_rate=1)
+        >>> breaker = CircuitBreaker(sim, "db", failure_threshold=2, reset_timeout=10)
+        >>> web = Workload(sim, "web", constant_rate(1), lambda: breaker.call(db.request))
+        >>> sim.run(until=13)  # the probe at 12 s fails
+        >>> sim.recording.frame(CircuitBreaker.StateChange).select("time", "to").rows()
+        [(2.0, 'open'), (12.0, 'half_open'), (12.0, 'open')]
     """
 
     kind: ClassVar[str] = "circuit_breaker"
@@ -207,6 +214,8 @@ class CircuitBreaker(Service):
 
     def trip(self, reason: str = "tripped by hand") -> None:
         """Open the breaker now and restart its reset timeout.
+
+        A breaker that is open already emits no ``state_change``.
 
         Raises:
             ServiceDown: The breaker itself is down.

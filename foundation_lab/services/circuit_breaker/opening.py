@@ -172,6 +172,8 @@ class RateWindow(ABC):
 class CountWindow(RateWindow):
     """Opens the breaker if the failure rate or slow-call rate of the last `size` calls is too high.
 
+    A rate is reached at ``>=``. Giving one window to two breakers is a `ValueError`.
+
     Args:
         size: Number of calls in the window.
         failure_rate: Share of failed calls, above 0 and up to 1, that opens the breaker.
@@ -179,6 +181,17 @@ class CountWindow(RateWindow):
             `slow_call_duration`.
         minimum_calls: Minimum number of calls in the window for the breaker to open; by default,
             and at most, `size`.
+
+    Examples:
+        >>> from foundation_lab import Backend, CircuitBreaker, CountWindow, Simulation, Workload
+        >>> from foundation_lab import constant_rate
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=0, error_rate=1)
+        >>> breaker = CircuitBreaker(sim, "db", counting=CountWindow(20, failure_rate=0.5))
+        >>> web = Workload(sim, "web", constant_rate(1), lambda: breaker.call(db.request))
+        >>> sim.run(until=30)  # it waits for 20 calls
+        >>> sim.recording.frame(CircuitBreaker.StateChange).select("time", "to").rows()
+        [(20.0, 'open')]
     """
 
     @converts_arguments
@@ -204,12 +217,25 @@ class TimeWindow(RateWindow):
 
     The window slides continuously: a call that ended at time t counts while now < t + `seconds`.
 
+    A rate is reached at ``>=``. Giving one window to two breakers is a `ValueError`.
+
     Args:
         seconds: Length of the window in seconds.
         failure_rate: Share of failed calls, above 0 and up to 1, that opens the breaker.
         slow_rate: Share of slow calls, above 0 and up to 1, that opens the breaker; needs
             `slow_call_duration`.
         minimum_calls: Minimum number of calls in the window for the breaker to open.
+
+    Examples:
+        >>> from foundation_lab import Backend, CircuitBreaker, Simulation, TimeWindow, Workload
+        >>> from foundation_lab import constant_rate
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=0, error_rate=1)
+        >>> breaker = CircuitBreaker(sim, "db", counting=TimeWindow(5, minimum_calls=10))
+        >>> web = Workload(sim, "web", constant_rate(1), lambda: breaker.call(db.request))
+        >>> sim.run(until=60)
+        >>> breaker.status  # every call fails, but there are never 10 calls in 5 s
+        'closed'
     """
 
     @converts_arguments
@@ -267,13 +293,12 @@ def retry_after_or(otherwise: Seconds, *, cap: Seconds = math.inf) -> BreakDurat
             breaker.
         cap: Upper limit in seconds for ``retry_after``; `otherwise` is not limited.
 
-    Example:
-        >>> from foundation_lab.errors import RateLimited
-        >>> duration = retry_after_or(30.0, cap=60.0)
-        >>> duration(Opening(1, RateLimited("slow down", 7.0)))
-        7.0
-        >>> duration(Opening(1, RateLimited("slow down", 900.0)))
-        60.0
+    Examples:
+        >>> from foundation_lab import RateLimited, retry_after_or
+        >>> from foundation_lab.services import Opening
+        >>> duration = retry_after_or(30.0, cap=60.0)  # CircuitBreaker(..., reset_timeout=duration)
+        >>> [duration(Opening(1, RateLimited("slow down", wait))) for wait in (7.0, 900.0)]
+        [7.0, 60.0]
         >>> duration(Opening(1))
         30.0
     """

@@ -25,6 +25,12 @@ def resilience4j() -> dict[str, Any]:
 
     Source: https://resilience4j.readme.io/docs/circuitbreaker, "Create and configure a
     CircuitBreaker".
+
+    Examples:
+        >>> from foundation_lab import CircuitBreaker, Simulation, breaker_presets
+        >>> sim = Simulation(seed=1)
+        >>> CircuitBreaker(sim, "db", **breaker_presets.resilience4j()).status
+        'closed'
     """
     return {
         "counting": CountWindow(100, failure_rate=0.5, slow_rate=1.0, minimum_calls=100),
@@ -45,6 +51,14 @@ def polly() -> dict[str, Any]:
     Source: https://www.pollydocs.org/strategies/circuit-breaker, "Defaults". Two differences:
     Polly's window drops old calls in steps, while this one slides continuously; and Polly opens
     only on a failure, while here a success that completes the minimum can also open the breaker.
+
+    Examples:
+        >>> from foundation_lab import CircuitBreaker, Simulation, breaker_presets
+        >>> sim = Simulation(seed=1)
+        >>> breaker = CircuitBreaker(sim, "db", **breaker_presets.polly() | {"reset_timeout": 10})
+        >>> breaker.trip()
+        >>> breaker.retry_after
+        10.0
     """
     return {
         "counting": TimeWindow(30.0, failure_rate=0.1, minimum_calls=100),
@@ -64,6 +78,14 @@ def finagle() -> dict[str, Any]:
     documentation of its ``Backoff.equalJittered``. Two differences: Finagle draws each break after
     the first at random between the previous break and the value used here, and it also marks a node
     as dead if its success rate is below 80 %.
+
+    Examples:
+        >>> from foundation_lab import CircuitBreaker, Simulation, breaker_presets
+        >>> sim = Simulation(seed=1)
+        >>> breaker = CircuitBreaker(sim, "db", **breaker_presets.finagle())
+        >>> breaker.trip()
+        >>> breaker.retry_after
+        5.0
     """
     return {
         "failure_threshold": 5,

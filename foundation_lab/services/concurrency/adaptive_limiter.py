@@ -1,11 +1,7 @@
 """Adaptive limiter: a bulkhead that adapts its number of slots to the latency of calls.
 
-The algorithms that compute the limit are in limits.py.
-
-A successful call is a sample. A call that is rejected or times out is a sample marked as dropped.
-Other failures and interrupts say nothing about the load and are ignored, as are calls that take no
-time. This follows the ``SimpleLimiter`` of Netflix's concurrency-limits, with an optional wait as
-in its ``BlockingLimiter``, first in, first out.
+The algorithms that compute the limit are in limits.py. The limiter follows the ``SimpleLimiter`` of
+Netflix's concurrency-limits, with an optional wait as in its ``BlockingLimiter``.
 """
 
 from __future__ import annotations
@@ -36,6 +32,13 @@ _DROPS: Final = ("timeout", "rejected")
 class AdaptiveLimiter(CallLimiter):
     """Limits concurrent calls, and adapts the limit to latency, rejections and timeouts.
 
+    - A successful call is a sample: its latency, and the number of calls in flight when it began,
+      including itself. A timeout or a rejection is a sample marked as dropped.
+    - Other failures, interrupts and calls that take no time give no sample.
+    - Algorithms keep the limit as a fraction; the limiter uses it rounded down, and at least 1.
+    - If the limit falls below the number of calls in flight, these calls continue.
+    - When the limiter goes down, waiting calls get `ServiceDown`. Calls in progress continue.
+
     Args:
         sim: The simulation.
         name: Name of the limiter, `service_id` in its events.
@@ -47,6 +50,17 @@ class AdaptiveLimiter(CallLimiter):
         drop_on: Errors that count as drops, including their subclasses; by default timeouts, also
             those of outer time limits, and rejections. In Python: exception types, or a predicate
             on the exception.
+
+    Examples:
+        >>> from foundation_lab import AdaptiveLimiter, Backend, Simulation, VegasLimit, Workload
+        >>> from foundation_lab import constant_rate
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=0.5, concurrency=10)  # serves 20 per second
+        >>> limiter = AdaptiveLimiter(sim, "db", lambda: VegasLimit(5))
+        >>> web = Workload(sim, "web", constant_rate(40), lambda: limiter.call(db.request))
+        >>> sim.run(until=10)
+        >>> limiter.limit  # the 10 slots and a short queue
+        13
     """
 
     kind: ClassVar[str] = "adaptive_limiter"

@@ -91,12 +91,26 @@ class CallLimiter(Service, ABC):
 class Bulkhead(CallLimiter):
     """Limits the number of concurrent calls.
 
+    No call takes a slot while others wait. When the bulkhead goes down, waiting calls get
+    `ServiceDown`; calls in progress continue and keep their slots, even after a restart. The
+    bulkhead is degraded while all slots are in use. It draws no random numbers.
+
     Args:
         sim: The simulation.
         name: Name of the bulkhead, `service_id` in its events.
         max_concurrent: Maximum number of concurrent calls.
         max_wait: Maximum wait for a slot in seconds, first in, first out; 0 rejects a call at once
             if no slot is free, null (``None``) sets no limit.
+
+    Examples:
+        >>> from foundation_lab import Bulkhead, Simulation, Workload, timestamps
+        >>> sim = Simulation(seed=1)
+        >>> reports = Bulkhead(sim, "reports", max_concurrent=2, max_wait=4)
+        >>> arrivals = timestamps([0] * 5)
+        >>> web = Workload(sim, "web", arrivals, lambda: reports.call(lambda: sim.sleep(3)))
+        >>> sim.run()
+        >>> sim.recording.frame("request.finished").select("time", "outcome").rows()
+        [(3.0, 'ok'), (3.0, 'ok'), (4.0, 'rejected'), (6.0, 'ok'), (6.0, 'ok')]
     """
 
     kind: ClassVar[str] = "bulkhead"

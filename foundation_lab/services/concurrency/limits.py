@@ -62,12 +62,21 @@ class AIMDLimit:
 
     The limit grows only if at least half of it was in use.
 
+    After a drop it is ``int(limit * backoff)``.
+
     Args:
         initial: Initial limit.
         least: Smallest limit.
         most: Largest limit.
         backoff: Factor for the limit after a drop, from 0.5 up to, but not including, 1.
         timeout: Latency in seconds above which a call counts as a drop.
+
+    Examples:
+        >>> from foundation_lab import AIMDLimit, Simulation
+        >>> limit = AIMDLimit(100, backoff=0.9)  # AdaptiveLimiter(sim, "db", AIMDLimit)
+        >>> limit.sample(0, rtt=0.1, in_flight=80, stream=Simulation().stream("db"), dropped=True)
+        >>> limit.limit
+        90
     """
 
     @converts_arguments
@@ -123,12 +132,23 @@ class VegasLimit:
     The shortest latency is measured again after ``probe_multiplier * limit * u`` calls, where u is
     drawn between 0.5 and 1 each time. A call with a new shortest latency does not change the limit.
 
+    The first u is drawn from the limiter's stream at the first call; Netflix draws it at
+    construction.
+
     Args:
         initial: Initial limit.
         most: Largest limit.
         smoothing: Weight of the new limit in the average of the old and the new one.
         probe_multiplier: Maximum number of calls, as a multiple of the limit, between two
             measurements of the shortest latency.
+
+    Examples:
+        >>> from foundation_lab import Simulation, VegasLimit
+        >>> limit, stream = VegasLimit(20), Simulation().stream("db")
+        >>> for now in (0, 1):  # the latency does not grow, so there is no queue
+        ...     limit.sample(now, rtt=0.1, in_flight=20, stream=stream, dropped=False)
+        >>> limit.limit
+        26
     """
 
     @converts_arguments
@@ -203,6 +223,9 @@ class Gradient2Limit:
     after a long overload, it is also reduced by 5 %. The limit does not change if less than half of
     it was in use. Drops have no effect.
 
+    Each call has the weight ``2 / (long_window + 1)`` in the average; the first ten have equal
+    weights. Smoothing gives ``old * (1 - smoothing) + new * smoothing``.
+
     Args:
         initial: Initial limit.
         least: Smallest limit.
@@ -212,6 +235,13 @@ class Gradient2Limit:
         tolerance: Ratio of latency to its long-term average above which the limit shrinks; 1 or
             more.
         long_window: Number of calls in the long-term average of the latency.
+
+    Examples:
+        >>> from foundation_lab import Gradient2Limit, Simulation
+        >>> limit, stream = Gradient2Limit(20, smoothing=1.0), Simulation().stream("db")
+        >>> limit.sample(0, rtt=0.1, in_flight=20, stream=stream, dropped=False)
+        >>> limit.limit  # a stable latency adds queue_size
+        24
     """
 
     @converts_arguments
@@ -323,6 +353,14 @@ class WindowedLimit:
         size: Minimum number of calls in a window.
         least_rtt: Latency in seconds below which calls are ignored.
         percentile: Percentile of the latency for the sample, between 0 and 1; the mean by default.
+
+    Examples:
+        >>> from foundation_lab import AIMDLimit, Simulation, WindowedLimit
+        >>> limit, stream = WindowedLimit(AIMDLimit(100)), Simulation().stream("db")
+        >>> for k in range(30):  # 30 drops in 1.5 s reduce the limit only once
+        ...     limit.sample(k / 20, rtt=0.1, in_flight=80, stream=stream, dropped=True)
+        >>> limit.limit
+        90
     """
 
     @converts_arguments

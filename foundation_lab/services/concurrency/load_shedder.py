@@ -1,8 +1,4 @@
-"""Load shedder: limits concurrent calls, and sheds calls that cannot be served in time.
-
-Unlike a `Bulkhead`, it also decides which calls are served: in which order, which may join a long
-queue, and which are removed from the queue before any work is done for them.
-"""
+"""Load shedder: limits concurrent calls, and sheds calls that cannot be served in time."""
 
 from __future__ import annotations
 
@@ -45,6 +41,15 @@ def refusal(
 class LoadShedder(Service):
     """Limits the number of concurrent calls, and sheds calls that cannot be served in time.
 
+    Checks at arrival, in order, with the `reason` of the rejection:
+
+    1. ``down``: the shedder is down. The call gets `ServiceDown`, in the other cases `LoadShed`.
+    2. ``full``: no slot is free, and `max_waiting` calls wait.
+    3. ``priority``: no slot is free, and the threshold of the call's priority is reached.
+    4. ``deadline``: the discipline rejects the call.
+
+    The shedder draws no random numbers.
+
     Args:
         sim: The simulation.
         name: Name of the load shedder, `service_id` in its events.
@@ -53,6 +58,17 @@ class LoadShedder(Service):
         discipline: Order of the queue and the calls that it sheds; by default first in, first out.
         thresholds: For each priority, the queue length from which new calls of this priority, and
             of all less urgent ones, are rejected.
+
+    Examples:
+        >>> from foundation_lab import LoadShedder, Simulation, request
+        >>> sim = Simulation(seed=1)
+        >>> api = LoadShedder(sim, "api", max_concurrent=1, thresholds={2: 1})
+        >>> def client(level):
+        ...     return request(sim, "web", lambda: api.call(lambda: sim.sleep(9), priority=level))
+        >>> clients = [sim.process(client(level)) for level in (0, 2, 2, 1)]
+        >>> sim.run()
+        >>> [each.value for each in clients]  # priority 2 is refused while one call waits
+        ['ok', 'ok', 'rejected', 'ok']
     """
 
     kind: ClassVar[str] = "load_shedder"
@@ -141,7 +157,10 @@ class LoadShedder(Service):
 
     @converts_arguments
     def resize(self, max_concurrent: int) -> None:
-        """Change the maximum number of concurrent calls; calls in progress continue."""
+        """Change the maximum number of concurrent calls; calls in progress continue.
+
+        Added slots serve the queue at once.
+        """
         self._slots.resize(whole("max_concurrent", max_concurrent))
 
     def health(self) -> Health:

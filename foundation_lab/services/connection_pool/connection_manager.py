@@ -1,14 +1,4 @@
-"""The connection manager: a pool of connections, each checked out by one process at a time.
-
-The pool keeps `size` connections. If all are checked out, up to `max_overflow` more are opened, and
-closed when they are returned. Further requests wait in a first-in, first-out queue for at most
-`checkout_timeout`. A connection whose owner ends without returning it is reclaimed at that instant.
-
-With `opened_by="caller"` the pool works like SQLAlchemy's ``QueuePool``: a checkout that gets a
-slot but finds no idle connection opens one itself. With `opened_by="pool"` it works like HikariCP:
-the pool opens connections in the background, and a checkout waits until one is returned or opened.
-docs/services/connection_manager.md compares the pool with both libraries.
-"""
+"""The connection manager: a pool of connections, each checked out by one process at a time."""
 
 from __future__ import annotations
 
@@ -46,7 +36,53 @@ if TYPE_CHECKING:
 class ConnectionManager(ConnectionPool):
     """A pool of connections.
 
-    ``ConnectionManager(sim, "db", **pool_presets.hikaricp())`` has the defaults of HikariCP.
+    Checkouts:
+
+    - Each checkout emits exactly one of ``connection_acquired`` and ``connection_failed``.
+      Interrupts and outer time limits count as failures.
+    - If a hedge, a timeout with ghosts, or another process or task returns a connection to a
+      caller, the caller becomes its owner.
+    - A release takes no time, nor does a reset on return (a rollback).
+
+    Opening, with ``opened_by="pool"``:
+
+    - The pool opens one connection at a time. It pauses for 30 ms after a success, and for 10 ms,
+      20 ms, 40 ms, … 5 s after failures.
+    - A connection is needed while fewer than `min_idle` are idle, or more callers wait than
+      connections are idle.
+    - A waiting caller requests one connection. A closed connection and each housekeeping round
+      request as many as are missing to `min_idle`. Requests beyond `size` are dropped.
+    - So only housekeeping replaces the idle connections that the first checkouts take. With
+      ``min_idle=0``, if the last connection is closed on its return, a waiting caller gets a new
+      one only when another caller joins the queue. HikariCP does the same.
+
+    Dead connections:
+
+    - A connection that dies in use raises `ConnectionLost`: in a process at that instant, in a task
+      at its next use.
+    - Without `validation`, the use of a dead connection fails with `ConnectionLost` before `fn` is
+      called. The connection is closed on its return.
+    - A check closes a dead connection. If callers open connections, the caller then opens a new
+      one, without a time limit. Otherwise it joins the end of the queue for the rest of its
+      `checkout_timeout`.
+    - `checkout_timeout` does not interrupt a check. If the caller gives up during a check, a dead
+      connection is closed at once, and a live one returns to the pool.
+    - A connection cannot be checked out during its keepalive check.
+    - `invalidate_all` applies to the connections whose opening began before the dead one was found.
+
+    Retirement:
+
+    - `recycle` counts from the start of the opening. `recycle`, `idle_timeout`, `alive_bypass` and
+      `leak_threshold` apply only above their value.
+    - A `max_lifetime` of up to 10 s is not varied.
+    - Housekeeping rounds count from the start of the pool, and run only if there is work.
+
+    When the pool is killed, callers with a connection get `ConnectionLost`. Callers that wait, open
+    or check get `ServiceDown`. No events are emitted about single connections.
+
+    Invariants: open and connecting connections never exceed ``size + max_overflow``, unless the
+    pool was made smaller, and then none is idle. No caller waits while an unreserved connection is
+    idle. Each connection that is in use, being opened or being checked has its own slot.
 
     Args:
         sim: The simulation.
@@ -86,6 +122,16 @@ class ConnectionManager(ConnectionPool):
             fifth; by default there are none.
         leak_threshold: Seconds after which a connection still in use is reported as a leak; by
             default never.
+
+    Examples:
+        >>> from foundation_lab import ConnectionManager, Simulation, Workload, timestamps
+        >>> sim = Simulation(seed=1)
+        >>> pool = ConnectionManager(sim, "db", size=2, checkout_timeout=1)
+        >>> arrivals = timestamps([0, 0, 0])
+        >>> web = Workload(sim, "web", arrivals, lambda: pool.call(lambda: sim.sleep(3)))
+        >>> sim.run()
+        >>> sim.recording.frame("request.finished").select("time", "error").rows()
+        [(1.0, 'CheckoutTimeout'), (3.0, None), (3.0, None)]
     """
 
     @converts_arguments

@@ -114,6 +114,9 @@ class ConnectionPool(Service):
         Queued requests fail with `ServiceDown`. A checkout that is already opening or checking a
         connection continues. If the caller is interrupted, the pool continues to drain.
 
+        Idle connections are closed. The pool stops with the reason ``shutdown``, so a supervisor
+        does not restart it. `close` and `stop` do not wait.
+
         Args:
             grace: Maximum wait in seconds, after which checked-out connections are lost; ``None``
                 sets no limit.
@@ -255,7 +258,10 @@ class ConnectionPool(Service):
         return health
 
     def metrics(self) -> dict[str, float]:
-        """Return the metrics that a health check reports."""
+        """Return the metrics that a health check reports.
+
+        They are ``active``, ``idle``, ``waiting``, ``connecting`` and ``open``.
+        """
         return {
             "active": self.active,
             "idle": self.idle,

@@ -33,6 +33,14 @@ def hikaricp(maximum_pool_size: int = 10, minimum_idle: int | None = None) -> di
     Args:
         maximum_pool_size: Maximum number of connections.
         minimum_idle: Number of idle connections to maintain; by default `maximum_pool_size`.
+
+    Examples:
+        >>> from foundation_lab import ConnectionManager, Simulation, pool_presets
+        >>> sim = Simulation(seed=1)
+        >>> pool = ConnectionManager(sim, "db", **pool_presets.hikaricp(maximum_pool_size=4))
+        >>> sim.run(until=1)
+        >>> pool.idle
+        4
     """
     return {
         "size": maximum_pool_size,
@@ -78,6 +86,13 @@ def sqlalchemy_queue_pool(
             for never.
         pre_ping: Whether connections are checked before use.
         use_lifo: Whether the connection returned last is used first.
+
+    Examples:
+        >>> from foundation_lab import ConnectionManager, Simulation, pool_presets
+        >>> sim = Simulation(seed=1)
+        >>> pool = ConnectionManager(sim, "db", **pool_presets.sqlalchemy_queue_pool())
+        >>> pool.open, pool.free
+        (0, 15)
     """
     return {
         "size": pool_size,

@@ -118,6 +118,9 @@ class ConsistentHash(Algorithm):
     Requests without a key get a random position. Hosts out of rotation are not on the ring, so only
     their keys move to other hosts.
 
+    Positions are MD5 hashes, so they are the same in every process. An added host takes over about
+    1/n of the keys. The share for `bound` includes the new request.
+
     Args:
         hashes: Number of hashes for a host of weight 1, with four points on the ring each; 40, as
             in libketama, gives 160 points. The number is proportional to the weight, and at least
@@ -125,6 +128,16 @@ class ConsistentHash(Algorithm):
         bound: Maximum active requests of a host relative to its share by weight, rounded up; above
             1, such as 1.25. Further requests go to the next host on the ring. No maximum by
             default.
+
+    Examples:
+        >>> from foundation_lab import Backend, ConsistentHash, LoadBalancer, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> hosts = [Backend(sim, name, service_time=0.1) for name in "abc"]
+        >>> caches = LoadBalancer(sim, "caches", hosts, algorithm=ConsistentHash(hashes=40))
+        >>> requests = [sim.process(caches.request(key)) for key in ("ann", "bob", "ann")]
+        >>> sim.run()
+        >>> sim.recording.frame(LoadBalancer.Picked)["host"].to_list()
+        ['b', 'a', 'b']
     """
 
     name = "consistent_hash"
@@ -241,9 +254,21 @@ def table_of(
 class Maglev(Algorithm):
     """Picks the host that the lookup table assigns to the key, or a random entry without a key.
 
+    The table does not depend on the order of the hosts. Hosts fill it in turns, by their weights.
+
     Args:
         table_size: Number of entries in the lookup table: a prime far above the number of hosts.
             Envoy's default is 65537.
+
+    Examples:
+        >>> from foundation_lab import Backend, LoadBalancer, Maglev, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> hosts = [Backend(sim, name, service_time=0.1) for name in "abc"]
+        >>> caches = LoadBalancer(sim, "caches", hosts, algorithm=Maglev(table_size=101))
+        >>> requests = [sim.process(caches.request(key)) for key in ("ann", "joe", "ann")]
+        >>> sim.run()
+        >>> sim.recording.frame(LoadBalancer.Picked)["host"].to_list()
+        ['c', 'b', 'c']
     """
 
     name = "maglev"

@@ -1,11 +1,8 @@
 """The load balancer: distributes requests over the healthy hosts.
 
-An `Algorithm` picks a host from those in rotation. Hosts that an `OutlierDetector` has ejected or
-that fail their health checks are out of rotation. If the share of hosts in rotation falls below
+An `Algorithm` picks a host from those in rotation. If the share of hosts in rotation falls below
 `panic_threshold`, the balancer picks from all hosts: the few in rotation could not handle the load,
 and wrong checks are more likely than a failure of most hosts.
-
-Use a balancer in place of a backend, at the end of a pipeline: ``pipeline(...).call(lb.request)``.
 """
 
 from __future__ import annotations
@@ -53,6 +50,16 @@ if TYPE_CHECKING:
 class LoadBalancer(Service):
     """Distributes requests over several hosts.
 
+    The host serves the request in the caller's process; its result or error is returned unchanged.
+    A request is active from before ``picked`` until it ends in any way, even if the balancer goes
+    down. Keys are strings, integers or bytes. The initial hosts start healthy and at full weight.
+
+    While weights differ, also in a slow start, the algorithms that compare load let the hosts take
+    turns as ``weighted`` does. The effective weight is ``weight / (active + 1)``, for ``peak_ewma``
+    also divided by the latency. This is Envoy's weighted least request with an
+    ``active_request_bias`` of 1. Under low load the shares equal the weights; under high load they
+    approach their square roots. Every host gets requests, however small its weight.
+
     Args:
         sim: The simulation.
         name: The balancer's name, `service_id` in its events.
@@ -79,6 +86,16 @@ class LoadBalancer(Service):
     Attributes:
         outbox: Pending events about changes of hosts, including those of the component that
             manages the hosts.
+
+    Examples:
+        >>> from foundation_lab import Backend, LoadBalancer, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> hosts = [Backend(sim, name, service_time=0.1) for name in "abc"]
+        >>> web = LoadBalancer(sim, "web", hosts, algorithm="weighted", weights={"a": 5})
+        >>> requests = [sim.process(web.request()) for _ in range(7)]
+        >>> sim.run()
+        >>> sim.recording.frame(LoadBalancer.Picked)["host"].to_list()
+        ['a', 'a', 'b', 'a', 'c', 'a', 'a']
     """
 
     kind: ClassVar[str] = "load_balancer"

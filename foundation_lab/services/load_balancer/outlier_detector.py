@@ -1,17 +1,7 @@
 """Outlier detection: ejects hosts that fail more often than the others from rotation for a time.
 
-An outlier detector resembles a circuit breaker for several hosts, but rejects no calls: it reports
-which hosts are in rotation, and the load balancer picks one of them. Rules and defaults are those
-of Envoy
-(https://www.envoyproxy.io/docs/envoy/latest/intro/arch_overview/upstream/outlier):
-
-- Consecutive failures eject a host at once. A success rate far below that of the other hosts ejects
-  it at the next sweep.
-- An ejection lasts `base_ejection_time` times the host's ejection count, at most
-  `max_ejection_time`. The host returns at the first sweep after that.
-- Each sweep reduces the count by one for every host that has been back in rotation for at least one
-  interval. As in Envoy's ``ejectHost``, the count stops growing after the first ejection whose
-  time would exceed the maximum.
+Rules and defaults are those of Envoy:
+https://www.envoyproxy.io/docs/envoy/latest/intro/arch_overview/upstream/outlier
 """
 
 from __future__ import annotations
@@ -47,6 +37,19 @@ class OutlierDetector(Service):
 
     Its sweeps never stop, so the run needs an end.
 
+    It draws no random numbers.
+
+    - The count of consecutive failures starts again after a success, an ejection and a return.
+      Calls to an ejected host are counted, but do not eject it again.
+    - A success rate is too low if it is below the mean minus `stdev_factor` times the standard
+      deviation of the population. `max_ejected` is rounded down to whole hosts.
+    - Each sweep subtracts one ejection from every host that was in rotation for the whole interval.
+      The number of ejections stops at the first whose time would exceed the maximum (11 by
+      default), so one or two quiet intervals do not shorten the next ejection.
+    - Order of a sweep: hosts return; the rates of all hosts in rotation are compared; the counts
+      are cleared; outliers are ejected in the order of `hosts`; ejections are subtracted.
+    - A detector that is down counts nothing and readmits no host, but `call` still makes calls.
+
     Args:
         sim: The simulation.
         name: The detector's name, `service_id` in its events.
@@ -65,6 +68,18 @@ class OutlierDetector(Service):
         request_volume: Minimum number of calls per interval for a host to be compared.
         failure_on: Errors that count as failures: exception types, or a predicate on the exception;
             by default `Simulation.failures`. Calls that end with other errors are not counted.
+
+    Examples:
+        >>> from foundation_lab import OutlierDetector, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> detector = OutlierDetector(sim, "web", ["a", "b", "c"], consecutive_failures=3)
+        >>> for _ in range(3):
+        ...     detector.observe("b", failed=True)
+        >>> detector.in_rotation()
+        ['a', 'c']
+        >>> sim.run(until=31)
+        >>> detector.in_rotation()
+        ['a', 'b', 'c']
     """
 
     kind: ClassVar[str] = "outlier_detector"

@@ -77,13 +77,29 @@ def cost(latency: float, active: int) -> float:
 
 
 class PeakEwma(PowerOfTwo):
-    """Picks the cheaper of two random hosts; see `cost`.
+    """Picks the cheaper of two random hosts, by latency * (active requests + 1).
+
+    A higher latency replaces the estimate at once. A lower one has the weight ``1 - exp(-t /
+    decay_time)``, t seconds after the last response or comparison; a comparison counts as a latency
+    of 0. A host without responses so far costs nothing while it is idle, and 39 hours while it has
+    active requests. With unequal weights, it counts as average instead.
 
     All requests count, including failed and interrupted ones, as in Finagle. A host that fails fast
     therefore seems fast; use an `OutlierDetector` to eject it.
 
     Args:
         decay_time: Seconds in which a latency peak decays to 1/e (37 %). Finagle's default is 10 s.
+
+    Examples:
+        >>> from foundation_lab import Backend, LoadBalancer, PeakEwma, Simulation, Workload
+        >>> from foundation_lab import constant_rate
+        >>> sim = Simulation(seed=1)
+        >>> hosts = [Backend(sim, "a", service_time=0.01), Backend(sim, "b", service_time=0.1)]
+        >>> web = LoadBalancer(sim, "web", hosts, algorithm=PeakEwma(decay_time=10))
+        >>> clients = Workload(sim, "clients", constant_rate(5), web.request)
+        >>> sim.run(until=20)
+        >>> sim.recording.frame(LoadBalancer.Picked)["host"].value_counts(sort=True).rows()
+        [('a', 98), ('b', 1)]
     """
 
     name = "peak_ewma"

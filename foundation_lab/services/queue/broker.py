@@ -22,6 +22,15 @@ class Broker(Service):
     Args:
         sim: The simulation.
         name: The broker's name.
+
+    Examples:
+        >>> from foundation_lab import Broker, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> broker = Broker(sim, "rabbit")
+        >>> orders = broker.queue("orders", capacity=100)
+        >>> broker.kill()
+        >>> orders.status
+        'down'
     """
 
     kind: ClassVar[str] = "broker"

@@ -35,13 +35,22 @@ MAX_PAUSE: Final = 1.0
 class Consumer(Service):
     """Handles the messages of a queue; several consumers of a queue compete for them.
 
-    The handler runs in a process of the consumer, and its events carry the correlation id of the
-    message's publisher. The message is acknowledged when the handler returns, and rejected if the
-    handler fails or is interrupted.
+    The handler runs in a process of the consumer. Its events have the correlation id of the
+    publisher, and the delivery as their cause. A failure or an interrupt of the handler returns the
+    message. Any other exception is a bug and is raised.
 
     A handler that fails at once would get its message back forever at one instant. After 100 such
-    failures of a message, the consumer pauses after each immediate failure: for 10 ms to 1 s, as
-    long as the failures have lasted.
+    failures of a message, the consumer pauses after each immediate failure: as long as the failures
+    have lasted, from 10 ms to 1 s. Other consumers can take the message meanwhile. There are no
+    pauses if the queue has a `retry_delay`, or `max_deliveries` up to 1000.
+
+    - The visibility timeout also runs for prefetched messages.
+    - An orderly stop finishes the messages being handled, and returns the others. Under a
+      supervisor it has the child's `shutdown` time for that.
+    - While its queue is down, the consumer waits.
+    - A handler that takes its own consumer down ends at its next wait.
+    - A consumer that crashes while it fetches a message does not hold it yet. Only the visibility
+      timeout returns that message.
 
     Args:
         sim: The simulation.
@@ -56,6 +65,16 @@ class Consumer(Service):
         connection_bound: Whether a crash of the consumer returns its messages to the queue at once,
             like the end of a RabbitMQ connection. Otherwise, they return when the visibility
             timeout expires, as with Amazon SQS.
+
+    Examples:
+        >>> from foundation_lab import Consumer, Queue, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> jobs = Queue(sim, "jobs")
+        >>> worker = Consumer(sim, "worker", jobs, lambda message: sim.sleep(1), concurrency=2)
+        >>> messages = [jobs.offer(body) for body in "abc"]
+        >>> sim.run(until=10)
+        >>> sim.recording.frame(Queue.Acknowledged)["time"].to_list()
+        [1.0, 1.0, 2.0]
     """
 
     kind: ClassVar[str] = "consumer"

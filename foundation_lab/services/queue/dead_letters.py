@@ -162,9 +162,15 @@ class DeadLetterPolicy:
 class Redrive:
     """Moves the messages that a dead-letter queue holds at the start of the redrive.
 
-    Messages in flight when their turn comes are skipped. The redrive ends after the last message,
-    when it is cancelled, or at the first message that cannot be moved. Messages already moved stay
-    in their destinations.
+    The oldest message is moved first; message n (from 0) after ``n / rate`` seconds. A message in
+    flight at its turn is skipped. Paused queues can be redriven.
+
+    Without `to`, a message returns to the last queue in its `history`. It joins the end of that
+    queue with a new id, time to live and delivery count, and keeps its body, key, priority, history
+    and correlation id. A full queue that drops its oldest message accepts it.
+
+    The redrive fails at the first message that cannot be moved; that message and those after it
+    stay. It is cancelled by `cancel`, or by an event handler that raises an exception.
 
     Args:
         queue: The dead-letter queue.
@@ -185,6 +191,18 @@ class Redrive:
     Raises:
         ValueError: `rate` is not above 0, or `to` is the dead-letter queue itself.
         TypeError: `to` is not a queue.
+
+    Examples:
+        >>> from foundation_lab import Queue, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> letters = Queue(sim, "letters")
+        >>> jobs = Queue(sim, "jobs", ttl=60, dead_letters=letters)
+        >>> messages = [jobs.offer(body) for body in "abc"]
+        >>> sim.run(until=70)  # no consumer: the messages expire
+        >>> redrive = letters.redrive(rate=2)
+        >>> sim.run(until=100)
+        >>> redrive.status, sim.recording.frame(Queue.Redriven)["time"].to_list()
+        ('completed', [70.0, 70.5, 71.0])
     """
 
     def __init__(

@@ -84,6 +84,19 @@ class Delivery(msgspec.Struct, eq=False):
         since: Virtual time of the delivery in seconds.
         cause: Sequence number of the delivery's event.
         timer: Ends the delivery when the visibility timeout expires.
+
+    Examples:
+        >>> from foundation_lab import Queue, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> jobs = Queue(sim, "jobs")
+        >>> def consumer():
+        ...     delivery = yield from jobs.receive()
+        ...     with delivery.context():
+        ...         yield 1  # the work
+        ...     return delivery.message.body, delivery.ack()
+        >>> message = jobs.offer("resize photo")
+        >>> sim.run(sim.process(consumer()))
+        ('resize photo', True)
     """
 
     queue: Queue

@@ -1,16 +1,5 @@
 """A message queue: at-least-once delivery to competing consumers.
 
-```
-            delay                              ack
-publish ─► delayed ─► waiting ─► in flight ─────────► acknowledged
-                         ▲           │ nack, visibility timeout, consumer lost
-                         └───────────┤
-                                     └► dead letter, or dropped
-```
-
-Each accepted message ends in exactly one way: it is acknowledged, dead-lettered, dropped, or
-redriven (moved from a dead-letter queue to another queue, by default the one it came from).
-
 Sources: visibility timeout, receipt handles, message groups and the redrive policy of Amazon SQS
 (developer guide); acknowledgements, prefetch, overflow and the reasons of dead letters of RabbitMQ
 (guides on consumers, ``maxlength``, ``dlx``, ``ttl`` and quorum queues).
@@ -43,6 +32,17 @@ if TYPE_CHECKING:
 class Queue(Service):
     """A queue that keeps each message until it is acknowledged.
 
+    - Messages with the same key keep their order, whatever their priority. While one is in flight
+      or waits for a retry, the others wait. A returned message keeps its position.
+    - An answer at exactly the visibility timeout counts. A later one is ignored.
+    - A message expires at exactly its `ttl`; one in flight expires when it is returned.
+    - Dead letters are dropped while their queue is down or full.
+    - After a crash, the deliveries that were in flight count for `max_deliveries`.
+    - Each step is completed before its first event. If a handler of that event changes the queue,
+      the new events follow the rest of the step.
+    - An event about a message has the previous event about it as its cause, and the correlation id
+      of the publisher.
+
     Args:
         sim: The simulation.
         name: The queue's name, `service_id` in its events.
@@ -64,6 +64,18 @@ class Queue(Service):
     Attributes:
         deliveries: The deliveries of the queue and their acknowledgements.
         redriven: Number of messages that redrives have moved to other queues.
+
+    Examples:
+        >>> from foundation_lab import Backend, Consumer, Queue, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> letters = Queue(sim, "letters")
+        >>> jobs = Queue(sim, "jobs", max_deliveries=3, retry_delay=2, dead_letters=letters)
+        >>> db = Backend(sim, "db", service_time=0.5, error_rate=1)
+        >>> worker = Consumer(sim, "worker", jobs, lambda message: db.request())
+        >>> message = jobs.offer("resize photo")
+        >>> sim.run(until=60)
+        >>> sim.recording.frame(Queue.Delivered)["time"].to_list(), letters.depth
+        ([0.0, 2.5, 5.0], 1)
     """
 
     kind: ClassVar[str] = "queue"

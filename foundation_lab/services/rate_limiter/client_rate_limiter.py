@@ -1,10 +1,4 @@
-"""Client-side adaptive rate limiter, as in the adaptive retry mode of the AWS SDKs.
-
-A retry with a `RetryQuota` is the standard mode of the SDKs. With this limiter inside the retry, it
-is the adaptive mode: ``pipeline(Retry(..., budget=RetryQuota()), ClientRateLimiter(...))``. Every
-attempt, including the first, then waits for a token, and the limiter processes each response before
-the retry does.
-"""
+"""Client-side adaptive rate limiter, as in the adaptive retry mode of the AWS SDKs."""
 
 from __future__ import annotations
 
@@ -97,6 +91,9 @@ class RateMeter:
 
     Time is divided into buckets. The first response in a new bucket updates the rate with the
     responses since the last update, including itself.
+
+    The new rate is ``smoothing * count / seconds + (1 - smoothing) * rate``, with the seconds since
+    the bucket of the last update.
 
     Args:
         start: Virtual time in seconds, rounded down to a whole second, at which measuring begins.
@@ -234,6 +231,10 @@ class ClientRateLimiter(Service):
     for a token, first in, first out. Every response changes the rate (`ClientRate`) and thus the
     remaining wait of queued attempts.
 
+    Before the first throttling error, responses are counted, but no events are emitted. A cancelled
+    attempt leaves the queue; a token granted to it at that instant goes to the next attempt. To
+    change constants, pass ``rate=lambda now: ClientRate(now, cubic=CubicRate(now, beta=0.8))``.
+
     Args:
         sim: The simulation.
         name: The limiter's name, `service_id` in its events.
@@ -244,6 +245,20 @@ class ClientRateLimiter(Service):
             on the exception.
         rate: Function that returns the initial state for a virtual time in seconds; also called at
             each restart.
+
+    Examples:
+        >>> from foundation_lab import Backend, ClientRateLimiter, ClosedLoop, RateLimiter, Retry
+        >>> from foundation_lab import RetryQuota, Simulation, TokenBucket, exponential_backoff
+        >>> from foundation_lab import pipeline
+        >>> sim = Simulation(seed=1)
+        >>> quota = RateLimiter(sim, "table", lambda: TokenBucket(rate=20, capacity=20))
+        >>> retry = Retry(sim, "sdk", backoff=exponential_backoff(1, cap=20), budget=RetryQuota())
+        >>> sdk = pipeline(retry, ClientRateLimiter(sim, "sdk"), quota)
+        >>> table = Backend(sim, "table", service_time=0.2, concurrency=20)
+        >>> users = ClosedLoop(sim, "users", users=20, call=lambda: sdk.call(table.request))
+        >>> sim.run(until=20)  # the users would send 100 per second
+        >>> [sim.recording.frame(f"rate_limiter.{end}").height for end in ("allowed", "denied")]
+        [376, 8]
     """
 
     kind: ClassVar[str] = "client_rate_limiter"

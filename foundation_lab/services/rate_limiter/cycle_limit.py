@@ -31,16 +31,15 @@ class CycleLimit:
         limit: Permits per cycle.
         period: Length of a cycle in seconds.
 
-    >>> cycles = CycleLimit(limit=2, period=10)
-    >>> cycles.take(3, 2)
-    >>> cycles.wait_for(3, 1)
-    7
-    >>> mine = cycles.reserve(3, 2)  # all permits of the cycle that begins at 10
-    >>> cycles.wait_for(3, 1)
-    17
-    >>> cycles.give_back(3, mine)
-    >>> cycles.wait_for(3, 1)
-    7
+    Examples:
+        >>> from foundation_lab import CycleLimit
+        >>> cycles = CycleLimit(limit=2, period=10)
+        >>> cycles.take(now=3, amount=2)
+        >>> cycles.wait_for(now=3, amount=1)
+        7
+        >>> mine = cycles.reserve(now=3, amount=2)  # all permits of the cycle that begins at 10
+        >>> cycles.wait_for(now=3, amount=1)
+        17
     """
 
     @converts_arguments

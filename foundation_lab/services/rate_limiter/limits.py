@@ -63,9 +63,20 @@ class Reserving(Limit, Protocol):
 class TokenBucket:
     """Token bucket: refilled continuously, full at the start.
 
+    It grants at most ``capacity + rate * t`` permits in any t seconds.
+
     Args:
         rate: Tokens added per second.
         capacity: Maximum number of tokens in the bucket; a call takes one.
+
+    Examples:
+        >>> from foundation_lab import RateLimiter, Simulation, TokenBucket, Workload, timestamps
+        >>> sim = Simulation(seed=1)
+        >>> api = RateLimiter(sim, "api", lambda: TokenBucket(rate=10, capacity=5))
+        >>> web = Workload(sim, "web", timestamps([k / 20 for k in range(20)]), api.allow)
+        >>> sim.run()
+        >>> sim.recording.frame(RateLimiter.Allowed).height  # the first nine, then every second one
+        14
     """
 
     @converts_arguments
@@ -115,6 +126,13 @@ class FixedWindow:
     Args:
         limit: Permits per window.
         window: Length of a window in seconds.
+
+    Examples:
+        >>> from foundation_lab import FixedWindow
+        >>> window = FixedWindow(limit=100, window=60)
+        >>> window.take(now=59, amount=100)
+        >>> window.wait_for(now=59, amount=100)  # 200 permits within a second
+        1
     """
 
     @converts_arguments
@@ -156,6 +174,13 @@ class SlidingWindow:
     Args:
         limit: Maximum number of permits in a window.
         window: Length of the window in seconds.
+
+    Examples:
+        >>> from foundation_lab import SlidingWindow
+        >>> window = SlidingWindow(limit=100, window=60)
+        >>> window.take(now=59, amount=100)
+        >>> window.wait_for(now=59, amount=1)
+        60
     """
 
     @converts_arguments
@@ -241,10 +266,12 @@ class LeakyBucket:
         period: Length of the period in seconds.
         burst: Maximum number of permits at once; `limit` by default.
 
-    >>> bucket = LeakyBucket(limit=4, period=8)
-    >>> bucket.take(0, 4)
-    >>> bucket.wait_for(0, 1)
-    2.0
+    Examples:
+        >>> from foundation_lab import LeakyBucket
+        >>> bucket = LeakyBucket(limit=4, period=8)
+        >>> bucket.take(now=0, amount=4)
+        >>> bucket.wait_for(now=0, amount=1)  # a burst of 4, then one every 2 s
+        2.0
     """
 
     @converts_arguments
@@ -301,11 +328,13 @@ class SlidingCounter:
         limit: Maximum estimated number of permits in a window.
         window: Length of the window in seconds.
 
-    >>> counter = SlidingCounter(limit=50, window=60)
-    >>> counter.take(30, 42)
-    >>> counter.take(60, 8)
-    >>> counter.remaining(75)  # 42 * 45 / 60 + 8 = 39.5 are in use
-    10.5
+    Examples:
+        >>> from foundation_lab import SlidingCounter
+        >>> counter = SlidingCounter(limit=50, window=60)
+        >>> counter.take(now=30, amount=42)
+        >>> counter.take(now=60, amount=8)
+        >>> counter.remaining(now=75)  # 42 * 45 / 60 + 8 = 39.5 are in use
+        10.5
     """
 
     @converts_arguments

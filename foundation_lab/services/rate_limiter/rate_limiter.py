@@ -45,6 +45,15 @@ class _Request:
 class RateLimiter(Service):
     """Limits the rate of calls or other actions, separately for each key.
 
+    An interrupted request leaves the queue and delays no other. Rounding does not cost a permit:
+    less than 1e-9 of a permit, or of the amount, may be missing.
+
+    With a wrong `clock`, a request sleeps as long as the clock's present rate requires, at most a
+    hundred times the true time, and then checks again. After the clock was set back, token buckets
+    and leaky buckets do not refill until it has caught up, as in Go's ``x/time/rate``. Fixed
+    windows and sliding counters gain no permits from the step back: the last 256 windows with
+    grants keep their counts.
+
     Args:
         sim: The simulation.
         name: The limiter's name, `service_id` in its events.
@@ -54,6 +63,15 @@ class RateLimiter(Service):
         clock: Clock that the limiter reads; the exact virtual time by default. If the clock jumps
             while a request waits, the request is not woken: it reads the clock when the wait
             calculated before has passed.
+
+    Examples:
+        >>> from foundation_lab import RateLimiter, Simulation, TokenBucket
+        >>> sim = Simulation(seed=1)
+        >>> api = RateLimiter(sim, "api", lambda: TokenBucket(rate=1, capacity=3))
+        >>> [api.allow("ann") for _ in range(4)]
+        [True, True, True, False]
+        >>> api.retry_after("ann"), api.allow("bob")
+        (1.0, True)
     """
 
     kind: ClassVar[str] = "rate_limiter"

@@ -1,8 +1,7 @@
 """The autoscaler: adjusts the number of replicas to keep a metric near its target.
 
-It follows the horizontal pod autoscaler (HPA) of Kubernetes. In each `sync_period`,
-`desired_replicas` computes the number of replicas from the metric, and `ScalingRules` limit how
-fast the replica set may change to that number.
+In each `sync_period`, `desired_replicas` computes the number of replicas from the metric, and
+`ScalingRules` limit how fast the replica set may change to that number.
 """
 
 from __future__ import annotations
@@ -55,6 +54,15 @@ class Autoscaler(Service):
 
     The autoscaler never stops measuring, so a run with one needs an end time.
 
+    - Measurements without a value (NaN, infinity, ``None``) are left out. A period without any
+      value changes nothing.
+    - If the number of ready replicas changed during the period, a second mean is computed, with the
+      load of each measurement spread over the present number. The mean that is nearer to the target
+      applies. If the two lie on different sides of the target, nothing changes.
+    - The number of replicas at the first evaluation counts as a recommendation, so by default
+      nothing is scaled down in the first 300 s.
+    - A set outside of `minimum` and `maximum` is corrected at once. A set at 0 is left alone.
+
     Args:
         sim: The simulation.
         name: The autoscaler's name, `service_id` in its events.
@@ -70,6 +78,17 @@ class Autoscaler(Service):
         tolerance: Relative deviation from the target that causes no scaling; 0.1 means 10 %.
         scale_up: Limits on how fast replicas are added; by default those of Kubernetes.
         scale_down: Limits on how fast replicas are removed; by default those of Kubernetes.
+
+    Examples:
+        >>> from foundation_lab import Autoscaler, Backend, ReplicaSet, Simulation, Workload
+        >>> from foundation_lab import constant_rate
+        >>> sim = Simulation(seed=1)
+        >>> web = ReplicaSet(sim, "web", lambda name: Backend(sim, name, service_time=0.75))
+        >>> scaler = Autoscaler(sim, "web", web, target=0.5, maximum=12)
+        >>> clients = Workload(sim, "clients", constant_rate(2), web.request)
+        >>> sim.run(until=90)  # the load needs 3 replicas; the backlog at the start adds one
+        >>> sim.recording.frame(Autoscaler.Scaled).select("time", "from", "to").rows()
+        [(15.0, 1, 2), (30.0, 2, 4)]
     """
 
     kind: ClassVar[str] = "autoscaler"
@@ -235,12 +254,13 @@ def desired_replicas(
         unready: Number of replicas started, but not ready yet.
         tolerance: Relative deviation from the target that causes no scaling; 0.1 means 10 %.
 
-    Example:
-        >>> desired_replicas(3, metric=0.200, target=0.100)  # the documentation's 200 m for 100 m
+    Examples:
+        >>> from foundation_lab import desired_replicas
+        >>> desired_replicas(3, metric=0.2, target=0.1)
         6
-        >>> desired_replicas(4, metric=0.050, target=0.100)
+        >>> desired_replicas(4, metric=0.05, target=0.1)
         2
-        >>> desired_replicas(10, metric=0.110, target=0.100)
+        >>> desired_replicas(10, metric=0.11, target=0.1)  # within the tolerance
         10
     """
     present = ready + unready

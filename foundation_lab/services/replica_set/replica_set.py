@@ -1,12 +1,5 @@
 """The replica set: a number of identical backends behind a load balancer.
 
-```
-         start_time         scale down, deploy           empty, or grace_period over
-pending ────────────► ready ──────────────────► draining ────────────────────────────► stopped
-   ▲                    │
-   └────── crash ───────┘
-```
-
 Scaling follows the ReplicaSet of Kubernetes, and rolling deploys follow its Deployment. After each
 change, the set compares the desired with the actual number of replicas, and `next_step` determines
 how many to start or stop. The `Fleet` starts and stops them.
@@ -56,6 +49,9 @@ class ReplicaSet(Service):
     The initial replicas are ready at once. Replicas are named ``name-1``, ``name-2``, …; names are
     never reused.
 
+    The backend of a later replica is created when it becomes ready. A request that ends at exactly
+    the end of `grace_period` succeeds.
+
     Args:
         sim: The simulation.
         name: The set's name, `service_id` in its events.
@@ -69,6 +65,19 @@ class ReplicaSet(Service):
             the remaining requests fail with `ServiceDown`.
         restart: Whether a crashed replica is restarted; the balancer does not use it until it is
             ready. Otherwise it remains a host until the balancer's own checks exclude it.
+
+    Examples:
+        >>> from foundation_lab import Backend, ReplicaSet, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> def make(name):
+        ...     return Backend(sim, name, service_time=1)
+        >>> web = ReplicaSet(sim, "web", make, start_time=20)
+        >>> web.scale(3)
+        >>> web.ready, web.pending
+        (1, 2)
+        >>> sim.run(until=21)
+        >>> [backend.name for backend in web.backends()]
+        ['web-1', 'web-2', 'web-3']
     """
 
     kind: ClassVar[str] = "replica_set"
@@ -162,6 +171,9 @@ class ReplicaSet(Service):
         max_surge: float = 1,
     ) -> simpy.Event:
         """Replace all replicas by a new generation, a few at a time.
+
+        Old replicas that are not ready are replaced first. Replicas that `scale` adds during the
+        deploy belong to the new generation.
 
         Args:
             make: Function that returns a new backend or event loop with the given name; by default

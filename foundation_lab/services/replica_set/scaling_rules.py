@@ -20,11 +20,21 @@ from foundation_lab.simulation.arguments import one_of, positive
 class ScalingPolicy(msgspec.Struct, frozen=True):
     """A limit on how much the number of replicas may change within a period.
 
+    Earlier changes within the period are subtracted. A change that is exactly one period old no
+    longer counts.
+
     Attributes:
         value: Maximum change, in replicas or in per cent of the replicas at the beginning of the
             period.
         unit: Unit of `value`: ``replicas`` or ``percent``.
         period: Length of the period in seconds.
+
+    Examples:
+        >>> from foundation_lab import ScalingPolicy
+        >>> ScalingPolicy(100, "percent").limit(3, up=True)
+        6
+        >>> ScalingPolicy(10, "percent").limit(15, up=False)  # 13.5, rounded down
+        13
     """
 
     value: float
@@ -67,6 +77,17 @@ class ScalingRules(msgspec.Struct, frozen=True):
             the number of replicas does not change in this direction.
         stabilisation: Seconds during which a recommendation counts. Replicas are removed down to
             the highest recommendation that counts, and added up to the lowest.
+
+    Examples:
+        >>> from foundation_lab import Autoscaler, Backend, ReplicaSet, ScalingPolicy, ScalingRules
+        >>> from foundation_lab import Simulation
+        >>> sim = Simulation(seed=1)
+        >>> web = ReplicaSet(sim, "web", lambda n: Backend(sim, n, service_time=1), replicas=5)
+        >>> slowly = ScalingRules((ScalingPolicy(1, "replicas", period=60),), stabilisation=0)
+        >>> scaler = Autoscaler(sim, "web", web, target=0.5, scale_down=slowly)
+        >>> sim.run(until=150)  # no load
+        >>> sim.recording.frame(Autoscaler.Scaled).select("time", "to").rows()
+        [(15.0, 4), (75.0, 3), (135.0, 2)]
     """
 
     policies: tuple[ScalingPolicy, ...]

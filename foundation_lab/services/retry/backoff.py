@@ -208,8 +208,16 @@ class Custom(_Forgetful, frozen=True):
 def fixed_backoff(seconds: Seconds) -> Fixed:
     """Return a backoff with a constant delay.
 
+    The defaults of other libraries: 0.5 s in resilience4j, 2 s in Polly.
+
     Args:
         seconds: The delay in seconds.
+
+    Examples:
+        >>> from foundation_lab import Simulation, fixed_backoff
+        >>> backoff, stream = fixed_backoff(0.5), Simulation().stream("retry")
+        >>> [backoff.delay(attempt, 0, stream) for attempt in (1, 2, 3)]
+        [0.5, 0.5, 0.5]
     """
     return Fixed(positive("seconds", seconds, zero=True))
 
@@ -221,6 +229,12 @@ def linear_backoff(base: PositiveSeconds, *, cap: PositiveSeconds = math.inf) ->
     Args:
         base: The first delay in seconds.
         cap: Maximum delay in seconds before the jitter; by default there is no limit.
+
+    Examples:
+        >>> from foundation_lab import Simulation, linear_backoff
+        >>> backoff, stream = linear_backoff(2, cap=7), Simulation().stream("retry")
+        >>> [backoff.delay(attempt, 0, stream) for attempt in (1, 2, 3, 4)]
+        [2, 4, 6, 7]
     """
     return Linear(positive("base", base), _cap(cap))
 
@@ -231,10 +245,18 @@ def exponential_backoff(
 ) -> Exponential:
     """Return a backoff of ``base, base factor, base factor ** 2, ...`` seconds, at most `cap`.
 
+    Growing delays, also those of other backoffs, never exceed 1e9 s.
+
     Args:
         base: The first delay in seconds.
         factor: Ratio of each delay to the previous one; at least 1.
         cap: Maximum delay in seconds before the jitter; by default there is no limit.
+
+    Examples:
+        >>> from foundation_lab import Simulation, exponential_backoff
+        >>> backoff, stream = exponential_backoff(1.0, cap=10.0), Simulation().stream("retry")
+        >>> [backoff.delay(attempt, 0, stream) for attempt in (1, 2, 3, 4, 5)]
+        [1.0, 2.0, 4.0, 8.0, 10.0]
     """
     return Exponential(positive("base", base), from_one("factor", factor), _cap(cap))
 
@@ -246,6 +268,12 @@ def fibonacci_backoff(base: PositiveSeconds, *, cap: PositiveSeconds = math.inf)
     Args:
         base: The first delay in seconds.
         cap: Maximum delay in seconds before the jitter; by default there is no limit.
+
+    Examples:
+        >>> from foundation_lab import Simulation, fibonacci_backoff
+        >>> backoff, stream = fibonacci_backoff(1), Simulation().stream("retry")
+        >>> [backoff.delay(attempt, 0, stream) for attempt in (1, 2, 3, 4, 5)]
+        [1, 1, 2, 3, 5]
     """
     return Fibonacci(positive("base", base), _cap(cap))
 
@@ -254,9 +282,17 @@ def fibonacci_backoff(base: PositiveSeconds, *, cap: PositiveSeconds = math.inf)
 def decorrelated_backoff(base: PositiveSeconds, *, cap: PositiveSeconds = math.inf) -> Decorrelated:
     """Return a random backoff between `base` and three times the previous delay.
 
+    The first delay is at most ``3 * base``. All delays are uniformly distributed.
+
     Args:
         base: Minimum delay in seconds.
         cap: Maximum delay in seconds before the jitter; by default there is no limit.
+
+    Examples:
+        >>> from foundation_lab import Simulation, decorrelated_backoff
+        >>> backoff, stream = decorrelated_backoff(1), Simulation(seed=7).stream("retry")
+        >>> [round(backoff.delay(2, previous=4, stream=stream), 1) for _ in range(4)]  # 1 to 12
+        [8.2, 7.2, 9.9, 10.7]
     """
     return Decorrelated(positive("base", base), _cap(cap))
 
@@ -267,15 +303,30 @@ def decorrelated_v2_backoff(
 ) -> DecorrelatedV2:
     """Return Polly's random backoff, with a smooth distribution of delays.
 
+    The delays are steps along the curve ``2 ** t * tanh(sqrt(4 * t))``.
+
     Args:
         median: Approximate median of the first delay in seconds.
         cap: Maximum delay in seconds before the jitter; by default there is no limit.
+
+    Examples:
+        >>> from foundation_lab import Simulation, decorrelated_v2_backoff
+        >>> backoff, stream = decorrelated_v2_backoff(1).begin(), Simulation(seed=7).stream("retry")
+        >>> [round(backoff.delay(attempt, 0, stream), 1) for attempt in (1, 2, 3, 4, 5)]
+        [1.0, 1.0, 2.9, 5.5, 11.4]
     """
     return DecorrelatedV2(positive("median", median), _cap(cap))
 
 
 def custom_backoff(function: Callable[[int], float]) -> Custom:
-    """Return a backoff of ``function(n)`` seconds after failed attempt n, counted from 1."""
+    """Return a backoff of ``function(n)`` seconds after failed attempt n, counted from 1.
+
+    Examples:
+        >>> from foundation_lab import Simulation, custom_backoff
+        >>> backoff, stream = custom_backoff(lambda n: n**2), Simulation().stream("retry")
+        >>> [backoff.delay(attempt, 0, stream) for attempt in (1, 2, 3)]
+        [1, 4, 9]
+    """
     if not callable(function):
         message = f"function={function!r}; give a function of the attempt that returns seconds"
         raise TypeError(message)
@@ -351,9 +402,17 @@ _BY_NAME: dict[str, Jitter] = {"none": NoJitter(), "full": FullJitter(), "equal"
 def factor_jitter(share: Share = 0.5) -> FactorJitter:
     """Return a jitter that shortens or lengthens a delay by up to `share` of the delay.
 
+    Polly's constant and linear delays have a share of 0.25.
+
     Args:
         share: Share of the delay, from 0 to 1: 0.5 in resilience4j's randomized intervals, 0.2 in
             gRPC.
+
+    Examples:
+        >>> from foundation_lab import Simulation, factor_jitter
+        >>> jitter, stream = factor_jitter(0.2), Simulation(seed=7).stream("retry")
+        >>> [round(jitter.spread(10, stream), 1) for _ in range(4)]  # 8 to 12
+        [10.6, 10.3, 11.3, 11.5]
     """
     return FactorJitter(valid_share("share", share))
 
@@ -364,6 +423,12 @@ def additive_jitter(extra: Seconds) -> AdditiveJitter:
 
     Args:
         extra: Maximum additional delay in seconds.
+
+    Examples:
+        >>> from foundation_lab import Simulation, additive_jitter
+        >>> jitter, stream = additive_jitter(1), Simulation(seed=7).stream("retry")
+        >>> [round(jitter.spread(10, stream), 1) for _ in range(4)]  # 10 to 11
+        [10.7, 10.6, 10.8, 10.9]
     """
     return AdditiveJitter(positive("extra", extra, zero=True))
 

@@ -70,6 +70,17 @@ class WindowBudget:
         min_per_second: Retries per second that are always allowed.
         ttl: Length of the window in seconds.
         label: Name of the budget in events.
+
+    Examples:
+        >>> from foundation_lab import Backend, Retry, Simulation, WindowBudget, Workload
+        >>> from foundation_lab import timestamps
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=0, error_rate=1)
+        >>> retry = Retry(sim, "db", budget=WindowBudget(share=0.2, min_per_second=0))
+        >>> web = Workload(sim, "web", timestamps([0] * 100), lambda: retry.call(db.request))
+        >>> sim.run()
+        >>> sim.recording.frame(Retry.Backoff).height  # 200 retries without the budget
+        20
     """
 
     @converts_arguments
@@ -134,6 +145,14 @@ class ThrottleTokens:
             of them are left. gRPC allows up to 1000.
         token_ratio: Number of tokens that a success adds, rounded to three decimals.
         label: Name of the budget in events.
+
+    Examples:
+        >>> from foundation_lab import ThrottleTokens
+        >>> budget = ThrottleTokens(max_tokens=10, token_ratio=0.1)  # Retry(..., budget=budget)
+        >>> budget.failed(now=0, retryable=True)
+        >>> budget.succeeded(now=1, paid=None)
+        >>> budget.tokens
+        9.1
     """
 
     @converts_arguments
@@ -184,12 +203,26 @@ class RetryQuota:
     `refill`. The cost of failed retries is not refunded. Source: AWS SDKs and Tools Reference
     Guide, "Retry behavior"; botocore's ``RetryQuotaChecker``.
 
+    This is version 2.0 of the SDKs' retry specification. botocore's 2.1 charges 5 for throttling
+    errors and 14 for all others, and begins at 50 ms. For a server that never throttles, that is
+    ``RetryQuota(cost=14, timeout_cost=14)`` with ``exponential_backoff(0.05, cap=20)``.
+
     Args:
         capacity: Initial and maximum quota.
         cost: Cost of a retry.
         timeout_cost: Cost of a retry after a timeout.
         refill: Quota added by a successful first attempt.
         label: Name of the budget in events.
+
+    Examples:
+        >>> from foundation_lab import Backend, Retry, RetryQuota, Simulation, Workload, timestamps
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=0, error_rate=1)
+        >>> retry = Retry(sim, "db", budget=RetryQuota(capacity=50, cost=5))
+        >>> web = Workload(sim, "web", timestamps([0] * 100), lambda: retry.call(db.request))
+        >>> sim.run()
+        >>> sim.recording.frame(Retry.Backoff).height  # 200 retries without the budget
+        10
     """
 
     @converts_arguments
@@ -266,10 +299,20 @@ class AdaptiveThrottle:
     Source: Site Reliability Engineering, chapter 21, "Handling Overload: Client-Side Throttling",
     which also gives the default values.
 
+    The probability is ``max(0, (attempts - k * accepted) / (attempts + 1))``.
+
     Args:
         k: Ratio of all attempts to accepted ones above which attempts are rejected; at least 1.
         window: Period in seconds over which attempts are counted.
         label: Name of the budget in events.
+
+    Examples:
+        >>> from foundation_lab import AdaptiveThrottle
+        >>> budget = AdaptiveThrottle(k=2)  # Retry(..., budget=budget)
+        >>> for _ in range(9):
+        ...     budget.failed(now=0, retryable=True)
+        >>> budget.rejection(now=0)
+        0.9
     """
 
     @converts_arguments

@@ -1,10 +1,4 @@
-"""Retry: repeats failed calls a limited number of times, with a delay before each repetition.
-
-After the last attempt, its error is raised unchanged, so that the caller can classify the actual
-failure; the event `retry.exhausted` has the number of attempts. The same applies if the budget or
-the remaining time allows no further attempt, with the events `retry.budget_exhausted` and
-`retry.deadline_exceeded`. An interrupt or the timeout of an enclosing call ends the retry at once.
-"""
+"""Retry: repeats failed calls a limited number of times, with a delay before each repetition."""
 
 from __future__ import annotations
 
@@ -40,6 +34,24 @@ UNWANTED_RESULT: Final = "UnwantedResult"
 class Retry(Service):
     """Repeats failed calls.
 
+    After each attempt, the first step that applies decides, and emits its event:
+
+    1. ``attempt_success``: the attempt returned a result. A result for which `retry_if_result` is
+       true counts as a failure named ``UnwantedResult`` instead.
+    2. ``ignored_error``: the error is not one to retry, and is raised. Interrupts, bugs and
+       `DeadlinePassed` are never retried. Any other failure emits ``attempt_failure`` first.
+    3. ``exhausted``: this was the last attempt. Its error is raised unchanged, or its unwanted
+       result is returned.
+    4. ``deadline_exceeded``: the pause would not end before `total_timeout`; ends as in 3.
+    5. ``budget_exhausted``: the budget allows no retry; ends as in 3.
+    6. ``backoff``: the pause begins; it is ``max(min(jitter(backoff(n)), max_delay),
+       retry_after)``.
+
+    If `total_timeout` expires during an attempt, the attempt emits ``ignored_error`` with
+    `DeadlinePassed`. A pause that is interrupted emits nothing and leaves no timer. Interrupts and
+    outer time limits do not affect a budget. A retry that is down raises `ServiceDown`; calls in
+    progress continue. Random streams: ``retry.<name>`` and ``retry.<name>.budget``.
+
     Args:
         sim: The simulation.
         name: Name of the retry; `service_id` in its events.
@@ -60,6 +72,16 @@ class Retry(Service):
         total_timeout: Timeout in seconds of all attempts and delays together; the call then fails
             with `TimedOut`. A delay that would not end before the timeout is not started.
         budget: Limit on the retries of all calls together; several services may share one.
+
+    Examples:
+        >>> from foundation_lab import Backend, Retry, Simulation, exponential_backoff, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=0.5, error_rate=1)
+        >>> retry = Retry(sim, "db", max_attempts=4, backoff=exponential_backoff(1, cap=3))
+        >>> sim.run(sim.process(request(sim, "web", lambda: retry.call(db.request))))
+        'error'
+        >>> sim.recording.frame(Retry.AttemptStart)["time"].to_list()  # pauses of 1, 2 and 3 s
+        [0.0, 1.5, 4.0, 7.5]
     """
 
     kind: ClassVar[str] = "retry"

@@ -192,6 +192,10 @@ BRUTAL_KILL: Final = "brutal_kill"
 class Child(msgspec.Struct, frozen=True, eq=False):
     """Specification of a supervised child, as in OTP.
 
+    A child that is down at exactly the end of `shutdown` is not killed. A service sets the duration
+    of its stop with `stop_time` or `wind_down`; consumers, queues and brokers finish the work that
+    they have begun. Children that the supervisor itself ends do not count for `auto_shutdown`.
+
     Attributes:
         service: The child.
         restart: When the child is restarted. ``permanent``: after every exit. ``transient``: only
@@ -201,6 +205,17 @@ class Child(msgspec.Struct, frozen=True, eq=False):
             killed; ``"brutal_kill"`` kills it at once. 5 by default, infinity for a supervisor.
         significant: Whether the end of the child may shut the supervisor down (`auto_shutdown`):
             the orderly end of a transient child, any end of a temporary one.
+
+    Examples:
+        >>> from foundation_lab import Child, Service, Simulation, Supervisor
+        >>> sim = Simulation(seed=1)
+        >>> db, job = Service(sim, "db"), Service(sim, "job")
+        >>> root = Supervisor(sim, "root", [Child(db), Child(job, restart="temporary")])
+        >>> db.kill()
+        >>> job.kill()
+        >>> sim.run()
+        >>> db.status, job.status
+        ('up', 'down')
     """
 
     service: Supervised

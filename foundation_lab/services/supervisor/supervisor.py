@@ -1,11 +1,8 @@
 """Supervisor: restarts services that crash, and gives up if they crash too often.
 
-Like the supervisor of Erlang/OTP, it is an actor: requests and exits of children are queued in a
-mailbox and handled one at a time. While the supervisor waits for a child to stop, it handles
-nothing else. Exits of children that are about to be stopped anyway are discarded. The rules for
-restarts are in restart_policy.py.
-
-Source: ``lib/stdlib/src/supervisor.erl`` of Erlang/OTP, which has no delay before a restart.
+Like the supervisor of Erlang/OTP (``lib/stdlib/src/supervisor.erl``), it is an actor: requests and
+exits of children are queued in a mailbox and handled one at a time. The rules for restarts are in
+restart_policy.py.
 """
 
 from __future__ import annotations
@@ -47,6 +44,25 @@ AUTO_SHUTDOWNS = ("never", "any_significant", "all_significant")
 class Supervisor(Service):
     """Restarts services that crash, and gives up if they crash too often.
 
+    A restart has these steps:
+
+    1. The exit is handled within its instant, after everything else that is due then.
+    2. The restart is counted. `period` includes its boundary: with intensity 1 and period 5,
+       crashes at 0 and 5 s are too many.
+    3. The affected children are stopped one after the other, the last one first. Their own exits
+       are ignored. Two crashes at one instant therefore count once with ``one_for_all``; with
+       ``rest_for_one`` they count once only if the earlier child crashed first.
+    4. After `restart_delay`, the affected children start in their order. This includes transient
+       children that had ended normally, but not temporary ones.
+    5. A child whose `on_restart` raises a failure counts as another restart. The children after it
+       wait for it.
+
+    While the supervisor waits for a child to stop, it handles no other exits. It does handle them
+    during a restart delay: the restart of an earlier child then replaces the pending one.
+
+    A supervisor that gives up stops its children as `stop` does, and exits with ``shutdown``. If a
+    child fails to start while the supervisor itself restarts, the supervisor stays down.
+
     Args:
         sim: The simulation.
         name: Name of the supervisor.
@@ -70,6 +86,16 @@ class Supervisor(Service):
 
     Raises:
         ValueError: An argument or the specification of a child is invalid.
+
+    Examples:
+        >>> from foundation_lab import Service, Simulation, Supervisor
+        >>> sim = Simulation(seed=1)
+        >>> db, cache, web = (Service(sim, name) for name in ("db", "cache", "web"))
+        >>> root = Supervisor(sim, "root", [db, cache, web], strategy="rest_for_one")
+        >>> cache.kill()
+        >>> sim.run()
+        >>> db.restart_count, cache.restart_count, web.restart_count
+        (0, 1, 1)
     """
 
     kind: ClassVar[str] = "supervisor"

@@ -30,7 +30,10 @@ class Rejected(Event, frozen=True):
 
 
 class Changed(Event, frozen=True):
-    """The limit changed after a call with a round-trip time of `rtt` seconds."""
+    """The limit changed after a call with a round-trip time of `rtt` seconds.
+
+    It is emitted when the new limit applies, before the slot of the call is released.
+    """
 
     event_name: ClassVar[str] = "foundation.adaptive_limit.changed"
 

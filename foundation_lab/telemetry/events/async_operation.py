@@ -8,7 +8,11 @@ from foundation_lab.telemetry.event import Event, Label, Seconds
 
 
 class Started(Event, frozen=True):
-    """A background operation started."""
+    """A background operation started.
+
+    It is emitted at the instant of the start. An operation in progress has no end with the same
+    `operation_id` yet.
+    """
 
     event_name: ClassVar[str] = "foundation.async.started"
 

@@ -10,7 +10,10 @@ from foundation_lab.telemetry.event import Count, Event, Label, Ratio
 
 
 class Evaluated(Event, frozen=True):
-    """An autoscaler evaluated its metric; `desired` is `recommended` after applying limits."""
+    """An autoscaler evaluated its metric; `desired` is `recommended` after applying limits.
+
+    `limited_by` is ``stabilisation``, ``policy``, ``minimum``, ``maximum`` or empty.
+    """
 
     event_name: ClassVar[str] = "foundation.autoscaler.evaluated"
 

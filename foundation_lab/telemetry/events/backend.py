@@ -8,7 +8,10 @@ from foundation_lab.telemetry.event import Count, Event, Label, Seconds
 
 
 class Served(Event, frozen=True):
-    """A request left the backend; `duration` is `wait` (time in the queue) + `service_time`."""
+    """A request left the backend; `duration` is `wait` (time in the queue) + `service_time`.
+
+    A request that a crash or an outage ended has the outcome ``error``.
+    """
 
     event_name: ClassVar[str] = "foundation.backend.served"
 
@@ -30,7 +33,10 @@ class Rejected(Event, frozen=True):
 
 
 class Abandoned(Event, frozen=True):
-    """The caller abandoned a request `duration` seconds after sending it."""
+    """The caller abandoned a request `duration` seconds after sending it.
+
+    `stage` is ``waiting`` or ``serving``.
+    """
 
     event_name: ClassVar[str] = "foundation.backend.abandoned"
 

@@ -29,7 +29,10 @@ class Miss(Event, frozen=True):
 
 
 class Put(Event, frozen=True):
-    """A key was stored for `ttl` seconds; the cache now holds `size` keys."""
+    """A key was stored for `ttl` seconds; the cache now holds `size` keys.
+
+    A load or `put` stored it. `ttl` includes the jitter. If `negative`, an error was stored.
+    """
 
     event_name: ClassVar[str] = "foundation.cache.put"
 
@@ -41,7 +44,10 @@ class Put(Event, frozen=True):
 
 
 class Evicted(Event, frozen=True):
-    """A key was removed because it was ``expired``, ``invalidated`` or the ``least_used``."""
+    """A key was removed because it was ``expired``, ``invalidated`` or the ``least_used``.
+
+    An eviction that makes room comes before the `put` that needs it.
+    """
 
     event_name: ClassVar[str] = "foundation.cache.evicted"
 

@@ -45,7 +45,10 @@ class CallFailure(Event, frozen=True):
 
 
 class CallTimeout(Event, frozen=True):
-    """A call through a circuit breaker exceeded its timeout; a `call_failure` follows."""
+    """A call through a circuit breaker exceeded its timeout.
+
+    A `call_failure` follows if `failure_on` covers `TimedOut`.
+    """
 
     event_name: ClassVar[str] = "foundation.circuit_breaker.call_timeout"
 
@@ -54,7 +57,10 @@ class CallTimeout(Event, frozen=True):
 
 
 class CallRejected(Event, frozen=True):
-    """A circuit breaker rejected a call."""
+    """A circuit breaker rejected a call.
+
+    The call emits nothing else. `state` may also be ``down``.
+    """
 
     event_name: ClassVar[str] = "foundation.circuit_breaker.call_rejected"
 
@@ -93,7 +99,11 @@ class WouldOpen(Event, frozen=True):
 
 
 class StateChange(Event, frozen=True):
-    """A circuit breaker changed its state."""
+    """A circuit breaker changed its state.
+
+    It follows the end of the call that caused it, and comes before that call's `slow_call`. The
+    cause of ``half_open`` is the preceding opening.
+    """
 
     event_name: ClassVar[str] = "foundation.circuit_breaker.state_change"
 
@@ -104,7 +114,10 @@ class StateChange(Event, frozen=True):
 
 
 class Reset(Event, frozen=True):
-    """A circuit breaker was manually reset to closed, with empty counts."""
+    """A circuit breaker was manually reset to closed, with empty counts.
+
+    It follows the `state_change`.
+    """
 
     event_name: ClassVar[str] = "foundation.circuit_breaker.reset"
 

@@ -8,7 +8,7 @@ from foundation_lab.telemetry.event import Count, Event, Label, Seconds
 
 
 class PoolCreated(Event, frozen=True):
-    """A pool was created and accepts checkouts."""
+    """A pool was created or restarted, and accepts checkouts."""
 
     event_name: ClassVar[str] = "foundation.connection.pool_created"
 
@@ -18,7 +18,10 @@ class PoolCreated(Event, frozen=True):
 
 
 class ConnectionAcquired(Event, frozen=True):
-    """A connection was checked out; `duration` is the time the owner waited for it."""
+    """A connection was checked out; `duration` is the time the owner waited for it.
+
+    The wait includes the queue, checks and the opening of a connection.
+    """
 
     event_name: ClassVar[str] = "foundation.connection.connection_acquired"
 
@@ -67,7 +70,10 @@ class Exhausted(Event, frozen=True):
 
 
 class PoolHealth(Event, frozen=True):
-    """The state of a pool: connections in use, idle connections and waiting checkouts."""
+    """The state of a pool: connections in use, idle connections and waiting checkouts.
+
+    Every health check emits it.
+    """
 
     event_name: ClassVar[str] = "foundation.connection.pool_health"
 
@@ -88,7 +94,10 @@ class Opened(Event, frozen=True):
 
 
 class ConnectFailed(Event, frozen=True):
-    """An attempt to open a connection failed after `duration` seconds."""
+    """An attempt to open a connection failed after `duration` seconds.
+
+    `opened_by` is ``caller`` or ``pool``.
+    """
 
     event_name: ClassVar[str] = "foundation.connection.connect_failed"
 
@@ -98,7 +107,12 @@ class ConnectFailed(Event, frozen=True):
 
 
 class Evicted(Event, frozen=True):
-    """A pool closed a connection that had been open for `age` seconds."""
+    """A pool closed a connection that had been open for `age` seconds.
+
+    `reason` is ``overflow`` (returned while `size` were idle), ``max_lifetime``, ``recycled``,
+    ``idle_timeout``, ``invalid`` (found dead, or replaced by `invalidate_all`), ``resized`` or
+    ``drained``.
+    """
 
     event_name: ClassVar[str] = "foundation.connection.evicted"
 
@@ -109,7 +123,10 @@ class Evicted(Event, frozen=True):
 
 
 class LeakDetected(Event, frozen=True):
-    """A connection is checked out for longer than the leak threshold; it is not taken back."""
+    """A connection is checked out for longer than the leak threshold; it is not taken back.
+
+    It is emitted once for each checkout.
+    """
 
     event_name: ClassVar[str] = "foundation.connection.leak_detected"
 

@@ -8,7 +8,11 @@ from foundation_lab.telemetry.event import Count, Event, Label, Seconds
 
 
 class Served(Event, frozen=True):
-    """A request left the event loop; `duration` is the sum of `cpu`, `io` and `lag`."""
+    """A request left the event loop; `duration` is the sum of `cpu`, `io` and `lag`.
+
+    `lag` is the sum of its waits for a thread. A request that a crash or an outage ended has the
+    outcome ``error``.
+    """
 
     event_name: ClassVar[str] = "foundation.event_loop.served"
 
@@ -41,7 +45,10 @@ class Abandoned(Event, frozen=True):
 
 
 class Lagged(Event, frozen=True):
-    """A ready CPU burst started `lag` seconds late, which is at or above the threshold."""
+    """A ready CPU burst started `lag` seconds late, which is at or above the threshold.
+
+    `ready` is the number of steps that still wait.
+    """
 
     event_name: ClassVar[str] = "foundation.event_loop.lagged"
 

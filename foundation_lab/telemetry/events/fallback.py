@@ -8,7 +8,10 @@ from foundation_lab.telemetry.event import Event, Label
 
 
 class Used(Event, frozen=True):
-    """A call failed and was replaced by a ``value``, a ``function`` of the error or a ``call``."""
+    """A call failed and was replaced by a ``value``, a ``function`` of the error or a ``call``.
+
+    It is emitted before the substitute is computed.
+    """
 
     event_name: ClassVar[str] = "foundation.fallback.used"
 

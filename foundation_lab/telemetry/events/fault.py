@@ -23,7 +23,10 @@ class Injected(Event, frozen=True):
 
 
 class Cleared(Event, frozen=True):
-    """A fault on a service ended after `duration` seconds."""
+    """A fault on a service ended after `duration` seconds.
+
+    Its cause is the ``fault.injected``.
+    """
 
     event_name: ClassVar[str] = "foundation.fault.cleared"
 
@@ -34,7 +37,12 @@ class Cleared(Event, frozen=True):
 
 
 class Struck(Event, frozen=True):
-    """A fault affected a request; emitted by the process of the request."""
+    """A fault affected a request; emitted by the process of the request.
+
+    Each request that a fault delays, fails, drops, slows or stops emits it. An outage or a pause
+    affects the requests at the service and all that arrive during it; a crash affects only those at
+    the service. A loss of capacity emits none.
+    """
 
     event_name: ClassVar[str] = "foundation.fault.struck"
 

@@ -10,7 +10,10 @@ from foundation_lab.telemetry.event import Count, Event, Label, Seconds
 
 
 class Checked(Event, frozen=True):
-    """A check of a target finished; `in_a_row` counts consecutive results of the same kind."""
+    """A check of a target finished; `in_a_row` counts consecutive results of the same kind.
+
+    `reason` is ``check``, ``timeout`` or the name of the error.
+    """
 
     event_name: ClassVar[str] = "foundation.health.checked"
 
@@ -23,7 +26,10 @@ class Checked(Event, frozen=True):
 
 
 class StatusChanged(Event, frozen=True):
-    """A target's status changed: ``unknown``, ``healthy``, ``degraded`` or ``unhealthy``."""
+    """A target's status changed: ``unknown``, ``healthy``, ``degraded`` or ``unhealthy``.
+
+    If the target went down, `reason` is ``down: …``.
+    """
 
     event_name: ClassVar[str] = "foundation.health.status_changed"
 
@@ -57,7 +63,7 @@ class DependencyFound(Event, frozen=True):
 
 
 class OverallChanged(Event, frozen=True):
-    """The combined status of all targets of a monitor changed."""
+    """The combined status of all targets of a monitor changed because of `target`."""
 
     event_name: ClassVar[str] = "foundation.health.overall_changed"
 

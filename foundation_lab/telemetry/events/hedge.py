@@ -8,7 +8,10 @@ from foundation_lab.telemetry.event import Count, Event, Label, Seconds
 
 
 class Started(Event, frozen=True):
-    """An attempt was sent in parallel to earlier ones; `total_attempts` is the maximum."""
+    """An attempt was sent in parallel to earlier ones; `total_attempts` is the maximum.
+
+    Its class is `Hedge.AttemptStarted`.
+    """
 
     event_name: ClassVar[str] = "foundation.hedge.started"
 
@@ -49,7 +52,10 @@ class Cancelled(Event, frozen=True):
 
 
 class BudgetExhausted(Event, frozen=True):
-    """The hedging budget allows no further attempt; `attempt` is the last one sent."""
+    """The hedging budget allows no further attempt; `attempt` is the last one sent.
+
+    `attempt` is 0 if none was sent.
+    """
 
     event_name: ClassVar[str] = "foundation.hedge.budget_exhausted"
 

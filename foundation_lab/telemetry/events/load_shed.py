@@ -32,7 +32,10 @@ class Rejected(Event, frozen=True):
 
 
 class Expired(Event, frozen=True):
-    """A request was dropped from the queue after `wait` seconds, for the given `reason`."""
+    """A request was dropped from the queue after `wait` seconds, for the given `reason`.
+
+    `reason` is ``codel``, ``delay``, ``deadline``, ``overflow`` or ``down``.
+    """
 
     event_name: ClassVar[str] = "foundation.load_shed.expired"
 

@@ -8,7 +8,10 @@ from foundation_lab.telemetry.event import Event, Label, Seconds
 
 
 class Delivered(Event, frozen=True):
-    """A message crossed a link, in one direction, in `duration` seconds."""
+    """A message crossed a link, in one direction, in `duration` seconds.
+
+    `direction` is ``request`` or ``answer``.
+    """
 
     event_name: ClassVar[str] = "foundation.network_link.delivered"
 

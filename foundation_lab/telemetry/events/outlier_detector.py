@@ -8,7 +8,10 @@ from foundation_lab.telemetry.event import Count, Event, Label, Seconds
 
 
 class Ejected(Event, frozen=True):
-    """A host was taken out of rotation for at least `duration` seconds."""
+    """A host was taken out of rotation for at least `duration` seconds.
+
+    `ejected` is the number of ejected hosts, here and in the other events of the detector.
+    """
 
     event_name: ClassVar[str] = "foundation.outlier_detector.ejected"
 

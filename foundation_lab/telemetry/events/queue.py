@@ -181,7 +181,10 @@ class RedriveStarted(Event, frozen=True):
 
 
 class Redriven(Event, frozen=True):
-    """A dead letter was moved to the queue `to`, where it counts as a new message."""
+    """A dead letter was moved to the queue `to`, where it counts as a new message.
+
+    It is the cause of the `published` or `full` that follows.
+    """
 
     event_name: ClassVar[str] = "foundation.queue.redriven"
 

@@ -8,7 +8,10 @@ from foundation_lab.telemetry.event import Event, Label, Measurement, Seconds
 
 
 class Allowed(Event, frozen=True):
-    """A request got its permits; `remaining` permits are left for its key."""
+    """A request got its permits; `remaining` permits are left for its key.
+
+    For a reservation, it is emitted when the cycle begins.
+    """
 
     event_name: ClassVar[str] = "foundation.rate_limiter.allowed"
 
@@ -19,7 +22,10 @@ class Allowed(Event, frozen=True):
 
 
 class Denied(Event, frozen=True):
-    """A request was denied for lack of permits; retry it after `retry_after` seconds."""
+    """A request was denied for lack of permits; retry it after `retry_after` seconds.
+
+    `allow` or `call` was refused, or the `timeout` of `acquire` expired or would expire.
+    """
 
     event_name: ClassVar[str] = "foundation.rate_limiter.denied"
 

@@ -21,7 +21,10 @@ class Scaled(Event, frozen=True):
 
 
 class Started(Event, frozen=True):
-    """A new or crashed (``restart``) replica was started; it is not ready yet."""
+    """A new or crashed (``restart``) replica was started; it is not ready yet.
+
+    `reason` is ``begin``, ``scale``, ``deploy`` or ``restart: …``.
+    """
 
     event_name: ClassVar[str] = "foundation.replica.started"
 

@@ -22,7 +22,10 @@ class Acquired(Event, frozen=True):
 
 
 class Released(Event, frozen=True):
-    """A token of a resource was released after `duration` seconds."""
+    """A token of a resource was released after `duration` seconds.
+
+    A token whose owner ended is taken back with this event, too.
+    """
 
     event_name: ClassVar[str] = "foundation.resource.released"
 
@@ -33,7 +36,10 @@ class Released(Event, frozen=True):
 
 
 class Exhausted(Event, frozen=True):
-    """A resource has no free token."""
+    """A resource has no free token.
+
+    The caller waits or is rejected. `waiting` includes it if it waits.
+    """
 
     event_name: ClassVar[str] = "foundation.resource.exhausted"
 

@@ -8,7 +8,10 @@ from foundation_lab.telemetry.event import Count, Event, Label, Seconds
 
 
 class AttemptStart(Event, frozen=True):
-    """An attempt started; `total_attempts` is the maximum, including the first attempt."""
+    """An attempt started; `total_attempts` is the maximum, including the first attempt.
+
+    `attempt` counts from 1.
+    """
 
     event_name: ClassVar[str] = "foundation.retry.attempt_start"
 

@@ -18,7 +18,10 @@ class Started(Event, frozen=True):
 
 
 class Stopped(Event, frozen=True):
-    """A service stopped."""
+    """A service stopped.
+
+    It went down by `stop` or `kill`.
+    """
 
     event_name: ClassVar[str] = "foundation.service.stopped"
 
@@ -39,7 +42,10 @@ class Restarted(Event, frozen=True):
 
 
 class HealthCheck(Event, frozen=True):
-    """A service reported its health: ``healthy``, ``degraded``, ``unhealthy`` or ``unknown``."""
+    """A service reported its health: ``healthy``, ``degraded``, ``unhealthy`` or ``unknown``.
+
+    Each call of `check_health` emits it, also those every `health_interval`.
+    """
 
     event_name: ClassVar[str] = "foundation.service.health_check"
 

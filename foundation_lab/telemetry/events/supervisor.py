@@ -30,6 +30,8 @@ class ChildRestarting(Event, frozen=True):
     """A child will be restarted after `delay` seconds, together with others if `scope` > 1.
 
     `restarts` counts this restart and the recent ones.
+
+    Its cause is the exit that led to it, whatever the delay.
     """
 
     event_name: ClassVar[str] = "foundation.supervisor.child_restarting"
@@ -64,7 +66,7 @@ class StartFailed(Event, frozen=True):
 
 
 class AutoShutdown(Event, frozen=True):
-    """A supervisor shuts down because a significant child stopped normally."""
+    """A supervisor shuts down because a significant child ended and is not restarted."""
 
     event_name: ClassVar[str] = "foundation.supervisor.auto_shutdown"
 

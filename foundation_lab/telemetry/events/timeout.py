@@ -27,7 +27,10 @@ class TimedOut(Event, frozen=True):
 
 
 class Finished(Event, frozen=True):
-    """A call succeeded or failed within its timeout, after `duration` seconds."""
+    """A call ended before its timeout, after `duration` seconds.
+
+    It had a result or an error, reached an outer limit, or its caller was interrupted.
+    """
 
     event_name: ClassVar[str] = "foundation.timeout.finished"
 
