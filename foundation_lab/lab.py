@@ -256,8 +256,8 @@ def read_rules(path: str | Path, note: Callable[[str], object] = warnings.warn) 
     """Return the rules in a file, for `backtest`, `watch` or `replay`.
 
     Args:
-        path: A rule file of Prometheus, a file with ``PrometheusRule`` resources of Kubernetes, or
-            a file with the key ``rules``, which lists rules as the ``alerts`` of a scenario do.
+        path: A rule file of Prometheus, a file with ``PrometheusRule`` or ``ConfigMap`` resources,
+            or a file whose key ``rules`` lists rules as the ``alerts`` of a scenario do.
         note: Called with a line about each rule that is left out because it cannot be evaluated,
             and about each annotation that is not filled in; by default a warning.
 
@@ -272,8 +272,11 @@ def read_rules(path: str | Path, note: Callable[[str], object] = warnings.warn) 
 def read_alertmanager(path: str | Path) -> Recipients:
     """Return the receivers, routes and inhibitions in an ``alertmanager.yml``.
 
-    Each receiver is a notifier that keeps its notifications in memory; none is ever contacted. The
-    file may also be a ``Secret`` (with ``stringData``) or a ``ConfigMap`` of Kubernetes.
+    Each receiver is a notifier that keeps its notifications in memory; none is ever contacted. Only
+    its name, kinds and ``send_resolved`` are read; ``global`` and ``templates`` are ignored. A
+    receiver with several integrations counts each message once, and gets resolved alerts if one of
+    them does. The file may be inside a ``Secret`` or ``ConfigMap`` of Kubernetes, or the ``config``
+    in the values of a Helm chart. ``AlertmanagerConfig`` resources are not read.
 
     Raises:
         InvalidFile: The file is invalid; the message lists the problems with their lines.

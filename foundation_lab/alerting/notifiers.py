@@ -10,7 +10,8 @@ have their outcomes.
 from __future__ import annotations
 
 from math import isfinite
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, Self
 
 from foundation_lab.telemetry.metrics.notation import number_text
 
@@ -21,16 +22,28 @@ if TYPE_CHECKING:
 SEVERITIES = ("", "none", "debug", "info", "ticket", "warning", "error", "page", "critical")
 """Severities in ascending order; any other one ranks between ``warning`` and ``error``."""
 
-_IDENTIFYING = 12
-"""The number of fields by which notifications are compared."""
+
+class _Fields(NamedTuple):
+    state: str
+    alert_id: str
+    rule: str
+    key: str
+    severity: str
+    description: str
+    value: float | None
+    time: float
+    level: int = 0
+    reminder: int = 0
+    group: str = ""
+    alerts: tuple[Notification, ...] = ()
 
 
-class Notification(NamedTuple):
+class Notification(_Fields):
     """A message about a firing or resolved alert, or about a group of alerts.
 
     In a message about a group, `rule`, `key`, `description`, `labels` and `annotations` are those
-    that all alerts share, and `severity` is the highest one. The fields from `labels` on are
-    details, which comparisons and hashes ignore.
+    that all alerts share, and `severity` is the highest one. It is a named tuple of the attributes
+    up to `alerts`. The others are given by keyword, and comparisons ignore them.
 
     Attributes:
         state: ``firing`` or ``resolved``; a group is resolved if all its alerts are.
@@ -54,34 +67,25 @@ class Notification(NamedTuple):
         route_labels: The labels of the route.
     """
 
-    state: str
-    alert_id: str
-    rule: str
-    key: str
-    severity: str
-    description: str
-    value: float | None
-    time: float
-    level: int = 0
-    reminder: int = 0
-    group: str = ""
-    alerts: tuple[Notification, ...] = ()
-    labels: Mapping[str, str] = {}
-    annotations: Mapping[str, str] = {}
+    labels: Mapping[str, str] = MappingProxyType({})
+    annotations: Mapping[str, str] = MappingProxyType({})
     firing_at: float | None = None
     resolved_at: float | None = None
     epoch: float | None = None
-    group_labels: Mapping[str, str] = {}
-    route_labels: Mapping[str, str] = {}
+    group_labels: Mapping[str, str] = MappingProxyType({})
+    route_labels: Mapping[str, str] = MappingProxyType({})
 
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, tuple) and self[:_IDENTIFYING] == other[:_IDENTIFYING]
+    def __new__(cls, *values: Any, **named: Any) -> Self:
+        """Keep the further attributes outside the tuple, which programs unpack."""
+        details = {name: named.pop(name) for name in Notification.__annotations__ if name in named}
+        made = super().__new__(cls, *values, **named)
+        vars(made).update(details)
+        return made
 
-    def __ne__(self, other: object) -> bool:
-        return not self == other
+    def _replace(self, **changes: Any) -> Self:
+        return type(self)(**self._asdict() | vars(self) | changes)
 
-    def __hash__(self) -> int:
-        return hash(self[:_IDENTIFYING])
+    __replace__ = _replace
 
 
 def grouped(alerts: Sequence[Notification], group: str) -> Notification:
@@ -106,9 +110,10 @@ def payload(notification: Notification) -> dict[str, Any]:
 
     JSON has no infinity and no NaN. Such a value is a text, as in the answers of Prometheus.
     """
-    given = notification._asdict()
-    fields = {"version": 1, **{name: given[name] for name in notification._fields[:_IDENTIFYING]}}
-    fields |= {n: dict(given[n]) for n in ("labels", "annotations", "route_labels") if given[n]}
+    fields = {"version": 1, **notification._asdict()}
+    for name in ("labels", "annotations", "route_labels"):
+        if texts := getattr(notification, name):
+            fields[name] = dict(texts)
     if notification.value is not None and not isfinite(notification.value):
         fields["value"] = number_text(notification.value)
     if notification.group:

@@ -6,11 +6,13 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
+from foundation_lab.alerting.promql.functions import VALUES
 from foundation_lab.alerting.promql.histograms import classic_form
 from foundation_lab.alerting.promql.labels import BOUNDS, NAME
+from foundation_lab.alerting.promql.over_time import FUNCTIONS
 from foundation_lab.alerting.series_plan import ALERTS, SINCE
 from foundation_lab.errors import UnknownName
-from foundation_lab.telemetry.metrics.expression import Call, walk
+from foundation_lab.telemetry.metrics.expression import Aggregation, Call, Operation, Text, walk
 from foundation_lab.telemetry.metrics.notation import duration_text, quoted
 from foundation_lab.telemetry.metrics.selector import Selector, Window
 
@@ -54,8 +56,34 @@ def _notes(node: Expression, store: Store, names: Sequence[str]) -> Iterator[str
             if classic is not None and not _has_series(node, store) and _has_series(classic, store):
                 yield f"{node} needs native histograms in production; here it reads classic ones"
                 return
+    if remover := _reads_removed_name(node):
+        yield (
+            f"{node} reads {NAME}, which {remover} has removed; the feature "
+            "promql-delayed-name-removal is not supported"
+        )
     for part in node.parts:
         yield from _notes(part, store, names)
+
+
+def _reads_removed_name(node: Expression) -> str:
+    """Return the function that removes the metric's name before an expression reads it, if any."""
+    match node:
+        case Aggregation(without=False) if NAME in node.labels:
+            return _remover(node.series)
+        case Call("label_replace", (series, _, _, source, _)) if source == Text(NAME):
+            return _remover(series)
+        case Call("label_join", (series, _, _, *sources)) if Text(NAME) in sources:
+            return _remover(series)
+    return ""
+
+
+def _remover(node: Expression) -> str:
+    match node:
+        case Call(name) if name in (*VALUES, *FUNCTIONS) and not name.startswith(("first", "last")):
+            return name
+        case Operation(operator="or"):
+            return _remover(node.left) or _remover(node.right)
+    return ""
 
 
 def _on_selector(selector: Selector, store: Store, names: Sequence[str]) -> Iterator[str]:
@@ -74,6 +102,11 @@ def _on_selector(selector: Selector, store: Store, names: Sequence[str]) -> Iter
         yield f"{selector} matches no series; the metric has {existing}"
     elif selector.name in names:
         yield f"{selector} matches no series; the metric has no samples"
+    elif f"{selector.name}_bucket" in names:
+        yield (
+            f"{selector} is a native histogram, which is not supported here; use "
+            f"{selector.name}_bucket, _sum or _count"
+        )
     else:
         yield str(UnknownName.among("metric", selector.name, names))
 

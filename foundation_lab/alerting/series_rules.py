@@ -15,9 +15,9 @@ from foundation_lab.alerting.rules import check_name, is_whole, names_of, set_fi
 from foundation_lab.alerting.templates import Template
 from foundation_lab.telemetry.metrics.expression import Expression, Text
 from foundation_lab.telemetry.metrics.notation import (
-    LABEL_NAME,
     METRIC_NAME,
     duration_text,
+    is_label,
     seconds,
 )
 from foundation_lab.telemetry.metrics.selector import Subquery, Window
@@ -77,7 +77,9 @@ class AlertRule:
             _template(self, name, text)
         for name, text in self.labels.items():
             if _template(self, name, text).queries:
-                message = f"rule {self.name!r}: {name}: query is not supported in labels"
+                message = (
+                    f"rule {self.name!r}: {name}: query is not supported in labels, nor is now"
+                )
                 raise ValueError(message)
 
     @property
@@ -115,8 +117,8 @@ class RecordingRule:
     def __post_init__(self) -> None:
         """Validate the arguments."""
         check_name(self.name)
-        if not METRIC_NAME.fullmatch(self.name):
-            message = f"rule {self.name!r}: a metric has letters, digits, underscores and colons"
+        if not METRIC_NAME.fullmatch(self.name.replace(".", "_")):
+            message = f"rule {self.name!r}: a metric has letters, digits and any of _ : ."
             raise ValueError(message)
         set_fields(self, expr=_expression(self, self.expr))
         _check_labels(self)
@@ -277,9 +279,9 @@ def _lasting(rule: AlertRule | RuleGroup, argument: str) -> float:
 
 def _check_labels(rule: AlertRule | RecordingRule) -> None:
     for name in rule.labels:
-        if not LABEL_NAME.fullmatch(name) or name == "__name__":
+        if not is_label(name) or name == "__name__":
             message = (
-                f"rule {rule.name!r}: {name!r} can't be a label; use letters, digits and "
+                f"rule {rule.name!r}: {name!r} can't be a label; use letters, digits, dots and "
                 "underscores, and not __name__"
             )
             raise ValueError(message)

@@ -14,6 +14,7 @@ from foundation_lab.errors import InvalidFile, UnknownName
 from foundation_lab.output.reservation import expanded
 from foundation_lab.scenario.documents.diagnostics import Problem, refuse
 from foundation_lab.scenario.documents.document import read_documents, validated
+from foundation_lab.scenario.kubernetes import unpacked
 from foundation_lab.scenario.series_rules import Duration, ForeignSection, Text, Title
 from foundation_lab.telemetry.metrics.selector import Matcher
 
@@ -29,21 +30,23 @@ Labels = Annotated[dict[str, Text], Field(default_factory=dict)]
 _ONLY_FIRING: Final = ("email", "slack", "wechat", "rocketchat")
 """The integrations whose ``send_resolved`` is false by default."""
 
+_PLACES: Final = ((), ("config",), ("alertmanager", "config"))
+"""Where a document has the configuration: at the top, or as in the values of Helm charts."""
+
 _INTERVALS: Final = ("mute_time_intervals", "active_time_intervals")
 _UNLIMITED: Final = 10**9
 
 
 def recipients_in(path: str | Path) -> Recipients:
     """Return the receivers, routes and inhibitions in a file; see `lab.read_alertmanager`."""
-    document = read_documents(expanded(path))[0]
-    files = document.data.get("stringData") or document.data.get("data")
-    for name, text in files.items() if isinstance(files, dict) else ():
-        if name.endswith((".yml", ".yaml")) and "receivers" in str(text):
-            document = read_documents(str(text), name=f"{document.name} ({name})")[0]
-    if "route" not in document.data:
-        hint = "give the alertmanager.yml itself, with the keys 'route' and 'receivers'"
-        raise InvalidFile(Problem.at(document.place(()), "there is no route", hint))
-    return validated(document, _Configuration).recipients()
+    documents = read_documents(expanded(path))
+    for document in unpacked(documents, "route"):
+        for place in _PLACES:
+            part = document.part(*place)
+            if isinstance(part.data, dict) and "route" in part.data:
+                return validated(part, _Configuration).recipients()
+    hint = "give the alertmanager.yml itself, with the keys 'route' and 'receivers'"
+    raise InvalidFile(Problem.at(documents[0].place(()), "there is no route", hint))
 
 
 class _Checked(ForeignSection):

@@ -8,6 +8,7 @@ from foundation_lab.alerting.templates import Template
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.documents.diagnostics import Problem
 from foundation_lab.scenario.documents.document import validated
+from foundation_lab.scenario.kubernetes import unpacked
 from foundation_lab.scenario.series_rules import GroupFile
 from foundation_lab.telemetry.metrics.notation import quoted
 
@@ -45,15 +46,12 @@ def usable_groups(documents: Sequence[Document], note: Callable[[str], object]) 
 
 def _with_groups(documents: Iterable[Document]) -> Iterator[Document]:
     """Yield the parts that hold groups; other resources of Kubernetes have none."""
-    for document in documents:
-        kind, items = document.data.get("kind"), document.data.get("items")
+    for document in unpacked(documents, "groups"):
+        kind = document.data.get("kind")
         if kind == "PrometheusRule":
             yield document.part("spec")
         elif kind is None and (len(document.data) <= 1 or "groups" in document.data):
             yield document
-        elif isinstance(items, list):
-            numbers = (number for number, each in enumerate(items) if isinstance(each, dict))
-            yield from _with_groups(document.part("items", number) for number in numbers)
 
 
 def _usable(entry: RuleEntry, source: Document, problems: list[Problem]) -> RuleEntry | None:

@@ -1,4 +1,5 @@
 import json
+from copy import deepcopy
 
 from foundation_lab.alerting import Notification, PagerDutyNotifier, Secret, SlackNotifier
 from foundation_lab.alerting.notifiers import grouped
@@ -136,3 +137,11 @@ def test_group_has_the_highest_severity_of_its_firing_alerts() -> None:
         together = grouped([*alerts, RESOLVED], "all")
         assert together.severity == severity
         assert PagerDutyNotifier("KEY", url=UNUSED).body(together)["payload"]["severity"] == "error"
+
+
+def test_notification_is_a_tuple_of_twelve_fields_and_keeps_its_details() -> None:
+    detailed = FIRING._replace(labels={"team": "shop"}, firing_at=60.0)
+    assert len(detailed) == len(detailed._asdict()) == 12
+    assert Notification(*detailed) == detailed
+    for same in (detailed._replace(time=90), deepcopy(detailed)):
+        assert (same.labels, same.firing_at, same.annotations) == ({"team": "shop"}, 60.0, {})

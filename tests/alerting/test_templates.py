@@ -76,3 +76,8 @@ def test_annotation_names_the_series_of_its_own_alert() -> None:
     rule = AlertRule("A", "a == 1 or b == 1", annotations={"metric": "{{ $labels.__name__ }}"})
     history = backtest_series([series("a", 1, 0, 0), series("b", 0, 0, 1)], [rule], until=30)
     assert [step.annotations["metric"] for step in history.steps] == ["a", "a", "b"]
+
+
+def test_now_is_the_time_of_the_evaluation() -> None:
+    rule = AlertRule("A", "depth", for_="90s", annotations={"age": "{{ now | toDuration }}"})
+    assert backtest_series(GIVEN, [rule], until=90).steps[-1].annotations["age"] == "1m30s"

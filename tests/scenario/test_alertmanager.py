@@ -1,6 +1,7 @@
 """Rule files of Prometheus and configurations of Alertmanager, in scenarios and backtests."""
 
 import json
+from base64 import b64encode
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
@@ -103,8 +104,17 @@ def test_negative_days_count_from_the_end_of_the_month() -> None:
     assert found == [False, True, True, False, False]
 
 
-def test_configuration_is_found_in_a_secret() -> None:
-    Path("k.yml").write_text("stringData:\n  a: b\n  alertmanager.yaml: |" + indent(CONFIG, "    "))
+@pytest.mark.parametrize(
+    "text",
+    [
+        "kind: Service\n---\nstringData:\n  a: b\n  alertmanager.yaml: |" + indent(CONFIG, "    "),
+        f"kind: Secret\ndata: {{a.gz: H4sI, config: {b64encode(CONFIG.encode()).decode()}}}",
+        "alertmanager:\n  config:" + indent(CONFIG, "    "),
+    ],
+    ids=["second document", "base64", "Helm"],
+)
+def test_configuration_is_found_inside_other_files(text: str) -> None:
+    Path("k.yml").write_text(text)
     assert lab.read_alertmanager("k.yml").routes == lab.read_alertmanager("am.yml").routes
 
 

@@ -77,8 +77,9 @@ def test_annotation_that_cannot_be_filled_in_stays_as_it_is(tmp_path: Path) -> N
 def test_resources_of_kubernetes_are_read_from_all_documents(tmp_path: Path) -> None:
     resource = "kind: PrometheusRule\nmetadata: {name: a}\nspec:" + indent(FILE, "  ")
     listed = "kind: List\nitems:\n-\n" + indent(resource, "  ")
-    groups, _ = read(tmp_path, f"---\n{resource}---\nkind: Service\n---\n{listed}---\n")
-    assert groups == 2 * read(tmp_path, FILE)[0]
+    files = "kind: ConfigMap\ndata:\n  notes: '['\n  a.rules: |" + indent(FILE, "    ")
+    groups, _ = read(tmp_path, f"---\n{resource}---\nkind: Service\n---\n{listed}---\n{files}---\n")
+    assert groups == 3 * read(tmp_path, FILE)[0]
 
 
 def test_keys_of_groups_are_read_and_written(tmp_path: Path) -> None:

@@ -243,13 +243,16 @@ class Evaluation:
 
     def _histogram(self, call: Call) -> Vector:
         """Return a function of histograms; classic ones stand in for native ones."""
+        classic = None if self._store.version == 2 else histograms.classic_form(call)
+        if call.function in histograms.OF_NATIVE:
+            return empty(len(self.ticks)) if classic is None else self.vector(classic)
         *arguments, series = call.arguments
-        found = empty(len(self.ticks))
-        if arguments:
-            numbers = np.array([self._number(each) for each in arguments])
-            found = histograms.of_buckets(call.function, numbers, self.vector(series), self._fail)
-        classic = None if found.keys or self._store.version == 2 else histograms.classic_form(call)
-        return found if classic is None else self.vector(classic)
+        numbers = np.array([self._number(each) for each in arguments])
+        found = histograms.of_buckets(call.function, numbers, self.vector(series), self._fail)
+        if found.keys or classic is None:
+            return found
+        buckets = self.vector(classic.parts[-1])
+        return histograms.of_buckets(call.function, numbers, buckets, self._fail)
 
     def _over_time(self, call: Call) -> Vector:
         """Return a function of the samples in a window."""

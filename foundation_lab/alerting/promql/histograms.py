@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import lru_cache
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Final, cast
 
 import numpy as np
 
@@ -23,11 +23,14 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.promql.labels import Labels
     from foundation_lab.alerting.promql.vectors import Fail
 
+OF_NATIVE: Final = ("histogram_avg", "histogram_count", "histogram_sum")
+"""The functions that Prometheus has for native histograms only."""
+
 
 def classic_form(call: Call) -> Expression | None:
     """Return a function of native histograms as one of classic histograms with the same names.
 
-    ``None`` if the call reads classic histograms already, or has no such form.
+    ``None`` if the call has no such form.
 
     >>> from foundation_lab.alerting.promql.parsing import parse
     >>> print(classic_form(parse("histogram_quantile(0.9, sum(rate(seconds[5m])))")))
@@ -46,7 +49,7 @@ def classic_form(call: Call) -> Expression | None:
 
 def _classic(node: Expression, suffix: str) -> Expression:
     match node:
-        case Selector() if node.name and not node.name.endswith("_bucket"):
+        case Selector() if node.name:
             return replace(node, name=node.name + suffix)
         case Window() | Subquery():
             return replace(node, series=cast("Selector", _classic(node.series, suffix)))

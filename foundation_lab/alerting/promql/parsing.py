@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
+from foundation_lab.alerting.promql.histograms import OF_NATIVE, classic_form
 from foundation_lab.alerting.promql.labels import NAME
 from foundation_lab.alerting.promql.signatures import AGGREGATIONS, CALLS, check
 from foundation_lab.alerting.promql.tokens import Token, Tokens
@@ -29,6 +30,9 @@ T = TypeVar("T")
 
 _KEYWORDS: Final = ("bool", "on", "ignoring", "group_left", "group_right", "atan2")
 """Words that are never the name of a metric."""
+
+_UNSUPPORTED: Final = ("histogram_stddev", "histogram_stdvar", "histogram_quantiles", "info")
+"""Functions of Prometheus that are not to be taken for typing errors."""
 
 _ONE_OPERAND: Final = max(PRECEDENCE.values()) + 1
 
@@ -121,9 +125,14 @@ def _call(tokens: Tokens, name: Token) -> Expression:
         raise tokens.unsupported(name, f"the modifier {name.text}")
     if name.text not in CALLS:
         near = nearest(name.text, [*CALLS, *AGGREGATIONS])
-        hint = f"did you mean {near[0]!r}?" if near else ""
+        hint = f"did you mean {near[0]!r}?" if near and name.text not in _UNSUPPORTED else ""
         raise tokens.unsupported(name, f"the function {name.text!r}", hint)
-    return _checked(tokens, name, Call(name.text, _list(tokens, "()", _expression)))
+    call = Call(name.text, _list(tokens, "()", _expression))
+    _checked(tokens, name, call)
+    if name.text in OF_NATIVE and classic_form(call) is None:
+        part = f"{name.text!r} of such an expression"
+        raise tokens.unsupported(name, part, "use the metrics _sum and _count")
+    return call
 
 
 def _aggregation(tokens: Tokens, name: Token) -> Expression:

@@ -11,7 +11,7 @@ from typing import Final, cast
 
 from foundation_lab.alerting.promql.aggregation import AGGREGATES
 from foundation_lab.alerting.promql.functions import DATES, VALUES
-from foundation_lab.alerting.promql.histograms import classic_form
+from foundation_lab.alerting.promql.histograms import OF_NATIVE
 from foundation_lab.alerting.promql.over_time import FUNCTIONS
 from foundation_lab.alerting.promql.vectors import COMPARISONS
 from foundation_lab.telemetry.metrics.expression import (
@@ -23,14 +23,14 @@ from foundation_lab.telemetry.metrics.expression import (
     Operation,
     Text,
 )
-from foundation_lab.telemetry.metrics.notation import LABEL_NAME
+from foundation_lab.telemetry.metrics.notation import is_label
 from foundation_lab.telemetry.metrics.regex import pattern
 from foundation_lab.telemetry.metrics.selector import Subquery, Window
 
 CALLS: Final = {
     **dict.fromkeys((*FUNCTIONS, "absent_over_time"), "r"),
     **dict.fromkeys((*VALUES, "absent", "scalar", "sort", "sort_desc", "timestamp"), "v"),
-    **dict.fromkeys(("histogram_avg", "histogram_count", "histogram_sum"), "v"),
+    **dict.fromkeys(OF_NATIVE, "v"),
     **dict.fromkeys(DATES, "v?"),
     **dict.fromkeys(("clamp_max", "clamp_min"), "vs"),
     **dict.fromkeys(("double_exponential_smoothing", "holt_winters"), "rss"),
@@ -65,9 +65,6 @@ def check(node: Expression) -> None:
     given = "".join(map(_type_of, node.parts))
     if isinstance(node, Call):
         _check_call(node.function, CALLS[node.function], given, node.parts)
-        if node.function.startswith("histogram_") and given == "v" and classic_form(node) is None:
-            message = f"{node.function!r} is not supported here; use the metrics _sum and _count"
-            raise ValueError(message)
     elif isinstance(node, Aggregation):
         _check_call(node.operator, AGGREGATIONS[node.operator], given, node.parts)
     elif problem := _problem(node, given):
@@ -81,8 +78,8 @@ def _check_call(name: str, wanted: str, given: str, arguments: tuple[Expression,
         raise ValueError(message)
     if name in ("label_replace", "label_join", "count_values"):
         label = cast("Text", arguments[given.index("t")]).value
-        if not LABEL_NAME.fullmatch(label):
-            message = f"{label!r} can't be a label; use letters, digits and underscores"
+        if not is_label(label):
+            message = f"{label!r} can't be a label; use letters, digits, dots and underscores"
             raise ValueError(message)
     if name == "label_replace":
         pattern(cast("Text", arguments[4]).value)

@@ -63,7 +63,7 @@ def merged(vector: Vector, fail: Fail) -> Vector:
     present = np.stack([vector.present[same].any(axis=0) for same in rows.values()])
     values = np.empty(present.shape)
     for target, same in enumerate(rows.values()):
-        fail(vector.present[same].sum(axis=0) > 1, "several series have the same labels")
+        fail(vector.present[same].sum(axis=0) > 1, _SAME)
         values[target] = np.where(vector.present[same], vector.values[same], 0).sum(axis=0)
     return Vector(Keys(rows), values, present)
 
@@ -156,6 +156,10 @@ def _matched(vector: Vector, other: Vector, node: Operation) -> Flags:
     return found
 
 
+_SAME: Final = (
+    "several series have the same labels; if only their removed names differ, select one metric: "
+    "the feature promql-delayed-name-removal is not supported"
+)
 _TWICE: Final = (
     "several series on one side match the same series on the other; aggregate them, or match by "
     "more labels"

@@ -170,6 +170,21 @@ def _timestamp(value: str | float) -> str:
     return f"{moment:%Y-%m-%d %H:%M:%S.%f}".rstrip("0").removesuffix(".") + " +0000 UTC"
 
 
+def _duration(value: str | float) -> str:
+    """Return seconds as Go prints a duration.
+
+    >>> _duration(3600), _duration(90.5), _duration(-0.0025), _duration(0)
+    ('1h0m0s', '1m30.5s', '-2.5ms', '0s')
+    """
+    sign, ns = "-" if float(value) < 0 else "", abs(int(float(value) * 1e9))
+    for unit, size in (("ns", 1), ("µs", 10**3), ("ms", 10**6)):
+        if 0 < ns < 1000 * size:
+            return f"{sign}{ns / size:.9g}{unit}"
+    minutes, ns = divmod(ns, 60 * 10**9)
+    hours = f"{minutes // 60}h" if minutes >= 60 else ""
+    return f"{sign}{hours}{f'{minutes % 60}m' if minutes else ''}{ns / 1e9:.11g}s"
+
+
 def _strip_domain(address: str) -> str:
     found = re.fullmatch(r"(?![\d.]+(?::|$))([^.:]*)\.[^:]*(:\d+)?", address)
     return address if found is None else "".join(found.groups(""))
@@ -241,6 +256,7 @@ FUNCTIONS: Final[dict[str, Callable[..., Any]]] = {
     "stripPort": lambda host: re.sub(r"^\[?([^\]]*)\]?:\d+$", r"\1", str(host)),
     "tableLink": lambda text: f"/graph?g0.expr={quote_plus(text)}&g0.tab=1",
     "title": lambda text: re.sub(r"\b\w", lambda first: first[0].upper(), str(text)),
+    "toDuration": _duration,
     "toLower": lambda text: str(text).lower(),
     "toTime": _timestamp,
     "toUpper": lambda text: str(text).upper(),

@@ -92,6 +92,8 @@ class Action:
             return _logical(arguments, stops_at=name == "or")
         if name == QUERY:
             return lambda dot, known: known[QUERY](*[each(dot, known) for each in arguments])
+        if name == "now":
+            return lambda _, known: known[QUERY]("time()")[0].Value
         if name not in FUNCTIONS:
             hint = "".join(f"; did you mean {each!r}?" for each in nearest(name, FUNCTIONS)[:1])
             raise self._refused(f"there is no function {name!r}{hint}")

@@ -30,7 +30,7 @@ class Template:
     Attributes:
         is_plain: Whether the text has no actions.
         uses_value: Whether the result depends on the value of the alert.
-        queries: Whether it uses the function ``query``.
+        queries: Whether it uses the function ``query`` or ``now``.
     """
 
     _compiled: Compiled
@@ -58,7 +58,7 @@ class Template:
         code = re.sub(QUOTED, "", " ".join(pieces[1::2]))
         uses_value, queries = (
             re.search(r"\$value|\.Value", code),
-            re.search(r"(?<![\w.$])query", code),
+            re.search(r"(?<![\w.$])(query|now)", code),
         )
         return Template(compiled, len(pieces) == 1, bool(uses_value), bool(queries))
 

@@ -72,3 +72,8 @@ def quoted(text: str) -> str:
 def label_text(name: str) -> str:
     """Return the name of a label, in quotes if it needs them."""
     return name if LABEL_NAME.fullmatch(name) else quoted(name)
+
+
+def is_label(name: str) -> bool:
+    """Return whether a rule may write a label; Prometheus 3 allows the dots of OpenTelemetry."""
+    return LABEL_NAME.fullmatch(name.replace(".", "_")) is not None

@@ -4,7 +4,15 @@ from math import inf, nan
 
 import pytest
 
-from foundation_lab.alerting import AlertRule, RuleGroup, backtest, query, watch
+from foundation_lab.alerting import (
+    AlertRule,
+    RecordingRule,
+    RuleGroup,
+    backtest,
+    backtest_series,
+    query,
+    watch,
+)
 from tests.alerting.driving import finished, playing
 from tests.alerting.promql.test_evaluation import at, series
 
@@ -39,6 +47,7 @@ GIVEN = [
         ("histogram_fraction(0.5, 2, wait_bucket)", [3 / 8], [3 / 8]),
         ("histogram_fraction(0, 1, wait_bucket{le='1'})", [nan], [nan]),
         ("histogram_quantile(0.5, sum(last_over_time(wait[5m])))", [], [2]),
+        ("histogram_quantile(0.5, missing)", [], []),
         ("histogram_avg(wait)", [], [2.5]),
         ("histogram_count(wait + wait)", [], [16]),
     ],
@@ -74,3 +83,28 @@ def test_interval_and_bounds_follow_the_version(
 def test_other_version_is_refused() -> None:
     with pytest.raises(ValueError, match=r"prometheus=4; .* 2 or 3"):
         query("depth", GIVEN, until=0, prometheus=4)
+
+
+@pytest.mark.parametrize(
+    ("text", "note"),
+    [
+        ("sum by (__name__) (depth or rate(depth[1m]))", "__name__, which rate has removed"),
+        ('label_replace(abs(depth), "m", "$1", "__name__", "(.+)")', "which abs has removed"),
+        ('label_join(abs(depth), "m", "", "a", "__name__")', "promql-delayed-name-removal"),
+        ('sum(abs({__name__=~"wait_sum|wait_count"}))', "promql-delayed-name-removal"),
+        ("count(wait)", "wait is a native histogram"),
+        ("sum by (__name__) (last_over_time(depth[1m]))", ""),
+    ],
+)
+def test_note_names_the_feature_that_a_rule_needs(text: str, note: str) -> None:
+    notes = backtest_series(GIVEN, [AlertRule("A", text)], until=60).failures
+    assert [note in each for each in notes] == [True] * bool(note)
+
+
+def test_rules_write_names_with_dots() -> None:
+    rules = [
+        RecordingRule("queue.depth", 'label_replace(depth, "k8s.pod", "a", "", "")'),
+        AlertRule("A", '{"queue.depth", "k8s.pod"="a"}', labels={"service.name": "shop"}),
+    ]
+    (step,) = backtest_series(GIVEN, rules, until=0).steps
+    assert {"k8s.pod": "a", "service.name": "shop"}.items() <= step.labels.items()
