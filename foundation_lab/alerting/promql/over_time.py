@@ -192,16 +192,17 @@ def quantile(windows: Windows, share: Floats) -> tuple[Floats, Flags]:
 
 def quantiles(samples: Floats, there: Flags, share: Floats) -> Floats:
     """Return a quantile of the existing samples of each row."""
-    missing = np.isnan(samples) & there
-    ordered = np.sort(np.where(there, np.where(missing, -np.inf, samples), np.inf), axis=1)
-    count = there.sum(axis=1)
+    ordered, count = np.where(there, samples, np.inf), there.sum(axis=1)
+    unknown = np.isnan(ordered)
+    ordered[unknown] = -np.inf
+    ordered.sort(axis=1)
     rank = np.where(np.isfinite(share), share, 0) * (count - 1)
     below = np.clip(np.floor(rank), 0, np.maximum(count - 1, 0)).astype(int)
     above = np.minimum(below + 1, np.maximum(count - 1, 0))
     rows = np.arange(len(samples))
     weight = rank - np.floor(rank)
     found = ordered[rows, below] * (1 - weight) + ordered[rows, above] * weight
-    found = np.where(below < missing.sum(axis=1), np.nan, found)
+    found = np.where(below < (unknown.any() and unknown.sum(axis=1)), np.nan, found)
     found = np.where(share < 0, -np.inf, np.where(share > 1, np.inf, found))
     return np.where(np.isnan(share) | (count == 0), np.nan, found)
 
@@ -232,28 +233,30 @@ def smoothed(windows: Windows, of_level: Floats, of_trend: Floats) -> tuple[Floa
 def variance(windows: Windows, *, root: bool) -> tuple[Floats, Flags]:
     """Return the population variance of the samples, or the standard deviation."""
     found = np.empty((windows.series, len(windows.refs)))
+    counts = np.broadcast_to(windows.count, found.shape)
     for row, (samples, there, _) in enumerate(windows.each()):
-        count = there.sum(axis=1)
-        # Distances from the first sample are exactly 0 for a constant series.
-        distance = np.where(there, samples - samples[:, :1], 0.0)
-        centred = np.where(there, distance - (distance.sum(axis=1) / count)[:, None], 0.0)
-        found[row] = (centred**2).sum(axis=1) / count
+        # Distances from the first sample are exactly 0 for a constant series, and if it is missing.
+        distance = samples - samples[:, :1]
+        distance -= (distance.sum(axis=1) / counts[row])[:, None]
+        found[row] = np.square(distance, out=distance).sum(axis=1, where=there) / counts[row]
     return np.sqrt(found) if root else found, windows.count > 0
 
 
 def trend(windows: Windows, ahead: Floats | None) -> tuple[Floats, Flags]:
     """Return the slope per second by least squares, or the value `ahead` seconds from the tick."""
     found = np.empty((windows.series, len(windows.refs)))
+    known = None
     for row, (samples, there, times) in enumerate(windows.each()):
-        origin = times[:, 0] if ahead is None else windows.refs
-        count = there.sum(axis=1)
-        x = np.where(there, (times - origin[:, None]) / 1000, 0.0)
-        y = np.where(there, samples, 0.0)
-        sum_x, sum_y = x.sum(axis=1), y.sum(axis=1)
-        slope = ((x * y).sum(axis=1) - sum_x * sum_y / count) / (
-            (x * x).sum(axis=1) - sum_x * sum_x / count
-        )
-        constant = (~there | (samples == samples[:, :1])).all(axis=1)
+        if times is not known:
+            known, origin = times, times[:, 0] if ahead is None else windows.refs
+            count, missing = there.sum(axis=1), np.nonzero(~there)
+            x = np.where(there, (times - origin[:, None]) / 1000, 0.0)
+            sum_x = x.sum(axis=1)
+            spread = (x * x).sum(axis=1) - sum_x * sum_x / count
+        constant = (samples == samples[:, :1]).all(axis=1)
+        samples[missing] = 0.0
+        sum_y = samples.sum(axis=1)
+        slope = ((x * samples).sum(axis=1) - sum_x * sum_y / count) / spread
         slope = np.where(constant, np.where(np.isinf(samples[:, 0]), np.nan, 0.0), slope)
         level = np.where(constant, samples[:, 0], sum_y / count - slope * sum_x / count)
         found[row] = slope if ahead is None else slope * ahead + level

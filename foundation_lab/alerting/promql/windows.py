@@ -5,6 +5,7 @@ A sample that is exactly as old as the window is long counts in Prometheus 2, bu
 
 from __future__ import annotations
 
+from itertools import pairwise
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 import numpy as np
@@ -190,18 +191,20 @@ class Windows:
     def each(self) -> Iterator[tuple[Floats, Flags, Integers]]:
         """Yield for each series a matrix: the samples of each window, which exist, and the times.
 
-        Rows are ticks; missing samples stand at the end.
+        Rows are ticks; missing samples stand at the end, and repeat the first one. Successive series
+        with the same windows get the same objects for the last two.
         """
         begin, values = self.span()
         most = int(self.count.max(initial=1))
-        for row in range(self.series):
-            first, count = (
-                part if part.ndim == 1 else part[row] for part in (self.first, self.count)
-            )
-            places = first[:, None] + np.arange(most)
-            there = np.arange(most) < count[:, None]
-            places = np.where(there, places, first[:, None])
-            yield values[row][places - begin], there, self._block.times[places]
+        firsts, counts = np.atleast_2d(self.first, self.count)
+        differs = (np.diff(firsts, axis=0) | np.diff(counts, axis=0)).any(axis=1)
+        starts = [0, *(np.flatnonzero(differs) + 1).tolist()]
+        for start, end in pairwise([*starts, self.series]):
+            there = np.arange(most) < counts[start][:, None]
+            places = firsts[start][:, None] + np.arange(most) * there
+            times, columns = self._block.times[places], places - begin
+            for row in range(start, end):
+                yield values[row].take(columns, mode="clip"), there, times
 
     def _read(self, kind: str, begin: int, end: int) -> Floats:
         found: Floats = getattr(self._block, kind)(self._rows, begin, end)
