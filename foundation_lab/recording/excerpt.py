@@ -15,8 +15,13 @@ if TYPE_CHECKING:
 
 
 def excerpt(recording: Recording, correlation_ids: pl.Series) -> Recording:
-    """Return the events with these correlation ids, numbered from 0; other causes become null."""
+    """Return the events with these correlation ids, numbered from 0; other causes become null.
+
+    The starts of replicas are kept, too: they say which service a replica belongs to.
+    """
     wanted = pl.col("correlation_id").is_in(correlation_ids.implode())
+    if "foundation.replica.started" in recording.counts:
+        wanted |= pl.col("event") == "foundation.replica.started"
     spine = pl.concat(batch.filter(wanted) for batch in recording.batches()).rechunk()
     return Recording([_Excerpt(recording, spine)], recording.facts)
 

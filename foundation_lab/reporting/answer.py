@@ -20,6 +20,8 @@ USUAL_FAILURES: Final = 0.01
 """The share of requests that may fail in a recording in which nothing is unusual."""
 
 _LISTED: Final = 3
+_STRAGGLERS: Final = 3
+"""So few requests after a period, in a sample, show no recovery."""
 
 
 class Answer(NamedTuple):
@@ -57,9 +59,9 @@ def reasons(evidence: Evidence, summary: Summary) -> list[tuple[str, str]]:
     """Return the evidence for the answer, as headings and sentences."""
     clock, lines = evidence.recording.clock, []
     if evidence.examples:
-        lines += [*_causes(evidence.found), *_slowest(evidence)]
+        lines += [*_causes(evidence.found), *_course(evidence), *_slowest(evidence)]
     if full := [each.finding for each in summary.servers if each.all_busy and each.finding]:
-        lines.append(("Workers", " ".join(full[:_LISTED])))
+        lines.append(("Workers", "\n".join(full[:_LISTED])))
     lines += _incidents(summary, clock)
     if evidence.weight > 1:
         share = f"one request in {evidence.weight:,}"
@@ -113,13 +115,32 @@ def _causes(found: Investigation) -> list[tuple[str, str]]:
         second = found.runner_up
         lines = [
             ("Evidence", f"{found.service}: {reason[found.service]}."),
-            ("Runner-up", "None." if second is None else f"{second}: {reason[second]}."),
+            (
+                "Runner-up",
+                "No other service explains any of it."
+                if second is None
+                else f"{second}: {reason[second]}.",
+            ),
         ]
     others = [
         found.clock.period(start, end) + (f" (probably {service})" if evidence == "strong" else "")
         for start, end, service, evidence in found.periods[1:].iter_rows()
     ]
     return [*lines, ("Other periods", f"{_listed(others)}.")] if others else lines
+
+
+def _course(evidence: Evidence) -> list[tuple[str, str]]:
+    """Return the errors of the changed period, and whether it lasts to the end."""
+    found, rows, lines = evidence.found, evidence.requests, []
+    if found.start is None or found.end is None:
+        return []
+    errors = rows["error"].filter(rows["time"].is_between(found.start, found.end)).drop_nulls()
+    if found.during.errors > USUAL_FAILURES and len(errors):
+        counts = sorted(errors.value_counts().rows(), key=lambda row: (-row[1], row[0]))
+        lines.append(("Errors", f"{_listed([f'{name} ({n:,})' for name, n in counts], ', ')}."))
+    if (rows["time"] > found.end).sum() <= evidence.weight * _STRAGGLERS:
+        lines.append(("Recovery", "None before the end of the recording."))
+    return lines
 
 
 def _slowest(evidence: Evidence) -> list[tuple[str, str]]:

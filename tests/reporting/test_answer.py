@@ -5,13 +5,15 @@ from dataclasses import replace
 
 import pytest
 
-from foundation_lab import lab
+from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
+from foundation_lab.faults import Once, SlowDown, inject
 from foundation_lab.recording.excerpt import excerpt
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import evidence, summarise
 from foundation_lab.reporting.answer import answer, reasons
 from foundation_lab.reporting.evidence import Evidence
 from foundation_lab.reporting.report import render
+from foundation_lab.services import ReplicaSet
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import incident, play
 
@@ -24,6 +26,28 @@ def sentence(recording):
 
 def test_answer_says_when_what_and_which_service():
     assert re.fullmatch(OUTAGE, sentence(incident()))
+
+
+@pytest.mark.parametrize("until", [240, 400])  # before and after the new replicas had usual times
+def test_replicas_that_are_all_slow_are_named_by_their_set(until):
+    assert sentence(lab.run("slow_start", until=until)).endswith("the cause is probably app.")
+
+
+def test_one_slow_replica_is_named_itself():
+    sim, time = Simulation(seed=7), exponential(0.1)
+    app = ReplicaSet(sim, "app", lambda name: Backend(sim, name, service_time=time), replicas=4)
+    Workload(sim, "web", poisson(12), app.request)
+    inject(sim, app.backends[1], SlowDown(factor=8), when=Once(at=60, duration=20))
+    sim.run(until=150)
+    assert sentence(sim.recording).endswith("the cause is probably app-2.")
+
+
+def test_evidence_names_the_errors_and_says_if_there_was_no_recovery():
+    stuck = lab.run("supervisor_gives_up", until=90)
+    over, lasting = (dict(reasons(Evidence(r), summarise(r))) for r in (incident(), stuck))
+    assert re.fullmatch(r"CircuitOpen \(\d+\), \w+ \(\d+\)\.", over["Errors"])
+    assert "Recovery" not in over
+    assert lasting["Recovery"] == "None before the end of the recording."
 
 
 def test_weak_evidence_names_no_service():

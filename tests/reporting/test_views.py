@@ -8,7 +8,7 @@ from xml.etree import ElementTree as ET
 import numpy as np
 import pytest
 
-from foundation_lab import Backend, Server, Simulation, analytics, formats, lab, request
+from foundation_lab import Backend, Server, Simulation, analytics, formats, lab, request, services
 from foundation_lab.clock import Clock
 from foundation_lab.reporting import views
 from foundation_lab.reporting.report import render
@@ -99,6 +99,23 @@ def test_boxes_do_not_overlap_or_leave_the_map(arrows):
 
 def test_explore_says_where_the_time_of_a_request_went():
     assert "2 s in the queue of db, 2 s in db" in views.explore(burst()).body
+
+
+@pytest.mark.parametrize(
+    "limit",
+    [
+        lambda sim: services.Bulkhead(sim, "gate", max_concurrent=1, max_wait=None),
+        lambda sim: services.LoadShedder(sim, "gate", max_concurrent=1, max_waiting=5),
+    ],
+    ids=["bulkhead", "load shedder"],
+)
+def test_wait_for_admission_belongs_to_the_limiter_and_not_to_its_caller(limit):
+    sim = Simulation(seed=7)
+    db, gate = Backend(sim, "db", concurrency=9, service_time=2), limit(sim)
+    for _ in range(3):
+        sim.process(request(sim, "web", lambda: gate.call(db.request)))
+    sim.run()
+    assert "4 s in the queue of gate, 2 s in db" in views.explore(sim.recording).body
 
 
 def test_examples_include_the_slowest_request_of_each_window():

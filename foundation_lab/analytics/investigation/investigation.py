@@ -17,6 +17,7 @@ from foundation_lab.analytics.investigation.findings import (
     finding_at,
     findings_of,
 )
+from foundation_lab.analytics.investigation.replicas import ReplicaSets
 from foundation_lab.analytics.investigation.result import SERVICES, Investigation, Requests
 from foundation_lab.analytics.investigation.shapes import steps_of
 from foundation_lab.analytics.investigation.traces import traced
@@ -86,11 +87,11 @@ def investigate(
     clock, requests = recording.clock, requests_of(recording.calls)
     asked = _asked(clock, at, start, end)
     calls = traced(recording.calls)
-    steps = steps_of(calls)
+    steps, sets = steps_of(calls), ReplicaSets(recording)
 
     @cache
     def explain(period: Period) -> Finding:
-        return Finding(period, ranked(calls, steps, *_sides(period)))
+        return sets.judged(Finding(period, ranked(calls, steps, *_sides(period))), *_sides(period))
 
     general, clusters = candidates(requests, calls, steps)
     near = general, clusters

@@ -25,6 +25,15 @@ _BYTES: Final = 2_300
 
 _MOST_ROWS: Final = 40
 _DEEPEST: Final = 100
+_ADMISSIONS: Final = (
+    "adaptive_limit.permitted",
+    "adaptive_limit.rejected",
+    "bulkhead.permitted",
+    "client_rate.permitted",
+    "load_shed.admitted",
+    "load_shed.expired",
+)
+"""The events that end a wait at a limiter; no call of the limiter covers that time."""
 
 
 class Example(NamedTuple):
@@ -42,8 +51,10 @@ class Example(NamedTuple):
         for step in self.path:
             length, name = step["time"] - step["start"], step["service"]
             queued = min(max(step.get("queued_until", -np.inf) - step["start"], 0), length)
-            seconds[f"in the queue of {name}"] += queued
-            seconds[step["place"]] += length - queued
+            for limiter, wait in [(name, queued), *step["admissions"]]:
+                seconds[f"in the queue of {limiter}"] += min(wait, length)
+                length -= min(wait, length)
+            seconds[step["place"]] += length
         longest = sorted(seconds.items(), key=lambda each: -each[1])[:2]
         return ", ".join(
             f"{duration_text(time)} {place}" for place, time in longest if time > longest[0][1] / 10
@@ -79,7 +90,7 @@ def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
     calls = _with_queues(recording, pl.concat(levels))
     imported = bool(recording.facts.files)
     causes = {} if imported else _causes(recording, requests["sequence"].to_list())
-    inside, found = _by_parent(calls), []
+    inside, admissions, found = _by_parent(calls), _admissions(recording, ids), []
     callers = calls.select(parent="sequence", caller="service")
     pairs = calls.join(callers, on="parent").select("caller", "service").unique()
     callees = dict(pairs.unique("caller", keep="none").iter_rows())
@@ -89,7 +100,11 @@ def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
             rows = calls.filter(pl.col("sequence").is_in([call["sequence"] for call in tree]))
             own = _by_parent(request_calls(rows, None))
             tree = _tree(request, own)
-        path = [step | {"place": _place(step, own, callees)} for step in path_steps(request, own)]
+        admitted = admissions[request["correlation_id"]]
+        path = [
+            step | {"place": _place(step, own, callees), "admissions": _within(step, admitted)}
+            for step in path_steps(request, own)
+        ]
         found.append(Example(request, tree, path, causes.get(request["sequence"], [])))
     return found
 
@@ -155,6 +170,28 @@ def _with_queues(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     return calls.join(pl.concat(waits), on="sequence", how="left").with_columns(
         queued_until=(pl.col("start") + pl.col("wait")).fill_null(-np.inf)
     )
+
+
+def _admissions(recording: Recording, ids: pl.Series) -> dict[str | None, list[Row]]:
+    """Return the waits at limiters for each request."""
+    found: dict[str | None, list[Row]] = defaultdict(list)
+    is_own = pl.col("correlation_id").is_in(ids.implode())
+    for event in (each for each in _ADMISSIONS if f"foundation.{each}" in recording.counts):
+        for batch in recording.batches(event, ["correlation_id", "time", "wait", "service_id"]):
+            for row in batch.filter(is_own, pl.col("wait") > 0).to_dicts():
+                found[row["correlation_id"]].append(row)
+    return found
+
+
+def _within(step: Row, admissions: list[Row]) -> list[tuple[str, float]]:
+    """Return the limiters and seconds of the waits that lie within a step of the critical path."""
+    return [
+        (each["service_id"], each["wait"])
+        for each in admissions
+        if step["kind"] not in {"backend", "connection"}
+        and step["start"] - 1e-9 <= each["time"] - each["wait"]
+        and each["time"] <= step["time"] + 1e-9
+    ]
 
 
 def _causes(recording: Recording, ends: list[int]) -> dict[int, list[Row]]:
