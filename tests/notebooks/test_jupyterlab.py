@@ -49,7 +49,7 @@ def test_new_notebook_runs_follows_the_theme_and_is_readable_untrusted(address, 
     (server, token), outside = address, []
     with api.sync_playwright() as playwright:
         browser = playwright.chromium.launch(
-            executable_path=test_browser.CHROMIUM, args=["--disable-gpu"]
+            executable_path=test_browser.CHROMIUM, args=test_browser.FLAGS
         )
         page = browser.new_page(viewport={"width": 1300, "height": 3200})
         page.set_default_timeout(150_000)

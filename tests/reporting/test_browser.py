@@ -1,5 +1,6 @@
 """Reports and views in Chromium: no request, no console message, nothing cut off. Seed 11."""
 
+import re
 import shutil
 
 import nbformat
@@ -11,6 +12,14 @@ from tests.reporting.test_views import burst
 from tests.reporting.worlds import incident, thirty_services
 
 CHROMIUM = shutil.which("chromium")
+FLAGS = [
+    "--disable-gpu",
+    "--disable-quic",
+    "--no-first-run",
+    "--disable-sync",
+    "--disable-background-networking",
+    "--disable-component-update",
+]
 pytestmark = [
     pytest.mark.browser,
     pytest.mark.skipif(CHROMIUM is None, reason="chromium is not installed: apt install chromium"),
@@ -42,7 +51,7 @@ def recordings():
 @pytest.fixture(scope="module")
 def browser(recordings):
     with pytest.importorskip("playwright.sync_api").sync_playwright() as playwright:
-        yield playwright.chromium.launch(executable_path=CHROMIUM, args=["--disable-gpu"])
+        yield playwright.chromium.launch(executable_path=CHROMIUM, args=FLAGS)
 
 
 @pytest.fixture
@@ -112,6 +121,24 @@ def test_charts_show_their_values_by_keyboard(page, tmp_path):
     page.locator("#chart-throughput .values").press("Home")
     count = (incident().frame("request.finished")["time"] < 1).sum()
     assert page.locator("output").inner_text().startswith(f"09:00:00\nok: {count}\n")
+
+
+def test_charts_zoom_by_pointer_and_keyboard(page, tmp_path):
+    page.goto(write_report(incident(), tmp_path / "report.html").as_uri())
+    chart = page.locator("#chart-latency")
+    panel, whole = chart.locator(".panel"), chart.locator(".axis").inner_text()
+    box = panel.bounding_box()
+    third = box["width"] / 3
+    panel.drag_to(
+        panel, source_position={"x": third, "y": 50}, target_position={"x": 2 * third, "y": 50}
+    )
+    band = chart.locator(".band").bounding_box()  # the fault is the last 20 s of these 30
+    assert (band["x"] - box["x"], band["width"]) == pytest.approx((third, 2 * third), abs=4)
+    assert re.fullmatch(r"(09:0(0:[345]\d|1:00)\s*)+", chart.locator(".axis").inner_text())
+    chart.get_by_role("button").click()
+    assert chart.locator(".axis").inner_text() == whole
+    panel.press("+")
+    assert chart.locator("svg").bounding_box()["width"] == pytest.approx(6 * third, abs=1)
 
 
 def test_exported_notebook_is_interactive_and_follows_its_theme(page):

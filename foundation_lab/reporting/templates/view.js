@@ -3,10 +3,11 @@
   const all = (root, selector) => [...root.querySelectorAll(selector)];
   const clamp = (value, last) => Math.min(Math.max(value, 0), last);
 
-  function windowAt(event, count) {
+  function shareAt(event) {
     const { left, width } = event.currentTarget.getBoundingClientRect();
-    return clamp(Math.floor((count * (event.clientX - left)) / width), count - 1);
+    return clamp((event.clientX - left) / width, 1);
   }
+  const windowAt = (event, count) => Math.min(Math.floor(count * shareAt(event)), count - 1);
 
   // Replaces the picture in a notebook by the HTML within it, out of reach of other styles.
   function unpack(host) {
@@ -14,19 +15,15 @@
     const text = new TextDecoder().decode(Uint8Array.from(source, (each) => each.charCodeAt(0)));
     const view = new DOMParser().parseFromString(text, "text/html").querySelector(".fl");
     host.attachShadow({ mode: "open" }).append(view);
-    const follow = () => { // a notebook can be dark while the system is light
-      const green = getComputedStyle(host.parentElement ?? host).color.match(/[\d.]+/g)?.[1];
-      host.style.colorScheme = green > 140 ? "dark" : "light";
-    };
-    follow();
-    host.style.transition = "color 1ms";
-    host.ontransitionend = follow;
-    new ResizeObserver(follow).observe(host);
-    // Cells that are not rendered get no transition events.
-    new IntersectionObserver(follow).observe(host);
-    new MutationObserver((_, observer) => (host.isConnected ? follow() : observer.disconnect()))
-      .observe(document.body, { attributes: true });
+    followTheme(host);
+    // No event reports every change of a theme: cells out of sight get none.
+    window.flThemes ??= setInterval(() => all(document, ".fl-view").forEach(followTheme), 300);
     return view;
+  }
+
+  function followTheme(host) { // a notebook can be dark while the system is light
+    const green = getComputedStyle(host).color.match(/[\d.]+/g)?.[1];
+    if (host.shadowRoot) host.style.colorScheme = green > 140 ? "dark" : "light";
   }
 
   function playback(view, data) {
@@ -115,19 +112,47 @@
     select(0, count - 1);
   }
 
-  function tooltips(view, data) {
-    const count = data.clock.length, tip = document.createElement("output");
-    let now = 0;
-    all(view, ".values").forEach((panel, n) => {
+  // Tooltips and zoom. `from` and `span` are the visible part of the time axis, as shares of it.
+  function chart(view, data) {
+    const { clock, share } = data, axis = view.querySelector(".axis"), whole = axis.innerHTML;
+    const [tip, brush] = ["output", "i"].map((tag) => document.createElement(tag));
+    const out = view.querySelector("button"), place = (n) => (n * share - from) / span;
+    let from = 0, span = 1, now = 0, anchor;
+    function zoom(middle, width) {
+      span = Math.max(width, 4 * share);
+      from = clamp(middle - span / 2, 1 - span);
+      view.style = `--left:${(-100 * from) / span}%;--width:${100 / span}%`;
+      const step = Math.ceil(span / share / 5), isTick = (n) => n % step === 0 && Math.abs(place(n) - 0.5) <= 0.5;
+      const ticks = clock.map((text, n) => (isTick(n) ? `<span style="left:${100 * place(n)}%">${text}</span>` : ""));
+      axis.innerHTML = (out.hidden = span === 1) ? whole : ticks.join("");
+      tip.remove();
+    }
+    out.onclick = () => zoom(0.5, 1);
+    all(view, ".panel").forEach((panel, n) => {
       function show(at) {
-        now = clamp(at, count - 1);
-        const lines = data.values[n].map(([name, values]) => `${name}: ${values[now] ?? "none"}`);
-        tip.textContent = [data.clock[now], ...lines].join("\n");
-        tip.style = `left:${(100 * (now + 0.5)) / count}%;translate:${now > count / 2 ? -100 : 0}%`;
-        panel.append(tip);
+        now = Math.max(clamp(at, Math.min(Math.floor((from + span) / share - 0.5), clock.length - 1)), Math.floor(from / share));
+        const lines = (data.values[n] ?? []).map(([name, values]) => `${name}: ${values[now] ?? "none"}`);
+        tip.textContent = [clock[now], ...lines].join("\n");
+        tip.style = `left:${100 * place(now + 0.5)}%;translate:${place(now) > 0.5 ? -100 : 0}%`;
+        if (lines.length) panel.append(tip);
       }
-      panel.onpointermove = (event) => show(windowAt(event, count));
-      panel.onkeydown = ({ key }) => show(now + (key === "ArrowRight") - (key === "ArrowLeft"));
+      panel.onpointerdown = (event) => { panel.setPointerCapture(event.pointerId); anchor = shareAt(event); };
+      panel.onpointermove = (event) => {
+        const at = shareAt(event);
+        if (!panel.hasPointerCapture(event.pointerId)) return show(Math.floor((from + span * at) / share));
+        brush.className = "brush";
+        brush.style = `left:${100 * Math.min(anchor, at)}%;width:${100 * Math.abs(at - anchor)}%`;
+        panel.append(brush);
+      };
+      panel.onpointerup = (event) => {
+        const at = shareAt(event), width = Math.abs(at - anchor);
+        if (brush.isConnected && width > 0.01) zoom(from + (span * (anchor + at)) / 2, span * width);
+      };
+      panel.onlostpointercapture = () => brush.remove();
+      panel.onkeydown = ({ key }) => {
+        if (key === "+" || key === "-") zoom((now + 0.5) * share, Math.min(span * (key === "+" ? 0.5 : 2), 1));
+        show(now + (key === "ArrowRight") - (key === "ArrowLeft"));
+      };
       panel.onpointerleave = panel.onblur = () => tip.remove();
     });
   }
@@ -142,6 +167,6 @@
     view.dataset.lmSuppressShortcuts = host.dataset.lmSuppressShortcuts = "true"; // those of JupyterLab
     if (data.services) playback(view, data);
     if (data.edges) explore(view, data);
-    if (data.values) tooltips(view, data);
+    if (data.values) chart(view, data);
   }
 })();

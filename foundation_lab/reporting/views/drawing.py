@@ -26,6 +26,7 @@ Numbers: TypeAlias = np.ndarray[Any, Any]
 Row: TypeAlias = dict[str, Any]
 
 MOST_FAULTS: Final = 60
+DASHES: Final = {"dash": "7 5", "dot": "1 4", "dashdot": "7 3 2 3"}
 _DAY: Final = 86_400
 _STEPS: Final = (
     *(unit * step for unit in (1, 60) for step in (1, 2, 3, 5, 10, 15, 20, 30)),
@@ -45,7 +46,7 @@ class Windows:
         self.begin, end = horizon
         self.span = end - self.begin if end > self.begin else 1.0
         self.clock = clock
-        self.width = _round_step(self.span, most)
+        self.width = round_step(self.span, most)
         self.count = max(round(self.span / self.width), 1)
         self.edges = self.begin + np.append(self.width * np.arange(self.count), self.span)
 
@@ -66,7 +67,7 @@ class Windows:
         """Return the labels of round times."""
         start, offset, step = self.clock.start, 0.0, nice_width(self.span, most + 1)
         if start is not None or self.span < 3600:
-            step = _round_step(self.span, most)
+            step = round_step(self.span, most)
         if start is not None:
             offset = (
                 start - start.replace(hour=0, minute=0, second=0, microsecond=0)
@@ -99,9 +100,7 @@ class Windows:
     def _tick(self, time: float, step: float) -> str:
         if self.clock.start is None or step < 1:
             return self.text(time)
-        form = "%H:%M" if step >= 60 else "%H:%M:%S"
-        form = "%b %d" if step >= _DAY else f"%a {form}" if self.span > _DAY else form
-        return self.clock.instant(time + 0.5).strftime(form)
+        return self.clock.instant(time + 0.5).strftime(tick_format(step, self.span))
 
 
 def safe(text: object, longest: int = 400) -> str:
@@ -161,7 +160,14 @@ def fault_legend(faults: list[Row]) -> list[tuple[str, str]]:
     return [("var(--band)", f"fault on: {', '.join(names[:3])}{more}")] if names else []
 
 
-def _round_step(span: float, most: int) -> float:
+def tick_format(step: float, span: float) -> str:
+    """Return the format of dates that are `step` seconds apart, on an axis of `span` seconds."""
+    form = "%H:%M" if step >= 60 else "%H:%M:%S" if step >= 1 else "%M:%S.%f"
+    return "%b %d" if step >= _DAY else f"%a {form}" if span > _DAY else form
+
+
+def round_step(span: float, most: int) -> float:
+    """Return round seconds, minutes, hours or days that divide a span into at most `most` parts."""
     if span / most <= 1:
         return nice_width(span, most)
     days = _DAY * nice_width(span / _DAY, most)

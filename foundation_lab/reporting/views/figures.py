@@ -9,7 +9,14 @@ import numpy as np
 
 from foundation_lab.reporting.palette import BLACK
 from foundation_lab.reporting.units import nice_width, number_text
-from foundation_lab.reporting.views.drawing import fault_legend, legend, safe, scale, stretched
+from foundation_lab.reporting.views.drawing import (
+    DASHES,
+    fault_legend,
+    legend,
+    safe,
+    scale,
+    stretched,
+)
 from foundation_lab.reporting.views.view import View
 
 if TYPE_CHECKING:
@@ -17,7 +24,6 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.views.drawing import Numbers, Row, Windows
 
 _WIDTH, _HEIGHT = 1000, 200
-_DASHES: Final = {"dash": "7 5", "dot": "1 4"}
 _MOST_TOOLTIPS: Final = 100
 _ALERTS: Final = "y99"
 """The axis on which a canvas marks alerts."""
@@ -45,16 +51,23 @@ def figure(chart: Chart, windows: Windows, faults: list[Row]) -> View:
             panels += (
                 f'<span></span><small>{safe(unescape(heading))}</small>{labels}<div tabindex="0" '
                 f'class="panel values" style="height:{110 if headings else 170}px">'
-                f"{behind}{shapes}</div>"
+                f"{_zoomable(behind + shapes)}</div>"
             )
             values.append([_values(trace, unit, windows) for trace in traces])
     keys = dict.fromkeys(map(_key, chart.traces))
     body = (
+        '<div class="zooming control"><small>drag or press + to zoom</small>'
+        '<button hidden="">zoom out</button></div>'
         f'<div class="chart">{panels}<span></span>{windows.axis()}</div>'
         f"{legend([*keys, *fault_legend(faults)])}"
     )
-    data = {"values": values, "clock": [windows.text(edge) for edge in windows.edges[:-1]]}
-    return View(unescape(layout["title"]["text"]), body, layout["height"], data if values else {})
+    clock = [windows.text(edge) for edge in windows.edges[:-1]]
+    data = {"values": values, "clock": clock, "share": windows.width / windows.span}
+    return View(unescape(layout["title"]["text"]), body, layout["height"], data)
+
+
+def _zoomable(content: str) -> str:
+    return f'<div class="zoom"><div>{content}</div></div>'
 
 
 def _key(trace: Row) -> tuple[str, str]:
@@ -87,8 +100,8 @@ def _rows(traces: list[Row], names: list[str], unit: float, windows: Windows, be
     for trace in traces:
         starts, lengths = trace["base"] * unit, trace["x"] * unit
         bars = {
-            f"M{10 * windows.percent(start):.0f} {len(names) - row - 0.8:g}v.6"
-            f"h{max(_WIDTH * length / windows.span, 2):.0f}v-.6z": windows.clock.period(
+            f"M{10 * windows.percent(start):.1f} {len(names) - row - 0.8:g}v.6"
+            f"h{_WIDTH * length / windows.span:.1f}v-.6z": windows.clock.period(
                 start, start + length
             )
             for row, start, length in zip(trace["y"].tolist(), starts, lengths, strict=True)
@@ -96,15 +109,13 @@ def _rows(traces: list[Row], names: list[str], unit: float, windows: Windows, be
         if len(bars) > _MOST_TOOLTIPS:
             bars = {"".join(bars): f"{len(starts):,} times"}
         shapes += "".join(
-            f'<path fill="{_colour(trace)}" d="{path}">'
+            f'<path class="span" color="{_colour(trace)}" d="{path}">'
             f"<title>{trace['name']}: {text}</title></path>"
             for path, text in bars.items()
         )
     labels = "".join(f"<small>{safe(unescape(name))}</small>" for name in reversed(names))
-    return (
-        f'<div class="names">{labels}</div>'
-        f'<div class="panel">{behind}{stretched(shapes, _WIDTH, len(names))}</div>'
-    )
+    drawn = _zoomable(behind + stretched(shapes, _WIDTH, len(names)))
+    return f'<div class="names">{labels}</div><div tabindex="0" class="panel">{drawn}</div>'
 
 
 def _panel(traces: list[Row], unit: float, windows: Windows) -> tuple[str, str]:
@@ -132,15 +143,15 @@ def _shape(trace: Row, unit: float, windows: Windows, tops: Numbers) -> str:
     times = (trace["x"] - (trace["width"] / 2 if is_bar else 0)) * unit
     points = list(zip((10 * windows.percent(times)).tolist(), tops.tolist(), strict=True))
     if is_bar or trace["line"].get("shape") == "hv":
-        path = "".join(f"H{x:.0f}V{y:.0f}" for x, y in points)
+        path = "".join(f"H{x:.1f}V{y:.0f}" for x, y in points)
         edge = "" if is_bar else f' class="steps" stroke="{colour}"'
         return f'<path{edge} fill="{colour}" d="M0 {_HEIGHT}{path}H{_WIDTH}V{_HEIGHT}"/>'
     path, is_joined = "", False
     for (x, y), is_known in zip(points, np.isfinite(tops), strict=True):
         if is_known:
-            path += f"L{x:.0f} {y:.0f}" if is_joined else f"M{x - 1:.0f} {y:.0f}h2"
+            path += f"L{x:.1f} {y:.0f}" if is_joined else f"M{x:.1f} {y:.0f}h.5"
         is_joined = is_known
-    dashes = _DASHES.get(trace["line"].get("dash"), "none")
+    dashes = DASHES.get(trace["line"].get("dash"), "none")
     return f'<path class="line" stroke="{colour}" stroke-dasharray="{dashes}" d="{path}"/>'
 
 
