@@ -1,27 +1,18 @@
-"""Draws the figures of docs/gallery.md and docs/analytics.md: `make gallery`.
+"""Draws the figures of docs/gallery.md and docs/analytics.md: `make gallery`."""
 
-Needs Debian's chromium.
-"""
-
-import html
-import re
-import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
 import polars as pl
-from plotly.graph_objects import Figure
 
 from foundation_lab import analytics, lab
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts
+from foundation_lab.reporting.figure import Figure
 from foundation_lab.scenario.load import load_scenario
 
 HERE = Path(__file__).parent
 SCENARIOS = HERE.parents[1] / "scenarios"
-WIDTH = 900
-"""Pixels."""
 
 ANALYSES = {
     "investigation": analytics.investigate,
@@ -43,25 +34,18 @@ CURVES = {
 }
 """Scenarios whose figure is one measure of the calls of a service, in windows of some seconds."""
 
-IN_A_PAGE = """
-const gd = document.getElementsByClassName("plotly-graph-div")[0];
-Plotly.toImage(gd, {{format: "svg", width: {width}, height: {height}}}).then((url) => {{
-  document.body.textContent = decodeURIComponent(url.slice(url.indexOf(",") + 1));
-}});
-"""
-
 
 def main(names: list[str]) -> None:
     """Draw the figure of each scenario that has variants, or of those that are named."""
     for path in sorted(SCENARIOS.glob("*.yaml")):
         if load_scenario(path).variants and (not names or path.stem in names):
-            (HERE / f"{path.stem}.svg").write_text(svg(figure(path)), encoding="utf-8")
+            (HERE / f"{path.stem}.svg").write_text(figure(path).svg(), encoding="utf-8")
             print(path.stem)
     wanted = [name for name in ANALYSES if not names or name in names]
     recording = lab.run("failing_database", until=600) if wanted else None
     for name in wanted:
         result = ANALYSES[name](recording)
-        (HERE / f"{name}.svg").write_text(svg(charts.plot(result)), encoding="utf-8")
+        (HERE / f"{name}.svg").write_text(charts.plot(result).svg(), encoding="utf-8")
         print(name)
 
 
@@ -81,41 +65,6 @@ def figure(path: Path) -> Figure:
         )
         return charts.plot(curves)
     return charts.comparison(runs, title=path.stem.replace("_", " "))
-
-
-def svg(drawn: Figure) -> str:
-    """Return a figure as SVG, drawn by a browser."""
-    height = int(drawn.layout.height)
-    with tempfile.TemporaryDirectory() as folder:
-        page = Path(folder) / "page.html"
-        script = IN_A_PAGE.format(width=WIDTH, height=height)
-        page.write_text(drawn.to_html(post_script=script, div_id="figure"), encoding="utf-8")
-        done = subprocess.run(
-            [
-                "chromium",
-                "--headless",
-                "--no-sandbox",
-                "--disable-gpu",
-                "--disable-quic",
-                "--no-first-run",
-                "--disable-background-networking",
-                "--disable-component-update",
-                "--disable-sync",
-                f"--user-data-dir={folder}/profile",
-                "--virtual-time-budget=20000",
-                "--dump-dom",
-                page.as_uri(),
-            ],
-            check=True,
-            capture_output=True,
-            text=True,
-        )
-    text = re.search(r"<body>(.*)</body>", done.stdout, re.DOTALL)
-    drawing = html.unescape(text[1]).strip() if text else ""
-    if not drawing.startswith("<svg"):
-        message = f"no drawing came back: {done.stderr[-500:]}"
-        raise RuntimeError(message)
-    return drawing.replace("\u00a0", " ") + "\n"
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@ import numpy as np
 import plotly.graph_objects as go
 import polars as pl
 
+from foundation_lab.reporting.figure import Figure
 from foundation_lab.reporting.palette import (
     ALERT_COLOUR,
     BLACK,
@@ -53,7 +54,7 @@ def assessment(found: Assessment) -> go.Figure:
         rules=pl.lit("incidents"), rule="incident", duration=pl.col("end") - pl.col("start")
     )
     useful = pl.col("useful")
-    figure = go.Figure()
+    figure = Figure()
     for name, spans, colour in (
         ("incident", incidents, FAULT_COLOUR),
         ("alert during an incident", alerts.filter(useful), BLUE),
@@ -117,7 +118,7 @@ def alert_settings(found: Assessment) -> go.Figure:
     unit = unit_of(max(rows["time_to_detect"]))
     same = ("rule", "false_alarms", "time_to_detect", "found", "incidents")
     points = rows.group_by(same, maintain_order=True).agg("rules")
-    figure = go.Figure()
+    figure = Figure()
     for own, colour in zip(points.partition_by("rule"), cycle(SERIES_COLOURS)):
         names = [[label(name, 60) for name in each] for each in own["rules"]]
         complete = own["found"] == own["incidents"]
@@ -195,7 +196,7 @@ def error_budget(budgets: pl.DataFrame | Mapping[str, pl.DataFrame]) -> go.Figur
     if not named:
         return empty_figure(title, "There were no events.")
     unit = unit_of(max(budget["time"][-1] for budget in named.values()))
-    figure = go.Figure()
+    figure = Figure()
     for name, budget, colour in zip(named, named.values(), SERIES_COLOURS * 9, strict=False):
         figure.add_trace(
             go.Scatter(

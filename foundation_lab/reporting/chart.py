@@ -33,9 +33,9 @@ class Chart(NamedTuple):
 
     def figure(self) -> go.Figure:
         """Return the plotly figure, whose panels can be selected with ``row``."""
-        import plotly.graph_objects as go  # noqa: PLC0415  (heavy)
+        from foundation_lab.reporting.figure import Figure  # noqa: PLC0415  (plotly is heavy)
 
-        figure = go.Figure()
+        figure = Figure()
         if self.panels:
             figure.set_subplots(rows=self.panels, cols=1)
         return figure.add_traces(self.traces).update_layout(self.layout)

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.canvas import Timeline
+    from foundation_lab.reporting.timeline import Timeline
 
 
 MAX_RUNS = len(SERIES_COLOURS)

@@ -6,9 +6,8 @@ import re
 from bisect import bisect_left, bisect_right
 from typing import TYPE_CHECKING, Any, Final
 
-import plotly.graph_objects as go
-
 from foundation_lab.quantities import Seconds, converts_arguments
+from foundation_lab.reporting.figure import Figure
 from foundation_lab.reporting.palette import BLACK, BLUE, GREEN, GREY, RED, SKY, translucent
 from foundation_lab.reporting.sequence_rows import Row, places_of, rows_of
 from foundation_lab.reporting.style import base_layout, empty_figure, label
@@ -38,7 +37,7 @@ def sequence_diagram(
     start: Seconds | None = None,
     end: Seconds | None = None,
     fold: bool = True,
-) -> go.Figure:
+) -> Figure:
     """Return a figure with a lifeline for each agent and a row for each message, at most 300 rows.
 
     Rows are in the order of sending. The arrow of a dropped message ends with a cross. Bars on the
@@ -121,7 +120,7 @@ class _Drawing:
         }
         self.points: dict[str, list[tuple[Any, ...]]] = {name: [] for name in self.traces}
 
-    def figure(self, title: str, note: str) -> go.Figure:
+    def figure(self, title: str, note: str) -> Figure:
         for index, (row, y) in enumerate(zip(self.rows, self.heights, strict=True)):
             if index % ROWS_BETWEEN_NAMES == 0:
                 self._names(y - 1.2)
@@ -157,7 +156,7 @@ class _Drawing:
         }
         if len(self.places) > 10:  # each name needs its room, even if the page must be scrolled
             layout["width"] = 90 * len(self.places) + 100
-        return go.Figure([self._trace(name) for name in self.traces if self.points[name]], layout)
+        return Figure([self._trace(name) for name in self.traces if self.points[name]], layout)
 
     def _names(self, y: float) -> None:
         longest = max(11, 110 // len(self.places))

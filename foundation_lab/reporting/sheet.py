@@ -9,6 +9,7 @@ import plotly.graph_objects as go
 import polars as pl
 from plotly.subplots import make_subplots
 
+from foundation_lab.reporting.figure import Figure
 from foundation_lab.reporting.palette import SERIES_COLOURS, translucent
 from foundation_lab.reporting.style import base_layout, label
 from foundation_lab.reporting.units import unit_of
@@ -50,6 +51,7 @@ class Sheet:
         self._panels = len(panels)
         self._height = panel_height * len(panels) + _MARGINS
         self.figure = make_subplots(
+            figure=Figure(),
             rows=len(panels),
             cols=1,
             shared_xaxes=times is not None,

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-import plotly.graph_objects as go
 import polars as pl
 
 from foundation_lab.analytics.call_trees import critical_path, request_calls
+from foundation_lab.reporting.figure import Figure
 from foundation_lab.reporting.palette import OUTCOME_COLOURS
 from foundation_lab.reporting.style import base_layout, empty_figure, label
 from foundation_lab.reporting.units import duration_text, moment_text, unit_of
@@ -21,7 +21,7 @@ MAX_CALLS = 200
 """The largest number of bars."""
 
 
-def waterfall(recording: Recording, correlation_id: str | None = None) -> go.Figure:
+def waterfall(recording: Recording, correlation_id: str | None = None) -> Figure:
     """Return the calls of one request over time, coloured by outcome.
 
     Thick parts are the critical path: what the request waited for.
@@ -45,7 +45,7 @@ def waterfall(recording: Recording, correlation_id: str | None = None) -> go.Fig
     place = {call["sequence"]: row for row, call in enumerate(shown)}
     begin = min(call["start"] for call in rows)
     unit = unit_of(max(call["time"] for call in rows) - begin)
-    figure = go.Figure()
+    figure = Figure()
     for outcome, colour in OUTCOME_COLOURS.items():
         own = [call for call in shown if call["outcome"] == outcome]
         steps = [

@@ -11,9 +11,10 @@ from foundation_lab import lab
 from foundation_lab.faults import Latency, Once, Outage, Periodic, Poisson, inject
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import charts
-from foundation_lab.reporting.canvas import MAX_BANDS, MAX_POINTS, Timeline
+from foundation_lab.reporting.canvas import MAX_BANDS, MAX_POINTS
 from foundation_lab.reporting.report import CHARTS
 from foundation_lab.reporting.style import label
+from foundation_lab.reporting.timeline import Timeline
 from foundation_lab.services import Backend
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e

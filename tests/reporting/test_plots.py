@@ -59,6 +59,7 @@ def test_result_of_calls_has_a_figure(calls, title):
         figure = charts.plot(each)
         assert figure.layout.title.text == title
         assert figure.data
+    assert f">{title}</text>" in figure.svg()
 
 
 def test_results_of_a_series_are_drawn_on_it():

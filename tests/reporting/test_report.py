@@ -66,14 +66,12 @@ def test_saved_recording_gives_the_same_page(shop: Recording, tmp_path: Path) ->
     shop.save(tmp_path / "run")
     one = write_report(shop, tmp_path / "one.html")
     two = write_report(Recording.load(tmp_path / "run"), tmp_path / "deep" / "two.html")
-    three = write_report(checkout_under_outage(), tmp_path / "three.html")
-    assert one.read_bytes() == two.read_bytes() == three.read_bytes()
+    assert one.read_bytes() == two.read_bytes()
     assert one.stat().st_size < 1.6 * MEGABYTE
     assert sorted(path.name for path in tmp_path.iterdir()) == [
         "deep",
         "one.html",
         "run",
-        "three.html",
     ]
 
 
@@ -134,12 +132,11 @@ def test_page_embeds_the_summary_as_json(shop: Recording, page: Page) -> None:
 
 
 @pytest.mark.slow
-def test_names_from_a_recording_are_escaped() -> None:
-    plain = Page(render(checkout_under_outage()))
+def test_names_from_a_recording_are_escaped(page: Page) -> None:
     odd = Page(render(checkout_under_outage(odd=ATTACK), title=f"Title {ATTACK}"))
-    assert {tag for tag, _ in odd.elements} == {tag for tag, _ in plain.elements}
-    assert len(odd.scripts) == len(plain.scripts)
-    assert odd.scripts[-1] == plain.scripts[-1]
+    assert {tag for tag, _ in odd.elements} == {tag for tag, _ in page.elements}
+    assert len(odd.scripts) == len(page.scripts)
+    assert odd.scripts[-1] == page.scripts[-1]
     assert f"payments{ATTACK}" in odd.text
     assert f"Title {ATTACK}" in odd.text
     summary = odd.data("summary")

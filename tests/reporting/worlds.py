@@ -36,6 +36,7 @@ def play(script: Iterable[tuple[float, Event]], until: float, **options: Any) ->
     return sim.recording
 
 
+@cache
 def checkout_under_outage(*, odd: str = "") -> Recording:
     """Return an hour of a shop: an outage, two slow times, breakers, pools, agents and alerts.
 
