@@ -111,7 +111,8 @@ def load_recording(given: Path) -> tuple[Path, Recording]:
         manifests = sorted(
             Path("runs").glob(f"*/{MANIFEST}"), key=lambda file: (-file.stat().st_mtime_ns, file)
         )
-        if expanded(given).exists() or not manifests:
+        is_project = expanded(given / f"{given.name}.yaml").is_file()
+        if (expanded(given).exists() and not is_project) or not manifests:
             raise
         saved = [file.parent for file in manifests]
         name = re.compile(rf"{re.escape(str(given))}(--?\d+-[0-9a-f]{{8}})?")

@@ -95,6 +95,8 @@ def test_name_of_a_scenario_means_its_newest_recording(folder: Path) -> None:
     newest = lab.run("first_run", until=1, seed=9)
     newest.save(folder / "runs/first_run-9-00000000")
     os.utime(folder / "runs/first_run-7-1a2b3c4d/manifest.json", (0, 0))
+    (folder / "first_run").mkdir()  # a project, as `new` writes it
+    (folder / "first_run/first_run.yaml").touch()
     done = command_line("reproduce", "first_run", folder=folder)
     assert newest.digest in done.stdout
     assert "runs/first_run-9-00000000" in done.stderr

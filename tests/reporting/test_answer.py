@@ -37,7 +37,7 @@ def test_one_slow_replica_is_named_itself():
     sim, time = Simulation(seed=7), exponential(0.1)
     app = ReplicaSet(sim, "app", lambda name: Backend(sim, name, service_time=time), replicas=4)
     Workload(sim, "web", poisson(12), app.request)
-    inject(sim, app.backends[1], SlowDown(factor=8), when=Once(at=60, duration=20))
+    inject(sim, app.backends()[1], SlowDown(factor=8), when=Once(at=60, duration=20))
     sim.run(until=150)
     assert sentence(sim.recording).endswith("the cause is probably app-2.")
 
