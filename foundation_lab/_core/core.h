@@ -66,8 +66,8 @@ static inline PyObject *call_python(PyObject *function, PyObject *const *args, s
 /* -- Attributes ------------------------------------------------------------------------------ */
 
 #define NAMES(X) \
-    X(__name__) X(_active_proc) X(_context) X(_contexts) X(_delay) X(_eid) X(_end_with) \
-    X(_generator) X(_later) X(_living) X(_name) X(_names) X(_next) X(_now) X(_plain) X(_queue) \
+    X(__name__) X(_active_proc) X(_context) X(_delay) X(_eid) X(_end_with) \
+    X(_generator) X(_later) X(_living) X(_name) X(_next) X(_now) X(_pending) X(_plain) X(_queue) \
     X(_ready) X(_resume) X(_sequence) X(_sim) X(_target) X(_urgent) X(_value) X(_wait_for) \
     X(_waiter) X(append) X(cancelled) X(capacity) X(cause) X(context) X(discipline) X(due) \
     X(env) X(field_filter) X(first_origin) X(gather) X(name) X(origin) X(pack) X(popleft) \

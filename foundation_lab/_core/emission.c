@@ -155,15 +155,22 @@ static PyObject *register_emitter(PyObject *self, PyObject *const *args, size_t 
 {
     if (PyVectorcall_NARGS(flags) != 2 || keywords)
         return call_python(self, args, flags, keywords);
-    PyObject *table = args[0], *context, *name = NULL, *number = NULL;
-    if (!(context = get(args[1], N_context)) || !(name = get(args[1], N_name))
-        || !(number = get(table, N__next))
-        || append_to(table, N__contexts, context)
-        || append_to(table, N__names, name)
-        || add_to(table, N__next, 1))
-        Py_CLEAR(number);
-    Py_XDECREF(context);
-    Py_XDECREF(name);
+    PyObject *table = args[0], *row[2] = {NULL, NULL}, *pending = NULL, *number = NULL;
+    if ((row[0] = get(args[1], N_context)) && (row[1] = get(args[1], N_name))
+        && (pending = get(table, N__pending))) {
+        if (!PyList_CheckExact(pending)) {
+            number = call_python(self, args, flags, keywords);
+        } else if ((number = get(table, N__next))) {
+            Py_ssize_t added = extend(pending, row, 2);
+            if (added < 2 || add_to(table, N__next, 1)) { /* a partial row would shift later ones */
+                take_back(pending, added);
+                Py_CLEAR(number);
+            }
+        }
+    }
+    Py_XDECREF(row[0]);
+    Py_XDECREF(row[1]);
+    Py_XDECREF(pending);
     return number;
 }
 

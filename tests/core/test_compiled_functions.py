@@ -28,6 +28,7 @@ from foundation_lab.recording.columns import (
     clear_for_reuse,
     packed,
 )
+from foundation_lab.recording.tables import EmitterTable
 from foundation_lab.simulation import Lifo, run_loop
 from foundation_lab.simulation.queue_disciplines import Ticket
 from foundation_lab.telemetry.event import Event, Label, Seconds
@@ -273,6 +274,26 @@ def test_failed_allocation_raises_memory_error_and_leaves_whole_rows():
         assert len(sim.recorder.stamps) == 4 * rows
         assert len(sim.recorder.table_of(Served).pending) == 2 * rows
     assert failures > 30
+
+
+def test_failed_allocation_registers_an_emitter_wholly_or_not_at_all():
+    capi = pytest.importorskip("_testcapi")
+    main, failures = Simulation().telemetry.main, 0
+    for allocation in range(12):
+        emitters = EmitterTable(1000, Codebook())
+        gc.disable()
+        try:
+            capi.set_nomemory(allocation, allocation + 1)
+            for _ in range(10):
+                emitters.register(main)
+        except MemoryError:
+            failures += 1
+        finally:
+            capi.remove_mem_hooks()
+            gc.enable()
+        emitters.flush()
+        assert emitters.node.rows == emitters.process.rows == len(emitters)
+    assert failures > 8
 
 
 # -- No leaks --------------------------------------------------------------------------------------

@@ -5,7 +5,7 @@ from typing import Annotated, Any, ClassVar
 
 import pytest
 
-from foundation_lab.recording.columns import ColumnTypeError, canonical_json, kind_of
+from foundation_lab.recording.columns import Buffer, ColumnTypeError, canonical_json, kind_of
 from foundation_lab.recording.recorder import Recorder
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import Count, Event, Label, Measurement, events
@@ -186,3 +186,25 @@ def test_event_name_keeps_one_table_when_it_gets_a_class() -> None:
     sim.telemetry.emit(define_opened()("cherry", 20.0))
     frame = sim.recording.frame("shop.jar.opened")
     assert frame.select("jam", "grams").rows() == [("plum", 10.0), ("cherry", 20.0)]
+
+
+@pytest.mark.parametrize("error", [MemoryError, KeyboardInterrupt])
+def test_packing_that_fails_midway_can_be_repeated(
+    error: type[BaseException], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    expected, extend = busy(steps=2).recording.digest, Buffer.extend
+    left = 0
+
+    def failing(buffer: Buffer, *arguments: Any, **options: Any) -> None:
+        nonlocal left
+        left -= 1
+        if left == 0:
+            raise error
+        extend(buffer, *arguments, **options)
+
+    monkeypatch.setattr(Buffer, "extend", failing)
+    for call in range(1, 20):
+        sim, left = busy(steps=2), call
+        with pytest.raises(error):
+            sim.recorder.flush()
+        assert sim.recording.digest == expected
