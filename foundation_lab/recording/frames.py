@@ -71,7 +71,7 @@ class Rows:
         require_threads()
         series = self._stamps(rows, columns)
         if "event" in columns:
-            series["event"] = _decode(self._kind[rows], pl.Series(self._names, dtype=pl.String))
+            series["event"] = _decode(self._kind[rows], _with_null(self._names))
         if "service" in columns:
             codes = self._of_tables(rows, lambda table: table.subject, np.uint32(NO_CODE))
             series["service"] = _decode(codes, self._library)
@@ -141,8 +141,8 @@ class Rows:
 
     @cached_property
     def _library(self) -> pl.Series:
-        """The strings by code."""
-        return pl.Series(self._texts, dtype=pl.String)
+        """The strings by code; see `_with_null`."""
+        return _with_null(self._texts)
 
     @cached_property
     def _correlation_ids(self) -> tuple[Numbers, pl.Series]:
@@ -152,8 +152,9 @@ class Rows:
             return self._correlation, self._library
         ids = pl.Series(np.frombuffer(hexlify(self._random_ids), "S32")).cast(pl.String)
         codes = self._correlation.copy()
-        codes[random_ids] = np.arange(len(self._library), len(self._library) + len(ids))
-        return codes, pl.concat([self._library, ids], rechunk=True)
+        texts, null = self._library[:-1], self._library[-1:]
+        codes[random_ids] = np.arange(len(texts), len(texts) + len(ids))
+        return codes, pl.concat([texts, ids, null], rechunk=True)
 
     def _fields(self, name: str, wanted: Sequence[str], rows: slice) -> dict[str, pl.Series]:
         columns = self._tables[name].columns.items()
@@ -207,6 +208,11 @@ def _lists(codes: Numbers, texts: list[str]) -> pl.Series:
     return pl.Series(lists, dtype=pl.List(pl.String)).gather(pl.Series(places))
 
 
+def _with_null(texts: list[str]) -> pl.Series:
+    """Return strings with a null at the end, which `_decode` takes for `NO_CODE`."""
+    return pl.Series([*texts, None], dtype=pl.String)
+
+
 def _decode(codes: Numbers, texts: pl.Series, places: Numbers | None = None) -> pl.Series:
     """Return the strings of codes, or of the codes at `places`."""
     rows = len(codes if places is None else places)
@@ -218,7 +224,7 @@ def _decode(codes: Numbers, texts: pl.Series, places: Numbers | None = None) -> 
         return _repeat(None if codes[0] == NO_CODE else texts[int(codes[0])], rows)
     if places is not None:
         codes = codes.take(places)
-    return texts.gather(_integers(codes, null=NO_CODE))
+    return texts.gather(pl.Series(np.minimum(codes, np.uint32(len(texts) - 1))))
 
 
 def _repeat(text: str | None, rows: int) -> pl.Series:
@@ -244,8 +250,7 @@ def _causes(sequence: Numbers, distance: Numbers) -> Numbers:
 
 
 def _floats(values: Numbers) -> pl.Series:
-    series = pl.Series(values)
-    return series.fill_nan(None) if np.isnan(values).any() else series
+    return pl.Series(values, nan_to_null=bool(np.isnan(values).any()))
 
 
 def _integers(values: Numbers, null: int) -> pl.Series:
