@@ -32,10 +32,9 @@ from foundation_lab.alerting import (
 from foundation_lab.alerting.promql import PROMETHEUS
 from foundation_lab.alerting.recipients import Recipients, recipients_of
 from foundation_lab.alerting.series_rules import alert_rules
-from foundation_lab.errors import EventsNotKept, InvalidRecording, SimulationFailed
-from foundation_lab.instants import after
+from foundation_lab.errors import EventsNotKept
 from foundation_lab.quantities import seconds
-from foundation_lab.recording.difference import Difference, first_difference
+from foundation_lab.recording.difference import Difference, first_difference, version_note
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.replay import Player
 from foundation_lab.recording.retention import require_events
@@ -97,14 +96,17 @@ class Reproduction(msgspec.Struct, frozen=True):
         recording: The new recording.
         difference: The first event that differs between the recordings, or ``None``. Events after
             the end of an interrupted run are not compared.
+        note: If another version made the recording: what was not compared, or that the version may
+            explain the difference.
     """
 
     recording: Recording
     difference: Difference | None
+    note: str | None = None
 
     @property
     def identical(self) -> bool:
-        """Whether the new recording equals the old one."""
+        """Whether the new recording equals the old one in all that both versions record."""
         return self.difference is None
 
 
@@ -347,40 +349,20 @@ def reproduce(recording: Recording) -> Reproduction:
     """Run the scenario of a recording again and compare the recordings.
 
     In-memory notifiers with the same names replace the original ones, so a notification that was
-    refused in the original run is not refused again.
+    refused in the original run is not refused again. `first_difference` states what is
+    compared.
 
     Raises:
         InvalidRecording: The recording holds no scenario, because its model was written in Python
             or it was imported from files, or a scenario that this version cannot use.
     """
-    facts = recording.facts
-    if facts.files:
-        message = f"recording {facts.name!r} was imported from files; there is no model to run"
-        raise InvalidRecording(message)
-    from pydantic import ValidationError
+    from foundation_lab.scenario.run import repeated
 
-    from foundation_lab.scenario.model import Scenario
-    from foundation_lab.scenario.run import simulated
-
-    if facts.scenario is None:
-        message = (
-            f"recording {facts.name!r} holds no scenario to run again: its model was written in "
-            "Python; run that again and use first_difference"
-        )
-        raise InvalidRecording(message)
-    try:
-        scenario = Scenario.model_validate_json(msgspec.json.encode(facts.scenario))
-    except ValidationError as error:
-        message = f"recording {facts.name!r} holds a scenario that cannot be used: {error}"
-        raise InvalidRecording(message) from error
-    notifiers = [InMemoryNotifier(name) for name in facts.notifiers]
-    if facts.status == "complete":
-        fresh = simulated(scenario, facts.until, notifiers=notifiers).recording
-        return Reproduction(fresh, first_difference(recording, fresh))
-    fresh = _run_through(scenario, facts.until, notifiers)
+    fresh = repeated(recording.facts)
     difference = first_difference(recording, fresh)
-    came_later = difference is not None and difference.left is None
-    return Reproduction(fresh, None if came_later else difference)
+    if recording.facts.status != "complete" and difference is not None and difference.left is None:
+        difference = None  # the new run went further
+    return Reproduction(fresh, difference, version_note(recording, fresh, difference))
 
 
 def replay(
@@ -427,14 +409,3 @@ def _live_figure(sim: Simulation, until: float) -> LiveFigure:
     from foundation_lab.reporting.views.live import LiveFigure
 
     return LiveFigure(sim, until)
-
-
-def _run_through(scenario: Scenario, until: float, notifiers: Sequence[Notifier]) -> Recording:
-    """Run a scenario until a time, including all events at that time, or until it fails."""
-    from foundation_lab.scenario.run import simulated
-
-    try:
-        return simulated(scenario, after(until), notifiers=notifiers).recording
-    except SimulationFailed as error:
-        failed: Recording = error.recording
-        return failed

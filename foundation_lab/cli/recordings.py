@@ -88,12 +88,15 @@ def reproduce(folder: Folder, as_json: AsJson = False) -> None:
                 "recorded": recording.digest,
                 "reproduced": again.recording.digest,
                 "difference": difference,
+                "note": again.note,
             }
         )
     elif again.identical:
         print(f"identical: {len(recording):,} events, digest {recording.digest}")
     else:
         show(f"different: {again.difference}")
+    if again.note is not None and not as_json:
+        say(f"note: {again.note}")
     if not again.identical:
         raise typer.Exit(MISSED)
 

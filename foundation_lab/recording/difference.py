@@ -2,20 +2,34 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 import polars as pl
 
+from foundation_lab.telemetry.event import catalogue
+
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
+
+_ADDED_EVENTS: Final = (
+    "foundation.mabeam.coordination.message_handled",
+    "foundation.timeout.started",
+)
+"""Events that versions without `Facts.exact_parents` did not emit in the same run."""
+
+_LINKS: Final = ("cause", "began")
+"""Columns with sequence numbers, which added events shift; some causes were changed, too."""
+
+_PLACE: Final = "#place"
+_SPINE: Final = ("event", "time", "node", "process", "correlation_id", "cause")
 
 
 class Difference(msgspec.Struct, frozen=True):
     """The first event in which two recordings differ.
 
     Attributes:
-        sequence: The sequence number of the event in both recordings.
+        sequence: The sequence number of the event; that in the first recording, if it has it.
         left: All fields of the event in the first recording; ``None`` if it has fewer events.
         right: All fields of the event in the second recording; ``None`` if it has fewer events.
         fields: The names of the fields that differ.
@@ -44,73 +58,111 @@ class Difference(msgspec.Struct, frozen=True):
 def first_difference(left: Recording, right: Recording) -> Difference | None:
     """Return the first event that differs between two recordings, or ``None``.
 
-    The own fields of events with wall-clock data are not compared.
+    The own fields of events with wall-clock data are not compared. If an earlier version made one
+    of the recordings, neither are causes, nor the events and fields that were added since.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> one, other = (lab.run("first_run", until=1, seed=seed) for seed in (1, 2))
+        >>> first_difference(one, one) is None, "time" in first_difference(one, other).fields
+        (True, True)
     """
     if left.digest == right.digest:
         return None
-    candidates = [_first_in_spine(left, right)]
-    deterministic = {
-        n for n, facts in {**left.tables, **right.tables}.items() if facts.deterministic
-    }
-    candidates += [_first_in_table(left, right, name) for name in sorted(deterministic)]
-    found = [sequence for sequence in candidates if sequence is not None]
-    if not found:
-        return None
-    sequence = min(found)
-    one, two = _event(left, sequence), _event(right, sequence)
-    names = sorted({*(one or {}), *(two or {})})
-    differing = [n for n in names if (one or {}).get(n) != (two or {}).get(n)]
-    return Difference(sequence, one, two, tuple(differing))
-
-
-def _first_in_spine(left: Recording, right: Recording) -> int | None:
-    columns = ("event", "time", "node", "process", "correlation_id", "cause")
-    return _first(
-        left.events.select("sequence", *columns), right.events.select("sequence", *columns)
-    )
-
-
-def _first_in_table(left: Recording, right: Recording, name: str) -> int | None:
-    if name not in left.counts or name not in right.counts:
-        return None  # found by comparing the spines
-    one, two = left.frame(name), right.frame(name)
-    return _first(_with_columns_of(one, two), _with_columns_of(two, one))
-
-
-def _with_columns_of(frame: pl.DataFrame, other: pl.DataFrame) -> pl.DataFrame:
-    """Return a frame with sorted columns, including those of `other`, filled with nulls."""
-    foreign = [
-        pl.lit(None, other.schema[c]).alias(c) for c in other.columns if c not in frame.columns
+    one, two = _Compared(left, right), _Compared(right, left)
+    shared = [name for name in left.counts if name in right.counts]
+    candidates = [_first(one.spine, two.spine)] + [
+        _first(one.table(name), two.table(name))
+        for name in shared
+        if left.tables[name].deterministic
     ]
-    frame = frame.with_columns(foreign)
-    return frame.select(sorted(frame.columns))
+    place = min((each for each in candidates if each is not None), default=None)
+    if place is None:
+        return None
+    first, second = one.event(place), two.event(place)
+    a, b = first or {}, second or {}
+    ignored = {"sequence", *one.ignored(a.get("event")), *two.ignored(b.get("event"))}
+    differing = [name for name in sorted({*a, *b} - ignored) if a.get(name) != b.get(name)]
+    return Difference((a or b)["sequence"], first, second, tuple(differing))
+
+
+def version_note(
+    recorded: Recording, fresh: Recording, difference: Difference | None
+) -> str | None:
+    """Return what a change of version means for the comparison of a run with its repetition."""
+    is_earlier = _is_earlier(recorded, fresh)
+    if difference is None:
+        if not is_earlier or recorded.digest == fresh.digest:
+            return None
+        added = [name for name in _ADDED_EVENTS if name in fresh.counts.keys() - recorded.counts]
+        named = f" ({', '.join(name.removeprefix('foundation.') for name in added)})"
+        return (
+            "an earlier version made this recording, so the digests differ; causes, and events"
+            f"{named if added else ''} and fields that were added since, were not compared"
+        )
+    old, new = recorded.versions, fresh.versions
+    changes = [
+        f"{name} {old[name]} to {new[name]}"
+        for name in new
+        if old.get(name, new[name]) != new[name]
+    ]
+    if is_earlier:
+        return "an earlier version made this recording; CHANGELOG.md lists the results that changed"
+    return f"versions changed since the run: {', '.join(changes)}" if changes else None
+
+
+def _is_earlier(recording: Recording, than: Recording) -> bool:
+    """Return whether a run was recorded by a version that emitted fewer events than another's."""
+    facts = recording.facts
+    return than.facts.exact_parents and not facts.exact_parents and not facts.files
+
+
+class _Compared:
+    """What is compared of a recording; the column `_PLACE` numbers these events from 0."""
+
+    def __init__(self, recording: Recording, other: Recording) -> None:
+        self._recording, self._other = recording, other
+        self._is_later = _is_earlier(other, recording)
+        self._of_two_versions = self._is_later or _is_earlier(recording, other)
+        added = [name for name in _ADDED_EVENTS if self._is_later and name not in other.counts]
+        events = (
+            recording.events.filter(~pl.col("event").is_in(added)) if added else recording.events
+        )
+        self._events = events.with_row_index(_PLACE)
+        self.spine = self._events.select(_PLACE, *_SPINE).drop(self.ignored(None), strict=False)
+
+    def ignored(self, event: str | None) -> list[str]:
+        """Return the columns of an event that are not compared."""
+        if not self._of_two_versions:
+            return []
+        if event is None or event not in self._other.counts or catalogue.get(event) is None:
+            return [*_LINKS]
+        own, older = self._recording.schema(event), self._other.schema(event)
+        return [*_LINKS, *(name for name in own if self._is_later and name not in older)]
+
+    def table(self, event: str) -> pl.DataFrame:
+        fields = self._recording.lazy_table(event).collect()
+        places = self._events.filter(event=event)[_PLACE]
+        return fields.drop("sequence", *self.ignored(event), strict=False).with_columns(places)
+
+    def event(self, place: int) -> dict[str, Any] | None:
+        if place >= len(self._events):
+            return None
+        stamp = self._events.drop(_PLACE).row(place, named=True)
+        fields = self._recording.frame(stamp["event"]).filter(sequence=stamp["sequence"])
+        return {**stamp, **fields.row(0, named=True)}
 
 
 def _first(one: pl.DataFrame, two: pl.DataFrame) -> int | None:
+    """Return the first place at which two frames differ; a missing column counts as nulls."""
     rows = min(one.height, two.height)
-    a, b = one.head(rows), two.head(rows)
-    unequal = (
-        pl.Series([False]).new_from_index(0, rows) if rows else pl.Series([], dtype=pl.Boolean)
-    )
-    for column in one.columns:
-        if a.schema[column] == b.schema[column]:
-            unequal |= a[column].ne_missing(b[column])
-        else:
-            unequal |= a[column].is_not_null() | b[column].is_not_null()
-    places = unequal.arg_true()
-    if places.len():
-        place = int(places[0])
-        return int(min(a["sequence"][place], b["sequence"][place]))
-    if one.height != two.height:
-        longer = one if one.height > two.height else two
-        return int(longer["sequence"][rows])
-    return None
-
-
-def _event(recording: Recording, sequence: int) -> dict[str, Any] | None:
-    rows = recording.events.filter(pl.col("sequence") == sequence)
-    if rows.is_empty():
-        return None
-    stamp = rows.row(0, named=True)
-    fields = recording.frame(stamp["event"]).filter(pl.col("sequence") == sequence)
-    return {**stamp, **fields.row(0, named=True)}
+    found = [frame[_PLACE][rows] for frame in (one, two) if frame.height > rows]
+    for name in {*one.columns, *two.columns}:
+        a, b = (
+            frame[name] if name in frame else pl.Series([None] * rows)
+            for frame in (one.head(rows), two.head(rows))
+        )
+        unequal = a.ne_missing(b) if a.dtype == b.dtype else a.is_not_null() | b.is_not_null()
+        for row in unequal.arg_true().head(1):
+            found += [one[_PLACE][row], two[_PLACE][row]]
+    return min(found, default=None)

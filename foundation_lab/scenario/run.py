@@ -4,10 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from foundation_lab.alerting import watch
+import msgspec
+from pydantic import ValidationError
+
+from foundation_lab.alerting import InMemoryNotifier, watch
 from foundation_lab.alerting.series_rules import alert_rules, series_rules
+from foundation_lab.errors import InvalidRecording, SimulationFailed
+from foundation_lab.instants import after
 from foundation_lab.scenario.alert_rules import rules_of, sample_interval
 from foundation_lab.scenario.build import build
+from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.notifications import recipients
 from foundation_lab.simulation.completion import complete
 
@@ -15,8 +21,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from foundation_lab.alerting import Notifier
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.retention import Keep
-    from foundation_lab.scenario.model import Scenario
+    from foundation_lab.recording.schema import Facts
     from foundation_lab.simulation.completion import Live
     from foundation_lab.simulation.engine import Simulation
 
@@ -45,3 +52,29 @@ def simulated(
     with watch(sim, rules, recipients=to, prometheus=scenario.prometheus) as alerts:
         complete(sim, until, progress=progress, live=live, before_seal=alerts.finish)
     return sim
+
+
+def repeated(facts: Facts) -> Recording:
+    """Run the scenario of a recording again, at least as far; see `lab.reproduce`."""
+    if facts.files:
+        message = f"recording {facts.name!r} was imported from files; there is no model to run"
+        raise InvalidRecording(message)
+    if facts.scenario is None:
+        message = (
+            f"recording {facts.name!r} holds no scenario to run again: its model was written in "
+            "Python; run that again and use first_difference"
+        )
+        raise InvalidRecording(message)
+    try:
+        scenario = Scenario.model_validate_json(msgspec.json.encode(facts.scenario))
+    except ValidationError as error:
+        message = f"recording {facts.name!r} holds a scenario that cannot be used: {error}"
+        raise InvalidRecording(message) from error
+    notifiers = [InMemoryNotifier(name) for name in facts.notifiers]
+    if facts.status == "complete":
+        return simulated(scenario, facts.until, notifiers=notifiers).recording
+    try:  # with the events at the last instant
+        return simulated(scenario, after(facts.until), notifiers=notifiers).recording
+    except SimulationFailed as error:
+        failed: Recording = error.recording
+        return failed

@@ -4,6 +4,7 @@ import pytest
 
 from foundation_lab.recording.difference import first_difference
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import Facts
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from tests.recording.models import SEED, busy
@@ -82,3 +83,20 @@ def test_earliest_difference_is_returned() -> None:
     assert found is not None
     assert found.sequence == 0
     assert "time" in found.fields
+
+
+@pytest.mark.parametrize("swapped", [False, True])
+def test_recording_of_an_earlier_version_is_compared_without_later_events(*, swapped: bool) -> None:
+    def run(last: str, *, earlier: bool) -> Recording:
+        sim = Simulation()
+        if not earlier:
+            sim.telemetry.emit(events.timeout.Started("limit", 1.0))
+        for label in ("first", last):
+            sim.telemetry.emit("shop.a", metadata={"x": label})
+        return Recording.of(sim.recorder, Facts(exact_parents=not earlier))
+
+    old, step = run("same", earlier=True), -1 if swapped else 1
+    assert first_difference(*[old, run("same", earlier=False)][::step]) is None
+    found = first_difference(*[old, run("other", earlier=False)][::step])
+    assert found is not None
+    assert (found.sequence, found.fields) == (2 if swapped else 1, ("x",))

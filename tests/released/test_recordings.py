@@ -39,5 +39,18 @@ def test_released_recordings_load_with_unchanged_columns(saved: Path) -> None:
 
 def test_released_recording_can_be_reproduced_and_summarised(saved: Path) -> None:
     recording = Recording.load(saved / "agents_vote")
-    again = lab.reproduce(recording).recording  # differs if a bug was fixed since
-    assert summarise(again).run.end == summarise(recording).run.end == 30.0
+    again = lab.reproduce(recording)
+    assert again.identical
+    assert summarise(again.recording).run.end == summarise(recording).run.end == 30.0
+
+
+def test_reproduction_leaves_out_what_later_versions_added_and_says_so(saved: Path) -> None:
+    (folder,) = (saved / name for name in ("keys", "keys_78e21d7") if (saved / name).is_dir())
+    again = lab.reproduce(Recording.load(folder))
+    assert again.note is not None
+    if folder.name == "keys":  # agents behaved differently in the first release
+        assert not again.identical
+        assert again.note.endswith("CHANGELOG.md lists the results that changed")
+    else:
+        assert again.identical
+        assert "events (timeout.started) and fields that were added since" in again.note
