@@ -231,19 +231,21 @@ from foundation_lab.virtual_runtime.threads import (
 from foundation_lab.workloads.arrivals import (
     constant_rate as constant_rate,
     counts_per_interval as counts_per_interval,
-    diurnal as diurnal,
     piecewise as piecewise,
     poisson as poisson,
-    ramp as ramp,
-    sinusoidal as sinusoidal,
-    spikes as spikes,
-    staircase as staircase,
     timestamps as timestamps,
 )
 from foundation_lab.workloads.bursts import (
     bootstrap_arrivals as bootstrap_arrivals,
     on_off as on_off,
     switching as switching,
+)
+from foundation_lab.workloads.changing_rates import (
+    diurnal as diurnal,
+    ramp as ramp,
+    sinusoidal as sinusoidal,
+    spikes as spikes,
+    staircase as staircase,
 )
 from foundation_lab.workloads.closed_loop import (
     ClosedLoop as ClosedLoop,

@@ -16,20 +16,22 @@ from foundation_lab.faults.environment_faults import (
 from foundation_lab.faults.fault import Fault, Impairment, Injection
 from foundation_lab.faults.impairments import BASIC, EVERY, Impairments, broken
 from foundation_lab.faults.injection import Node, crash, inject
-from foundation_lab.faults.schedules import Once, OnEvent, Periodic, Poisson, When, Window
-from foundation_lab.faults.service_faults import (
-    CapacityLoss,
-    CpuStress,
+from foundation_lab.faults.request_faults import (
     Duplication,
     ErrorRate,
     Hang,
     Latency,
     LostRequest,
     LostResponse,
-    Outage,
     Partition,
-    Pause,
     Reset,
+)
+from foundation_lab.faults.schedules import Once, OnEvent, Periodic, Poisson, When, Window
+from foundation_lab.faults.service_faults import (
+    CapacityLoss,
+    CpuStress,
+    Outage,
+    Pause,
     SlowDown,
     SlowNode,
 )

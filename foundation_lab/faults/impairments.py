@@ -8,18 +8,20 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.errors import ConnectionLost, ConnectionReset
-from foundation_lab.faults.service_faults import (
-    CapacityLoss,
-    CpuStress,
+from foundation_lab.faults.request_faults import (
     ErrorRate,
     Hang,
     Latency,
     LostRequest,
     LostResponse,
-    Outage,
     Partition,
-    Pause,
     Reset,
+)
+from foundation_lab.faults.service_faults import (
+    CapacityLoss,
+    CpuStress,
+    Outage,
+    Pause,
     SlowDown,
     Slowing,
     SlowNode,

@@ -85,7 +85,7 @@ def inject(
     Raises:
         ValueError: The target does not support a fault, a fault names another service, or a
             parameter is invalid. No fault is scheduled then.
-        TypeError: `faults` contains another object, a target is only a name, or `when` is no
+        TypeError: `faults` contains another object, a target is only a name, or `when` is not a
             schedule.
         SchedulingError: A fault would begin in the past.
 
@@ -156,9 +156,7 @@ def _schedule(sim: Simulation, target: Any, fault: Fault, when: When) -> str:
 def _faults(given: Any) -> Iterator[Fault]:
     for fault in given if isinstance(given, Iterable) else [given]:
         if not isinstance(fault, Fault):
-            message = (
-                f"{fault!r} is no fault; give Outage(), Latency(delay=...), ... or a list of them"
-            )
+            message = f"{fault!r} is not a fault; give one, such as Outage(), or a list of faults"
             raise TypeError(message)
         yield fault
 

@@ -16,7 +16,7 @@ from foundation_lab.scenario.section import (
     Whole,
 )
 from foundation_lab.scenario.table_section import Content, FileName, TableSection, TimesSection
-from foundation_lab.workloads import arrivals, bursts
+from foundation_lab.workloads import arrivals, bursts, changing_rates
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -170,11 +170,11 @@ else:
         poisson=arrivals.poisson,
         constant=arrivals.constant_rate,
         piecewise=arrivals.piecewise,
-        ramp=arrivals.ramp,
-        staircase=arrivals.staircase,
-        spikes=arrivals.spikes,
-        sinusoidal=arrivals.sinusoidal,
-        diurnal=arrivals.diurnal,
+        ramp=changing_rates.ramp,
+        staircase=changing_rates.staircase,
+        spikes=changing_rates.spikes,
+        sinusoidal=changing_rates.sinusoidal,
+        diurnal=changing_rates.diurnal,
         on_off=bursts.on_off,
         switching=bursts.switching,
         bootstrap=BootstrapArrivals,

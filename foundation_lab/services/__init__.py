@@ -1,9 +1,10 @@
 """Services: instrumented generators that compose with ``yield from``."""
 
 from foundation_lab.services import async_operation
-from foundation_lab.services.backend.backend import Backend, WarmUp
+from foundation_lab.services.backend.backend import Backend
 from foundation_lab.services.backend.event_loop import Cpu, EventLoop, Io
 from foundation_lab.services.backend.processor_sharing import ProcessorSharing
+from foundation_lab.services.backend.warm_up import WarmUp
 from foundation_lab.services.cache import Cache
 from foundation_lab.services.circuit_breaker import presets as breaker_presets
 from foundation_lab.services.circuit_breaker.circuit_breaker import CircuitBreaker
@@ -17,13 +18,9 @@ from foundation_lab.services.circuit_breaker.opening import (
 from foundation_lab.services.circuit_breaker.state_machine import State
 from foundation_lab.services.concurrency.adaptive_limiter import AdaptiveLimiter
 from foundation_lab.services.concurrency.bulkhead import Bulkhead
-from foundation_lab.services.concurrency.limits import (
-    AIMDLimit,
-    Gradient2Limit,
-    VegasLimit,
-    WindowedLimit,
-)
+from foundation_lab.services.concurrency.limits import AIMDLimit, Gradient2Limit, VegasLimit
 from foundation_lab.services.concurrency.load_shedder import LoadShedder
+from foundation_lab.services.concurrency.windowed_limit import WindowedLimit
 from foundation_lab.services.connection_pool import presets as pool_presets
 from foundation_lab.services.connection_pool.connection import Connection
 from foundation_lab.services.connection_pool.connection_manager import ConnectionManager
@@ -42,13 +39,13 @@ from foundation_lab.services.queue.consumer import Consumer
 from foundation_lab.services.queue.dead_letters import Redrive
 from foundation_lab.services.queue.message import Delivery, Message
 from foundation_lab.services.queue.queue import Queue
-from foundation_lab.services.rate_limiter.client_rate_limiter import (
+from foundation_lab.services.rate_limiter.client_rate import (
     ClientRate,
-    ClientRateLimiter,
     CubicRate,
     FillingBucket,
     RateMeter,
 )
+from foundation_lab.services.rate_limiter.client_rate_limiter import ClientRateLimiter
 from foundation_lab.services.rate_limiter.cycle_limit import CycleLimit
 from foundation_lab.services.rate_limiter.limits import (
     FixedWindow,
@@ -63,12 +60,10 @@ from foundation_lab.services.replica_set.replica_set import ReplicaSet
 from foundation_lab.services.replica_set.scaling_rules import ScalingPolicy, ScalingRules
 from foundation_lab.services.resource_manager import ResourceManager
 from foundation_lab.services.retry.backoff import (
-    additive_jitter,
     custom_backoff,
     decorrelated_backoff,
     decorrelated_v2_backoff,
     exponential_backoff,
-    factor_jitter,
     fibonacci_backoff,
     fixed_backoff,
     linear_backoff,
@@ -79,6 +74,7 @@ from foundation_lab.services.retry.budget import (
     ThrottleTokens,
     WindowBudget,
 )
+from foundation_lab.services.retry.jitter import additive_jitter, factor_jitter
 from foundation_lab.services.retry.retry import Retry
 from foundation_lab.services.server.call import ServerCall
 from foundation_lab.services.server.server import Server

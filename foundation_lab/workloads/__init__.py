@@ -3,16 +3,12 @@
 from foundation_lab.workloads.arrivals import (
     constant_rate,
     counts_per_interval,
-    diurnal,
     piecewise,
     poisson,
-    ramp,
-    sinusoidal,
-    spikes,
-    staircase,
     timestamps,
 )
 from foundation_lab.workloads.bursts import bootstrap_arrivals, on_off, switching
+from foundation_lab.workloads.changing_rates import diurnal, ramp, sinusoidal, spikes, staircase
 from foundation_lab.workloads.closed_loop import ClosedLoop
 from foundation_lab.workloads.sessions import PageGraph, Sessions
 from foundation_lab.workloads.trace_replay import TraceReplay, from_recording

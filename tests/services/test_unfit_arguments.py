@@ -119,7 +119,7 @@ UNFIT: list[tuple[Callable[[Simulation, Any], object], Any, str]] = [
     (
         lambda sim, it: inject(sim, Backend(sim, "x", service_time=1), it, when=Once(at=1)),
         Outage,
-        "is no fault; give",
+        "is not a fault; give",
     ),
 ]
 

@@ -11,8 +11,8 @@ from scipy import integrate
 
 from foundation_lab.distributions.distribution import constant
 from foundation_lab.simulation.streams import Streams
-from foundation_lab.workloads.arrivals import diurnal, ramp, sinusoidal, spikes, staircase
 from foundation_lab.workloads.bursts import bootstrap_arrivals, on_off, switching
+from foundation_lab.workloads.changing_rates import diurnal, ramp, sinusoidal, spikes, staircase
 
 if TYPE_CHECKING:
     from foundation_lab.workloads.arrivals import Arrivals, VaryingRate

@@ -16,7 +16,7 @@ from foundation_lab.scenario.services.backend import (
 )
 from foundation_lab.scenario.services.server import ServerSpec
 from foundation_lab.scenario.services.service import CallPosition, Parts, Reference, ServiceSection
-from foundation_lab.services.load_balancer.load_balancer import as_algorithm
+from foundation_lab.services.load_balancer.algorithm_names import as_algorithm
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -5,32 +5,22 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
-import msgspec
-
-from foundation_lab.distributions.distribution import Distribution, as_distribution
+from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.errors import BackendError, ConnectionReset, LoadShed, QueueFull, ServiceDown
 from foundation_lab.faults import EVERY, Impairments
 from foundation_lab.quantities import (
     Duration,
     PositiveSeconds,
-    Seconds,
     Share,
     Whole,
     WholeOrZero,
-    convert_fields,
     converts_arguments,
 )
+from foundation_lab.services.backend.warm_up import Warming, WarmUp
 from foundation_lab.services.lease import evict
 from foundation_lab.services.service import Health, Service
 from foundation_lab.services.timeout import AbandonedWork
-from foundation_lab.simulation.arguments import (
-    one_of,
-    positive,
-    renamed,
-    share,
-    whole,
-    whole_or_none,
-)
+from foundation_lab.simulation.arguments import one_of, renamed, share, whole, whole_or_none
 from foundation_lab.simulation.component import Held
 from foundation_lab.simulation.invocation import error_name
 from foundation_lab.simulation.process import Process
@@ -39,13 +29,11 @@ from foundation_lab.simulation.slots import Slots, Waiter
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
-    import random
     from collections.abc import Generator
 
     from foundation_lab.errors import ServiceError
     from foundation_lab.faults import Fault
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.simulation.environment import Environment
     from foundation_lab.simulation.queue_disciplines import QueueDiscipline
 
 
@@ -344,72 +332,3 @@ class Backend(Responder):
 
     def _abandoned(self, stage: str, arrived: float) -> None:
         self._emit(events.backend.Abandoned(self.name, stage, self.sim.now - arrived))
-
-
-# -- Warm-up ---------------------------------------------------------------------------------------
-#
-# Service times are multiplied by a factor that decreases linearly to 1:
-#
-# >>> WarmUp(seconds=10, factor=3).factor_at(5)
-# 2.0
-
-
-class WarmUp(msgspec.Struct, frozen=True):
-    """Slowdown of a service after its start.
-
-    A request gets the factor of the time at which its service begins. A restart begins the warm-up
-    again; an outage does not.
-
-    Attributes:
-        seconds: Duration of the warm-up in seconds.
-        factor: Factor on service times at the start; it decreases linearly to 1.
-
-    Examples:
-        >>> from foundation_lab import WarmUp
-        >>> warm_up = WarmUp(seconds=60, factor=5)  # Backend(..., warm_up=warm_up)
-        >>> [warm_up.factor_at(age) for age in (0, 30, 60)]
-        [5.0, 3.0, 1.0]
-    """
-
-    seconds: Seconds
-    factor: float
-
-    def __post_init__(self) -> None:
-        """Raise `ValueError` unless both numbers are finite and above 0."""
-        convert_fields(self)
-        positive("seconds", self.seconds)
-        positive("factor", self.factor)
-
-    def factor_at(self, age: float) -> float:
-        """Return the factor on service times `age` seconds after the start."""
-        return 1.0 + (self.factor - 1.0) * max(0.0, 1.0 - age / self.seconds)
-
-
-class Warming:
-    """A distribution of service times that are longer during the warm-up.
-
-    Args:
-        times: Service times after the warm-up.
-        warm_up: Duration and factor of the warm-up.
-        clock: The simulation.
-    """
-
-    def __init__(self, times: Distribution, warm_up: WarmUp, clock: Environment) -> None:
-        self.times = times
-        self.warm_up = warm_up
-        self._clock = clock
-        self.start()
-
-    @property
-    def mean(self) -> float:
-        """The expected value in seconds after the warm-up."""
-        return self.times.mean
-
-    def start(self) -> None:
-        """Start the warm-up at the current time."""
-        self._started = self._clock.now
-
-    def sample(self, stream: random.Random) -> float:
-        """Return one duration in seconds."""
-        age = self._clock.now - self._started
-        return self.times.sample(stream) * self.warm_up.factor_at(age)

@@ -360,7 +360,7 @@ def steps_of(steps: Iterable[Step]) -> tuple[Step, ...]:
         raise ValueError(message)
     for part in parts:
         if not isinstance(part, Cpu | Io):
-            message = f"{part!r} is no step of a request; give Cpu(seconds) or Io(seconds)"
+            message = f"{part!r} is not a step of a request; give Cpu(seconds) or Io(seconds)"
             raise TypeError(message)
         as_distribution(part.time, "time")
     return parts

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Generator
 
     from foundation_lab.faults import Fault
-    from foundation_lab.services.backend.backend import WarmUp
+    from foundation_lab.services.backend.warm_up import WarmUp
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.queue_disciplines import QueueDiscipline
 

@@ -22,7 +22,7 @@ from foundation_lab.services.circuit_breaker.opening import (
 )
 from foundation_lab.services.circuit_breaker.state_machine import HEALTH, State, StateMachine
 from foundation_lab.services.policy import Classifier, Types, classifier
-from foundation_lab.services.retry.backoff import as_jitter
+from foundation_lab.services.retry.jitter import as_jitter
 from foundation_lab.services.service import Health, Service
 from foundation_lab.simulation.arguments import length, positive_or_none, whole
 from foundation_lab.simulation.component import Held

@@ -23,7 +23,8 @@ from foundation_lab.quantities import (
     Whole,
     converts_arguments,
 )
-from foundation_lab.services.retry.backoff import Backoff, Jitter, NoJitter
+from foundation_lab.services.retry.backoff import Backoff
+from foundation_lab.services.retry.jitter import Jitter, NoJitter
 from foundation_lab.simulation.arguments import length, positive, share, whole, with_method
 
 if TYPE_CHECKING:

@@ -11,19 +11,11 @@ from collections import defaultdict
 from functools import partial
 from itertools import count
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar
 
-from foundation_lab.errors import NoHost, UnknownName
+from foundation_lab.errors import NoHost
 from foundation_lab.quantities import PositiveSeconds, Share, Whole, converts_arguments
-from foundation_lab.services.load_balancer.algorithm import (
-    Algorithm,
-    LeastLoaded,
-    PowerOfTwo,
-    RandomPick,
-    RoundRobin,
-    SmoothWeighted,
-)
-from foundation_lab.services.load_balancer.hashing import ConsistentHash, Maglev
+from foundation_lab.services.load_balancer.algorithm_names import as_algorithm
 from foundation_lab.services.load_balancer.hosts import (
     HealthStreak,
     Host,
@@ -31,18 +23,17 @@ from foundation_lab.services.load_balancer.hosts import (
     Rotation,
     by_name,
 )
-from foundation_lab.services.load_balancer.peak_ewma import PeakEwma
 from foundation_lab.services.service import Health, Outbox, Service
 from foundation_lab.simulation.arguments import positive_or_none
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterable, Mapping
+    from collections.abc import Generator, Iterable, Mapping
 
     import simpy
 
-    from foundation_lab.services.load_balancer.algorithm import Key
+    from foundation_lab.services.load_balancer.algorithm import Algorithm, Key
     from foundation_lab.services.load_balancer.outlier_detector import OutlierDetector
     from foundation_lab.simulation.engine import Simulation
 
@@ -373,38 +364,3 @@ class LoadBalancer(Service):
             if in_rotation:
                 self._start_warm_up(host)
             self._host_events.moved(host, reason)
-
-
-# -- Algorithms by name ----------------------------------------------------------------------------
-
-
-ALGORITHMS: Final[dict[str, Callable[[], Algorithm]]] = {
-    cls.name: cls
-    for cls in (
-        RandomPick,
-        RoundRobin,
-        SmoothWeighted,
-        LeastLoaded,
-        PowerOfTwo,
-        PeakEwma,
-        ConsistentHash,
-        Maglev,
-    )
-}
-
-
-def as_algorithm(algorithm: str | Algorithm) -> Algorithm:
-    """Return the algorithm with the given name, or the argument if it is an `Algorithm`.
-
-    Raises:
-        UnknownName: No algorithm has this name.
-        TypeError: The argument is neither a name nor an `Algorithm`.
-    """
-    if isinstance(algorithm, Algorithm):
-        return algorithm
-    if not isinstance(algorithm, str):
-        message = f"algorithm={algorithm!r}; give one of {', '.join(ALGORITHMS)}, or an Algorithm"
-        raise TypeError(message)
-    if algorithm not in ALGORITHMS:
-        raise UnknownName.among("algorithm", algorithm, ALGORITHMS)
-    return ALGORITHMS[algorithm]()

@@ -201,7 +201,8 @@ class ReplicaSet(Service):
         self.require_up()
         self._finish_deploy("superseded")
         self._surge = surge
-        self._unavailable = unavailable if surge or unavailable else 1  # rounded down to 0
+        # If both shares amount to 0 replicas, no replica could ever be replaced.
+        self._unavailable = unavailable if surge or unavailable else 1
         if make is not None:
             self._fleet.make = make
         self.generation += 1

@@ -11,8 +11,9 @@ from foundation_lab.errors import DeadlinePassed, Throttled, TimedOut
 from foundation_lab.instants import reached
 from foundation_lab.quantities import PositiveSeconds, Whole, converts_arguments
 from foundation_lab.services.policy import Classifier, Types, classifier, error_types
-from foundation_lab.services.retry.backoff import as_jitter, exponential_backoff
+from foundation_lab.services.retry.backoff import exponential_backoff
 from foundation_lab.services.retry.budget import RetryBudget, as_budget
+from foundation_lab.services.retry.jitter import as_jitter
 from foundation_lab.services.service import Service
 from foundation_lab.simulation.arguments import positive, positive_or_none, whole, with_method
 from foundation_lab.simulation.invocation import error_name, invoke
@@ -21,7 +22,8 @@ from foundation_lab.telemetry import events
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
-    from foundation_lab.services.retry.backoff import Backoff as Strategy, Jitter
+    from foundation_lab.services.retry.backoff import Backoff as Strategy
+    from foundation_lab.services.retry.jitter import Jitter
     from foundation_lab.simulation.engine import Simulation
 
 BACKOFFS: Final = "give fixed_backoff(seconds), exponential_backoff(base) or another backoff"

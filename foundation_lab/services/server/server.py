@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.faults import Fault
     from foundation_lab.quantities import PositiveSeconds, Share, Whole, WholeOrZero
-    from foundation_lab.services.backend.backend import WarmUp
+    from foundation_lab.services.backend.warm_up import WarmUp
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.queue_disciplines import QueueDiscipline
 

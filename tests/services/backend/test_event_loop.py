@@ -217,7 +217,7 @@ def test_steps_can_be_drawn_for_each_request() -> None:
     ("arguments", "error", "message"),
     [
         ({"steps": []}, ValueError, "needs at least one step"),
-        ({"steps": [1]}, TypeError, "1 is no step of a request"),
+        ({"steps": [1]}, TypeError, "1 is not a step of a request"),
         ({"steps": [Cpu(-1)]}, ValueError, "time=-1"),
         ({"steps": [Cpu(1)], "workers": 0}, ValueError, "workers=0"),
         ({"steps": [Cpu(1)], "max_in_flight": 0}, ValueError, "max_in_flight=0"),

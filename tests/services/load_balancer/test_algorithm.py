@@ -16,6 +16,7 @@ from foundation_lab.services.load_balancer.algorithm import (
     RandomPick,
     SmoothWeighted,
 )
+from foundation_lab.services.load_balancer.algorithm_names import ALGORITHMS, as_algorithm
 from foundation_lab.services.load_balancer.hashing import (
     ConsistentHash,
     Maglev,
@@ -27,7 +28,6 @@ from foundation_lab.services.load_balancer.hashing import (
     table_of,
 )
 from foundation_lab.services.load_balancer.hosts import HealthStreak, Host
-from foundation_lab.services.load_balancer.load_balancer import ALGORITHMS, as_algorithm
 from foundation_lab.services.load_balancer.peak_ewma import PeakEwma
 from foundation_lab.simulation.streams import Streams
 

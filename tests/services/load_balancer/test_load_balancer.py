@@ -24,7 +24,7 @@ from foundation_lab.services import (
     outcome_of,
     pipeline,
 )
-from foundation_lab.services.load_balancer.load_balancer import ALGORITHMS
+from foundation_lab.services.load_balancer.algorithm_names import ALGORITHMS
 from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:

@@ -23,7 +23,8 @@ from foundation_lab.services import (
     fixed_backoff,
     linear_backoff,
 )
-from foundation_lab.services.retry.backoff import as_jitter, smooth
+from foundation_lab.services.retry.backoff import smooth
+from foundation_lab.services.retry.jitter import as_jitter
 from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:

@@ -1,0 +1,239 @@
+"""Faults of single requests: delays, errors, hangs, resets and losses."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from foundation_lab.distributions.distribution import Distribution
+from foundation_lab.faults.fault import Impairment, drawn, seconds_are_wrong, share_is_wrong
+from foundation_lab.quantities import Seconds, Share
+
+if TYPE_CHECKING:
+    import random
+    from collections.abc import Iterator
+
+    from foundation_lab.faults.fault import Wrong
+
+
+class RequestFault(Impairment, frozen=True, kw_only=True):
+    """Base class of faults that affect each request with some probability.
+
+    Attributes:
+        probability: Probability that a request is affected.
+    """
+
+    probability: Share = 1.0
+
+    @property
+    def chance(self) -> float:
+        """The probability that a request is affected."""
+        return self.probability
+
+    def wrong(self) -> Iterator[Wrong]:
+        """Return the invalid parameters."""
+        yield from share_is_wrong("probability", self.probability)
+
+
+class Latency(RequestFault, frozen=True, kw_only=True):
+    """Delays requests on their way to the service; a delayed request takes no slot yet.
+
+    The parameters are those of the toxic `latency` of Toxiproxy (toxics/latency.go).
+
+    Several latencies add up.
+
+    Attributes:
+        delay: Seconds of delay: a number or a distribution.
+        jitter: Maximum deviation from the delay in seconds, up or down, uniformly distributed; the
+            sum is never below 0.
+
+    Examples:
+        >>> from foundation_lab import Backend, Latency, Simulation, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Latency(delay=0.5))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('ok', 1.5)
+    """
+
+    kind: ClassVar[str] = "latency"
+
+    delay: Seconds | Distribution
+    jitter: Seconds = 0.0
+
+    def wrong(self) -> Iterator[Wrong]:
+        """Return the invalid parameters."""
+        yield from RequestFault.wrong(self)
+        yield from seconds_are_wrong("delay", self.delay)
+        yield from seconds_are_wrong("jitter", self.jitter)
+
+    def draw(self, stream: random.Random) -> float:
+        """Return the delay of one request in seconds."""
+        delay = drawn(self.delay, stream)
+        if self.jitter:
+            delay = max(0.0, delay + self.jitter * (2 * stream.random() - 1))
+        return delay
+
+
+class ErrorRate(Impairment, frozen=True, kw_only=True):
+    """Makes requests fail at random, in addition to the service's own errors.
+
+    A request is served, and then fails with `BackendError`.
+
+    Attributes:
+        rate: Probability that a request fails.
+
+    Examples:
+        >>> from foundation_lab import Backend, ErrorRate, Simulation, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, ErrorRate(rate=1))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('error', 1.0)
+    """
+
+    kind: ClassVar[str] = "error_rate"
+
+    rate: Share
+
+    @property
+    def chance(self) -> float:
+        """The probability that a request is affected."""
+        return self.rate
+
+    def wrong(self) -> Iterator[Wrong]:
+        """Return the invalid parameters."""
+        yield from share_is_wrong("rate", self.rate)
+
+
+class Hang(RequestFault, frozen=True, kw_only=True):
+    """Makes requests hang: each keeps its slot until the caller gives up.
+
+    A request that continues after the fault is served in full.
+
+    Attributes:
+        release: Whether requests continue when the fault ends; otherwise only their callers or the
+            end of the service release them.
+
+    Examples:
+        >>> from foundation_lab import Backend, Hang, Simulation, Window, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Hang(), when=Window(start=0, duration=10))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('ok', 11.0)
+    """
+
+    kind: ClassVar[str] = "hang"
+
+    release: bool = True
+
+
+class Reset(RequestFault, frozen=True, kw_only=True):
+    """Resets connections while requests are in service: the work is lost and the slot free.
+
+    The caller gets `ConnectionReset`. A request whose service ends before the reset is not
+    affected, nor is one whose reset would be at the end of the fault or later.
+
+    It has the effect of Toxiproxy's toxic `reset_peer`.
+
+    Attributes:
+        after: Seconds of service before the reset: a number or a distribution; by default
+            uniformly distributed over the service time.
+
+    Examples:
+        >>> from foundation_lab import Backend, Reset, Simulation, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Reset(after=0.25))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('error', 0.25)
+    """
+
+    kind: ClassVar[str] = "connection_reset"
+
+    after: Seconds | Distribution | None = None
+
+    def wrong(self) -> Iterator[Wrong]:
+        """Return the invalid parameters."""
+        yield from RequestFault.wrong(self)
+        yield from seconds_are_wrong("after", self.after)
+
+    def instant(self, stream: random.Random, service_time: float) -> float:
+        """Return the seconds of service before the reset."""
+        if self.after is None:
+            place = stream.random()
+            return service_time * place if math.isfinite(service_time) else math.inf
+        return drawn(self.after, stream)
+
+
+class Loss(RequestFault, frozen=True, kw_only=True):
+    """Base class of faults that leave a caller without an answer.
+
+    Attributes:
+        detect_after: Seconds after which the caller gets `ConnectionLost`; by default it waits
+            until its own timeout.
+    """
+
+    detect_after: Seconds | None = None
+
+    def wrong(self) -> Iterator[Wrong]:
+        """Return the invalid parameters."""
+        yield from RequestFault.wrong(self)
+        yield from seconds_are_wrong("detect_after", self.detect_after)
+
+    def wrong_on(self, target: Any) -> Iterator[Wrong]:
+        """Return the parameters that are invalid for this target."""
+        if self.detect_after is not None and Duplication in target.impairments.takes:
+            yield "detect_after", self.detect_after, "leave it out: no error reports a lost message"
+
+
+class LostRequest(Loss, frozen=True, kw_only=True):
+    """Loses requests before they reach the service, which does no work and occupies no slot.
+
+    Examples:
+        >>> from foundation_lab import Backend, LostRequest, Simulation, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, LostRequest(detect_after=5))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('error', 5.0)
+    """
+
+    kind: ClassVar[str] = "lost_request"
+
+
+class LostResponse(Loss, frozen=True, kw_only=True):
+    """Loses answers: the request counts as served and its slot is free, but the caller waits.
+
+    Examples:
+        >>> from foundation_lab import Backend, LostResponse, Simulation, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, LostResponse(detect_after=5))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('error', 6.0)
+    """
+
+    kind: ClassVar[str] = "lost_response"
+
+
+class Partition(Loss, frozen=True, kw_only=True):
+    """Loses all requests, and the answers to earlier ones. The end of the fault recovers none.
+
+    Examples:
+        >>> from foundation_lab import Backend, Partition, Simulation, Window, inject, request
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=1)
+        >>> ids = inject(sim, db, Partition(detect_after=30), when=Window(start=0, duration=10))
+        >>> sim.run(sim.process(request(sim, "web", db.request))), sim.now
+        ('error', 30.0)
+    """
+
+    kind: ClassVar[str] = "partition"
+
+
+class Duplication(RequestFault, frozen=True, kw_only=True):
+    """Delivers messages between agents a second time."""
+
+    kind: ClassVar[str] = "duplication"

@@ -1,0 +1,52 @@
+"""The load-balancing algorithms by name."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.errors import UnknownName
+from foundation_lab.services.load_balancer.algorithm import (
+    Algorithm,
+    LeastLoaded,
+    PowerOfTwo,
+    RandomPick,
+    RoundRobin,
+    SmoothWeighted,
+)
+from foundation_lab.services.load_balancer.hashing import ConsistentHash, Maglev
+from foundation_lab.services.load_balancer.peak_ewma import PeakEwma
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+
+ALGORITHMS: Final[dict[str, Callable[[], Algorithm]]] = {
+    cls.name: cls
+    for cls in (
+        RandomPick,
+        RoundRobin,
+        SmoothWeighted,
+        LeastLoaded,
+        PowerOfTwo,
+        PeakEwma,
+        ConsistentHash,
+        Maglev,
+    )
+}
+
+
+def as_algorithm(algorithm: str | Algorithm) -> Algorithm:
+    """Return the algorithm with the given name, or the argument if it is an `Algorithm`.
+
+    Raises:
+        UnknownName: No algorithm has this name.
+        TypeError: The argument is neither a name nor an `Algorithm`.
+    """
+    if isinstance(algorithm, Algorithm):
+        return algorithm
+    if not isinstance(algorithm, str):
+        message = f"algorithm={algorithm!r}; give one of {', '.join(ALGORITHMS)}, or an Algorithm"
+        raise TypeError(message)
+    if algorithm not in ALGORITHMS:
+        raise UnknownName.among("algorithm", algorithm, ALGORITHMS)
+    return ALGORITHMS[algorithm]()

@@ -1,0 +1,211 @@
+"""Poisson arrivals whose rate changes with time: ramps, steps, spikes and waves."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING
+
+from foundation_lab.quantities import (
+    NonEmpty,
+    NotNegative,
+    Positive,
+    PositiveSeconds,
+    Seconds,
+    SignedSeconds,
+    converts_arguments,
+)
+from foundation_lab.simulation.arguments import positive
+from foundation_lab.workloads.arrivals import VaryingRate, piecewise
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+
+@converts_arguments
+def ramp(
+    start_rate: NotNegative,
+    end_rate: NotNegative,
+    duration: PositiveSeconds,
+    *,
+    hold: Seconds = math.inf,
+) -> VaryingRate:
+    """Return Poisson arrivals whose rate changes linearly, and then stays constant.
+
+    Args:
+        start_rate: Arrivals per second at the start.
+        end_rate: Arrivals per second at the end of the ramp.
+        duration: Length of the ramp in seconds.
+        hold: Seconds after the ramp at which the arrivals end; unlimited by default.
+
+    Raises:
+        ValueError: A number is out of range, or both rates are 0.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, ramp
+        >>> sim = Simulation(seed=1)
+        >>> web = Workload(sim, "web", ramp(0, 10, duration=60), lambda: None)
+        >>> sim.run(until=60)
+        >>> times = sim.recording.frame("request.started")["time"]
+        >>> [times.is_between(begin, begin + 20).sum() for begin in (0, 20, 40)]
+        [35, 95, 163]
+    """
+    positive("start_rate", start_rate, zero=True)
+    positive("end_rate", end_rate, zero=True)
+    positive("duration", duration)
+    positive("hold", hold, zero=True, infinity=True)
+    table = [(0.0, start_rate), (duration, end_rate)]
+    return piecewise(table, between="linear", end=duration + hold)
+
+
+@converts_arguments
+def staircase(
+    rates: NonEmpty[NotNegative], interval: PositiveSeconds, *, hold: Seconds = math.inf
+) -> VaryingRate:
+    """Return Poisson arrivals at one rate after another.
+
+    Args:
+        rates: Arrivals per second in each step.
+        interval: Length of each step in seconds.
+        hold: Seconds after the last step at which the arrivals end; until then its rate continues.
+            Unlimited by default.
+
+    Raises:
+        ValueError: A number is out of range, or all rates are 0.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, staircase
+        >>> sim = Simulation(seed=1)
+        >>> web = Workload(sim, "web", staircase([1, 5, 10], interval=20), lambda: None)
+        >>> sim.run(until=60)
+        >>> times = sim.recording.frame("request.started")["time"]
+        >>> [times.is_between(begin, begin + 20).sum() for begin in (0, 20, 40)]
+        [22, 92, 200]
+    """
+    positive("interval", interval)
+    positive("hold", hold, zero=True, infinity=True)
+    table = [(k * interval, rate) for k, rate in enumerate(rates)]
+    return piecewise(table, end=len(rates) * interval + hold)
+
+
+@converts_arguments
+def spikes(
+    rate: NotNegative,
+    peaks: Sequence[tuple[Seconds, PositiveSeconds, NotNegative]],
+    *,
+    end: PositiveSeconds = math.inf,
+) -> VaryingRate:
+    """Return Poisson arrivals at a constant rate with spikes.
+
+    Args:
+        rate: Arrivals per second outside of the spikes.
+        peaks: Rows of [start in seconds, length in seconds, arrivals per second], in order of time
+            and without overlap.
+        end: Seconds after the start at which the arrivals end; unlimited by default.
+
+    Raises:
+        ValueError: A number is out of range, or two spikes overlap.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, spikes
+        >>> sim = Simulation(seed=1)
+        >>> web = Workload(sim, "web", spikes(1, peaks=[(20, 20, 10)]), lambda: None)
+        >>> sim.run(until=60)
+        >>> times = sim.recording.frame("request.started")["time"]
+        >>> [times.is_between(begin, begin + 20).sum() for begin in (0, 20, 40)]
+        [22, 193, 23]
+    """
+    table = [(0.0, rate)]
+    for begin, length, peak in peaks:
+        positive("length", length)
+        if begin < table[-1][0]:
+            message = f"a spike at {begin:g} s begins before the last one ends, or before 0"
+            raise ValueError(f"{message}; put them in order, or make it shorter")
+        if begin == table[-1][0]:
+            table.pop()
+        table += [(begin, peak), (begin + length, rate)]
+    return piecewise(table, end=end)
+
+
+@converts_arguments
+def sinusoidal(
+    mean_rate: Positive,
+    amplitude: NotNegative,
+    period: PositiveSeconds,
+    *,
+    phase: SignedSeconds = 0.0,
+    end: PositiveSeconds = math.inf,
+) -> VaryingRate:
+    """Return Poisson arrivals whose rate follows a sine wave.
+
+    The rate is ``mean_rate + amplitude * sin(2 pi (t - phase) / period)``.
+
+    Args:
+        mean_rate: Mean arrivals per second.
+        amplitude: Arrivals per second by which the highest rate exceeds the mean; at most the mean
+            rate.
+        period: Length of a wave in seconds.
+        phase: Seconds after the start at which the rate rises through its mean.
+        end: Seconds after the start at which the arrivals end; unlimited by default.
+
+    Raises:
+        ValueError: A number is out of range.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, sinusoidal
+        >>> sim = Simulation(seed=1)
+        >>> web = Workload(sim, "web", sinusoidal(5, amplitude=5, period=60), lambda: None)
+        >>> sim.run(until=60)
+        >>> times = sim.recording.frame("request.started")["time"]
+        >>> [times.is_between(begin, begin + 30).sum() for begin in (0, 30)]
+        [251, 54]
+    """
+    positive("mean_rate", mean_rate)
+    positive("period", period)
+    if positive("amplitude", amplitude, zero=True) > mean_rate:
+        message = f"amplitude={amplitude!r}; give 0 to mean_rate={mean_rate!r}: no rate is below 0"
+        raise ValueError(message)
+    if not math.isfinite(phase):
+        message = f"phase={phase!r}; give a finite number of seconds"
+        raise ValueError(message)
+
+    def rate_at(time: float) -> float:
+        wave = math.sin(2 * math.pi * (time - phase) / period)
+        return max(0.0, mean_rate + amplitude * wave)
+
+    return VaryingRate(rate_at, mean_rate + amplitude, end)
+
+
+@converts_arguments
+def diurnal(
+    low: NotNegative,
+    high: Positive,
+    *,
+    peak: Seconds = 14 * 3600.0,
+    period: PositiveSeconds = 86_400.0,
+) -> VaryingRate:
+    """Return Poisson arrivals whose rate follows the time of day in a sine wave.
+
+    Args:
+        low: Lowest number of arrivals per second.
+        high: Highest number of arrivals per second.
+        peak: Time of the highest rate in seconds after the start; 14 hours by default.
+        period: Length of a day in seconds.
+
+    Raises:
+        ValueError: A number is out of range.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, diurnal
+        >>> sim = Simulation(seed=1)
+        >>> web = Workload(sim, "web", diurnal(low=0.001, high=0.01), lambda: None)
+        >>> sim.run(until="24h")
+        >>> hours = sim.recording.frame("request.started")["time"] / 3600
+        >>> [hours.is_between(begin, begin + 4).sum() for begin in (0, 12)]  # night, afternoon
+        [16, 150]
+    """
+    positive("period", period)
+    if positive("low", low, zero=True) > positive("high", high):
+        message = f"low={low!r} is above high={high!r}; exchange them"
+        raise ValueError(message)
+    phase = positive("peak", peak, zero=True) - period / 4
+    return sinusoidal((low + high) / 2, (high - low) / 2, period, phase=phase)
