@@ -2,7 +2,7 @@
 
     python benchmarks/access_log.py FORMAT [LINES]
 
-FORMAT is combined, csv, w3c, envoy or json. The log has 5 million lines unless LINES is given.
+FORMAT is combined, csv, w3c, envoy, json or caddy. LINES is 5 million by default.
 """
 
 import resource
@@ -41,6 +41,20 @@ FORMATS = {
         "",
         "%Y-%m-%dT%H:%M:%S",
         '{{"ts":"NOW.{n:03}Z","request":{{"uri":"{path}"}},"duration":0.{ms},"status":{status}}}',
+    ),
+    "caddy": (
+        "",
+        "%s",
+        (
+            '{{"level":"info","ts":NOW.{n:03}4567,"logger":"http.log.access","msg":"handled",'
+            '"request":{{"remote_ip":"192.0.2.7","remote_port":"46628","client_ip":"192.0.2.7",'
+            '"proto":"HTTP/2.0","method":"GET","host":"shop.example","uri":"{path}?page=2","headers":'
+            '{{"User-Agent":["{agent}"],"Accept":["text/html,*/*"],"Accept-Encoding":["gzip, br"],'
+            '"Accept-Language":["en-US,en;q=0.5"],"Cookie":["REDACTED"]}},"tls":{{"resumed":false,'
+            '"version":772,"proto":"h2"}}}},"bytes_read":0,"user_id":"","duration":0.{ms:03}123456,'
+            '"size":612,"status":{status},"resp_headers":{{"Server":["Caddy"],"Vary":["Accept"],'
+            '"Content-Type":["text/html; charset=utf-8"]}}}}'
+        ),
     ),
 }
 

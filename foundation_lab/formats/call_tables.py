@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formats.columns import TIMES, choose, find
+from foundation_lab.formats.columns import TIMES, choose, find, letters
 from foundation_lab.formats.contents import name_of
-from foundation_lab.formats.dialects import TABLE
+from foundation_lab.formats.dialects import JMETER, TABLE
 from foundation_lab.formats.options import NO_COLUMN, UNITS
 from foundation_lab.formats.otlp_values import SPAN_KINDS
 from foundation_lab.formats.schema import CALL
@@ -31,7 +31,10 @@ _IF_METRICS: Final = "For a table of metrics, use read_series or import --series
 _KINDS: Final = {
     spelling: name
     for name in SPAN_KINDS
-    for spelling in (name.title(), name.upper(), f"SPAN_KIND_{name.upper()}")
+    for spelling in (
+        name.title(),
+        *(prefix + name.upper() for prefix in ("", "SPAN_KIND_", "SpanKind.")),
+    )
 } | dict.fromkeys(("Unspecified", "SPAN_KIND_UNSPECIFIED"), "internal")
 _NUMBERED_KINDS: Final = {str(n): name for n, name in enumerate(("internal", *SPAN_KINDS))}
 
@@ -49,12 +52,14 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
         InvalidFile: A column is missing, or a value is ambiguous.
     """
     found = choose(table.headings, dialect, options.headings)
+    if found.keys().isdisjoint(ROLES) and "outcome" not in options.headings:
+        found |= _statuses_by_value(table)
     # Servers log some requests, or all, without a duration; those still count.
     timed = dialect is TABLE and options.headings.get("duration") != NO_COLUMN
     _require_times(table, found, timed=timed)
     unit = options.unit
     if unit is None and find([found.get("duration", "")], dialect.roles().get("duration", ())):
-        unit = dialect.unit
+        unit = "s" if dialect.name == JMETER.name and _in_seconds(table, found) else dialect.unit
     remarks = {"time": " (the end)", "duration": f" ({unit})" if unit else ""}
     chosen = (f"{role}={heading}{remarks.get(role, '')}" for role, heading in found.items())
     contents.note(table.path, f"{dialect.name}; columns: {', '.join(chosen)}")
@@ -64,6 +69,8 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
     if table.frame.is_empty():
         return
     rows, dated = _times(table, found, unit, edited=dialect is TABLE)
+    if dialect is TABLE and not options.holds and _may_be_samples(rows, found):
+        table.note(f"the times are at equal distances, as those of samples are. {_IF_METRICS}")
     rows = _with_names(rows, table, found, urls=dialect is not TABLE)
     rows = _with_outcomes(rows, table, found, dialect=dialect, options=options, contents=contents)
     contents.count(table.path, "calls without a duration", rows["start"].null_count())
@@ -134,6 +141,29 @@ def _nested_text(value: object) -> str | None:
     return None if value is None else str(value)
 
 
+def _statuses_by_value(table: Table) -> dict[str, str]:
+    """Return the `outcome` if a column such as ``code`` has only statuses of HTTP."""
+    for heading in table.headings:
+        if letters(heading).endswith(("code", "status")) and table.headings.count(heading) == 1:
+            texts = texts_of(table, heading, "outcome").drop_nulls()
+            if texts.str.contains(r"^(?:[1-5]\d\d|0+)$").all() and (texts == "200").any():
+                return {"outcome": heading}
+    return {}
+
+
+def _in_seconds(table: Table, found: Mapping[str, str]) -> bool:
+    """Return whether a tool uses JMeter's headings, but seconds with decimals, as Molotov does."""
+    starts, lengths = (
+        texts_of(table, found[role], role).head(100) if role in found else pl.Series([""])
+        for role in ("start", "duration")
+    )
+    return starts.str.contains(r"^\d{10}(?:\.|$)").all() and lengths.str.contains(r"\.").any()
+
+
+def _may_be_samples(rows: pl.DataFrame, found: Mapping[str, str]) -> bool:
+    return found.keys() <= {*TIMES} and len(rows) > 2 and rows["end"].diff()[1:].n_unique() == 1
+
+
 def _require_times(table: Table, found: Mapping[str, str], *, timed: bool) -> None:
     if "start" not in found and "time" not in found:
         missing = "times; name it with time= or start="
@@ -172,7 +202,10 @@ def _times(
         return pl.DataFrame({"start": first, "end": end}), dated
     duration = first.clear(len(first))
     if "duration" in found:
-        known = has_number(table.column(found["duration"], "duration"))
+        column = table.column(found["duration"], "duration")
+        known = has_number(column)
+        if not edited:  # servers log -1 for a time that they could not measure
+            known &= column.cast(pl.Float64, strict=False).ne_missing(-1)
         if known.any():
             lengths = _durations(table.where(known), found["duration"], unit, edited=edited)
             duration = lengths if known.all() else duration.scatter(known.arg_true(), lengths)
@@ -188,7 +221,7 @@ def _durations(table: Table, heading: str, unit: str | None, *, edited: bool) ->
     """
     column = table.column(heading, "duration")
     numbers = None
-    if not edited and table.decimals and column.dtype == pl.String:
+    if not edited and (column.dtype.is_numeric() or (table.decimals and column.dtype == pl.String)):
         numbers = column.cast(pl.Float64, strict=False)
     if numbers is not None and (numbers.null_count() or table.parse_options.decimal == "comma"):
         numbers = None
@@ -222,7 +255,9 @@ def _with_names(
     if urls and found.get("operation") == "request":  # the request line, which has the method
         changed["operation"] = pl.col("operation").str.replace(r"\?.*| HTTP/.*", "")
     elif "operation" in found and "method" in found:
-        path = pl.col("operation").str.replace(r"^\w+://[^/]*", "").str.replace(r"\?.*", "")
+        path = pl.col("operation").str.splitn("?", 2).struct[0]
+        if not rows["operation"].str.starts_with("/").all():
+            path = path.str.replace(r"^\w+://[^/]*/?", "/")
         changed["operation"] = pl.coalesce(pl.col("method") + " " + path, path)
     return rows.with_columns(**changed).drop("method", strict=False)
 

@@ -29,7 +29,7 @@ HEADINGS: Final = {
     "time": (
         "time", "timestamp", "@timestamp", "datetime", "end_time", "finished_at",
         "end_time_unix_nano", "end_timestamp", "ts", "time_iso8601", "time_local",
-        "__realtime_timestamp",
+        "__realtime_timestamp", "timestamp_utc", "time_utc",
     ),
     "duration": _DURATIONS,
     "service": ("service", "service_name", "service.name"),
@@ -37,19 +37,23 @@ HEADINGS: Final = {
     "client": ("client",),
     "operation": (
         "operation", "endpoint", "path", "route", "url", "span_name", "operation_name", "uri",
-        "request_path", "request_uri", "http_route", "http_path", "request",
+        "request_path", "request_uri", "http_route", "http_path", "http_url",
+        "request_url", "request",
     ),
     "method": ("method", "request_method", "http_method", "http_request_method"),
     "outcome": (
         "outcome", "status", "status_code", "http_status", "response_code", "http_status_code",
-        "response_status", "response_status_code", "grpc_code", "grpc_status",
+        "response_status", "response_status_code", "result_code", "grpc_code",
+        "grpc_status",
     ),
     "success": ("success",),
     "error": ("error", "error_type", "exception"),
     "attempt": ("attempt",),
-    "correlation_id": ("correlation_id", "trace_id", "request_id", "x_request_id"),
-    "id": ("sequence", "span_id"),
-    "parent": ("parent", "parent_span_id", "parent_id"),
+    "correlation_id": (
+        "correlation_id", "trace_id", "trace.trace_id", "request_id", "x_request_id",
+    ),
+    "id": ("sequence", "span_id", "trace.span_id"),
+    "parent": ("parent", "parent_span_id", "parent_id", "trace.parent_id"),
     "attributes": ("span_attributes",),
     "status_message": ("status_message",),
 }  # fmt: skip
@@ -59,7 +63,7 @@ HEADINGS: Final = {
 KNOWN: Final = (
     *(heading for headings in HEADINGS.values() for heading in headings),
     *(heading for dialect in DIALECTS for heading in dialect.headings()),
-    *("end", "trace", "span", "name", "pod_name"),
+    *("end", "date", "trace", "span", "name", "pod_name"),
 )
 """All headings that may be chosen."""
 
@@ -125,6 +129,8 @@ def _usual(headings: Sequence[str]) -> dict[str, str]:
         names["correlation_id"].append("trace")
         names["id"].append("span")
     found = {role: find(headings, each) for role, each in names.items()}
+    if found["duration"] and not (found["start"] or found["time"]):
+        found["time"] = find(headings, ["date"])
     if found["id"] and found["parent"]:
         found["operation"] = found["operation"] or find(headings, ["name"])
         found["service"] = found["service"] or find(headings, ["pod_name"])

@@ -125,10 +125,13 @@ class Contents:
             for time, value in zip(times, values, strict=True)
         ]
 
-    def samples(self) -> pl.DataFrame:
-        """Return the values of all series as rows."""
+    def samples(self, path: Path) -> pl.DataFrame:
+        """Return the values of all series as rows; notes on them are given for a file."""
         schema = {name: ROWS[name] for name in ("end", "metric", "labels", "value", "alias")}
         rows = pl.DataFrame(self._samples, {**schema, "are_changes": pl.Boolean()}, orient="row")
+        values = rows.filter(~pl.col("are_changes")).select("metric", "labels", "end", "value")
+        clashes = values.n_unique() - values.drop("value").n_unique() if len(values) else 0
+        self.count(path, "values with the same metric, labels and time as another", clashes)
         stale = pl.col("value").is_null()
         total = pl.col("value").cum_sum().over("metric", "labels")
         value = pl.when("are_changes").then(total).otherwise("value").fill_nan(None)

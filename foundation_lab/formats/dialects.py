@@ -50,6 +50,12 @@ JMETER: Final = Dialect(
     "ms",
 )
 
+W3C: Final = Dialect(
+    "log in W3C format",
+    columns="duration=time-taken operation=cs-uri-stem|cs-uri-path|cs-uri method=cs-method "
+    "outcome=sc-status service=s-sitename correlation_id=x-edge-request-id",
+)
+
 _K6_CALLS = "http_req_duration|grpc_req_duration"
 
 DIALECTS: Final = (
@@ -96,7 +102,30 @@ DIALECTS: Final = (
         "start=startTime duration=duration attributes=tags",
         "ms",
     ),
-    Dialect("table of spans", "Timestamp SpanId ParentSpanId|ParentId", "start=Timestamp method="),
+    Dialect(
+        "table of spans",
+        "Timestamp SpanId|trace.span_id ParentSpanId|ParentId|trace.parent_id",
+        "start=Timestamp method=",
+    ),
+    Dialect(
+        "spans of OpenTelemetry's console exporter",
+        "context.trace_id context.span_id start_time",
+        "correlation_id=context.trace_id id=context.span_id operation=name method= "
+        "outcome=status.status_code status_message=status.description "
+        "service=resource.attributes.service.name",
+    ),
+    Dialect(
+        "search result of Tempo",
+        "rootServiceName startTimeUnixNano",
+        "duration=durationMs service=rootServiceName operation=rootTraceName",
+    ),
+    Dialect("access log of CloudFront", "x-edge-location time-taken", W3C.columns, "s"),
+    Dialect(
+        "access log of a load balancer",
+        "target_processing_time elb_status_code",
+        "duration=target_processing_time outcome=elb_status_code service=elb method=request_verb",
+        "s",
+    ),
     Dialect(
         "access log of Caddy",
         "ts request.uri",

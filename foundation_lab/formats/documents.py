@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 import msgspec
 
+from foundation_lab.formats.columns import HEADINGS, find
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
@@ -18,7 +20,9 @@ Document = TypeVar("Document")
 BEGINNING: Final = re.compile(rb'^([ \t]*)(?:\{\s*(?:"[^"]|\})|\[\s*[\[{\]])', re.MULTILINE)
 """The first line of a document; the group is its indentation."""
 
-WRAPPERS: Final = ("data", "result", "trace", "traces", "hits", "_source")
+WRAPPERS: Final = (
+    "data", "result", "response", "trace", "traces", "events", "logEvents", "hits", "_source",
+)  # fmt: skip
 """The keys under which APIs return documents."""
 
 _VISIBLE = re.compile(rb"[^\s\0\x1a,]")
@@ -65,7 +69,8 @@ def _wrapped(level: dict[str, msgspec.Raw], *, lists_only: bool) -> msgspec.Raw 
     for key in WRAPPERS:
         brackets = b"[" if lists_only and key not in {"hits", "_source"} else b"[{"
         if key in level and memoryview(level[key])[0] in brackets:
-            return level[key]
+            is_record = lists_only and find(list(level), (*HEADINGS["time"], *HEADINGS["start"]))
+            return None if is_record else level[key]
     return None
 
 

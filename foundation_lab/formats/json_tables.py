@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -16,14 +17,20 @@ if TYPE_CHECKING:
     from foundation_lab.formats.contents import Contents
 
 
+class _Config(msgspec.Struct):
+    legend: str = msgspec.field(default="", name="displayNameFromDS")
+
+
 class _Field(msgspec.Struct):
     name: str = ""
     type: str = ""
     labels: dict[str, str] | None = None
+    config: _Config | None = None
 
 
-class _Schema(msgspec.Struct):
+class _Schema(msgspec.Struct, rename="camel"):
     name: str = ""
+    ref_id: str = ""
     fields: list[_Field] = []
 
 
@@ -39,17 +46,19 @@ class _Grafana(msgspec.Struct):
     frames: list[_Grafana] = []
     results: dict[str, _Grafana] = {}
 
-    def tables(self) -> Iterator[dict[str, list[Any]]]:
+    def tables(self, *, several: bool = False) -> Iterator[dict[str, list[Any]]]:
         for each in (*self.frames, *self.results.values()):
-            yield from each.tables()
+            yield from each.tables(several=several or len(self.results) > 1)
         if self.schema and self.data:
-            headings = (_heading(each, self.schema.name) for each in self.schema.fields)
+            name = self.schema.name or (self.schema.ref_id if several else "")
+            headings = (_heading(each, name) for each in self.schema.fields)
             yield dict(zip(headings, self.data.values, strict=False))
 
 
 class _CloudWatch(msgspec.Struct, rename="pascal"):
     """An answer of ``get-metric-data`` or ``get-metric-statistics``."""
 
+    id: str = ""
     label: str = "value"
     timestamps: list[Any] = []
     values: list[Any] = []
@@ -57,21 +66,19 @@ class _CloudWatch(msgspec.Struct, rename="pascal"):
     metric_data_results: list[_CloudWatch] = []
 
     def tables(self) -> Iterator[dict[str, list[Any]]]:
-        for each in self.metric_data_results:
-            yield from each.tables()
-        yield {"time": self.timestamps, self.label: self.values}
-        rows = [
-            (point.get("Timestamp"), statistic, value)
+        ids = {(each.label, each.id) for each in self.metric_data_results}
+        labels = Counter(label for label, _ in ids)
+        for each in (*self.metric_data_results, self):
+            selector = f'{{id="{each.id}"}}' if labels[each.label] > 1 else ""
+            yield {"time": each.timestamps, each.label + selector: each.values}
+        points = [
+            point | (more if isinstance(more := point.get("ExtendedStatistics"), dict) else {})
             for point in self.datapoints
-            for part in (point, point.get("ExtendedStatistics"))
-            if isinstance(part, dict)
-            for statistic, value in part.items()
-            if statistic not in {"Timestamp", "Unit", "ExtendedStatistics"}
         ]
-        yield {
-            name: [row[n] for row in rows]
-            for n, name in enumerate(("time", "statistic", self.label))
-        }
+        statistics = set().union(*points) - {"Timestamp", "Unit", "ExtendedStatistics"}
+        headings = {f'{self.label}{{statistic="{each}"}}': each for each in sorted(statistics)}
+        columns = {"time": "Timestamp", **headings}
+        yield {heading: [point.get(key) for point in points] for heading, key in columns.items()}
 
 
 def json_tables(
@@ -89,8 +96,9 @@ def json_tables(
 
 def _heading(field: _Field, frame: str) -> str:
     name = "time" if field.type == "time" else field.name
-    if name == "Value" and frame:
-        name = frame.partition("{")[0]
+    if name == "Value":
+        legend = field.config.legend if field.config and not field.labels else ""
+        name = (legend or frame).partition("{")[0] or name
     labels = ",".join(f'{key}="{value}"' for key, value in (field.labels or {}).items())
     return f"{name}{{{labels}}}" if labels else name
 

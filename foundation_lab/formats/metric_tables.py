@@ -6,6 +6,7 @@ Each column of numbers is a metric, and each column of text a label.
 from __future__ import annotations
 
 import re
+from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
@@ -24,12 +25,19 @@ if TYPE_CHECKING:
     from foundation_lab.formats.options import Options
     from foundation_lab.tables.table import Table
 
-TIME_HEADINGS: Final = (*HEADINGS["time"], "date", "time (utc)", "timestamp (utc)")
+TIME_HEADINGS: Final = (*HEADINGS["time"], "date", "time (utc)", "timebucket")
 
 _NAMES = ("__name__", "metric", "metric_name", "series")
 _VALUES = ("value", "metric_value")
 _NO_VALUE = r"(?i)^(?:n/a|#n/a|na|nan|null|none|undefined|no data|[+-]?inf(?:inity)?)$"
-_NUMBER = r"^([+-]?[.,]?\d[\d.,'\u2019\s]*?(?:[eE][+-]?\d+)?)\s*([%°\p{L}][\p{L}/]*)?$"
+_NUMBER = r"^([+-]?[.,]?\d[\d.,'\u2019\s]*?(?:[eE][+-]?\d+)?)\s*((?:[KM] )?[%°\p{L}][\p{L}/]*)?$"
+_PREFIX = r"^(?:([KMGT]i|[kKMGT])([Bb](?:/s)?)|(K|M|Mil|Bil)(?: (.*))?)$"
+"""A unit with a prefix as Grafana writes it, such as ``MiB``, ``K req/s`` or ``Mil``."""
+_FACTORS: Final = {"k": 1e3, "Mil": 1e6, "Bil": 1e9} | {
+    prefix + binary: base**power
+    for power, prefix in enumerate("KMGT", 1)
+    for binary, base in (("", 1e3), ("i", 1024.0))
+}
 _NO_NUMBER = r"^(?:\d+\.){3}\d{1,2}$|^\dxx$"
 _DURATION = re.compile(r"(?:took|rt|dur|time)?(?:[mun]s|millis)|took|rt|dur")
 _SELECTOR = re.compile(r"([^{]*)\{(.*=.*)\}\s*")
@@ -51,6 +59,13 @@ def read_metric_table(table: Table, options: Options, contents: Contents) -> Non
     Raises:
         InvalidFile: There is no column of numbers, or a value is ambiguous.
     """
+    counts = Counter(each for each in table.headings if each.strip())
+    repeated = {each for each, n in counts.items() if n > 1 and not find([each], TIME_HEADINGS)}
+    headings = [  # series from different queries may have the same title
+        f'{each}{{column="{number}"}}' if each in repeated else each
+        for number, each in enumerate(table.headings, 1)
+    ]
+    table = replace(table, headings=headings)
     time = options.headings.get("time") or find(table.headings, TIME_HEADINGS) or table.headings[0]
     table = without_gaps(table, {"time": time}, contents)
     if table.frame.is_empty():
@@ -125,15 +140,23 @@ def _values(table: Table, column: pl.Series, contents: Contents) -> pl.Series:
     numbers = None
     if units is not None and (units != "").any():
         numbers = None if units.str.contains("[A-Z]").any() else present.durations(heading, "value")
-        table.note(f"{heading!r} is in {units[0] if numbers is None else 'seconds'}")
         if numbers is None:
-            problem = "has another unit than the first value; export the data without formatting"
-            present.refuse_value(cells, units != units[0], problem)
-            present = replace(
-                present, frame=cells.str.extract(_NUMBER).to_frame(), headings=[heading]
-            )
+            numbers = _in_base_unit(present, cells, units)
+        else:
+            table.note(f"{heading!r} is in seconds")
     numbers = present.numbers(heading, "value") if numbers is None else numbers
     return values.scatter(known.arg_true(), numbers)
+
+
+def _in_base_unit(table: Table, cells: pl.Series, units: pl.Series) -> pl.Series:
+    """Return cells such as ``900 MiB`` and ``1.1 GiB`` in their unit without a prefix."""
+    bases = units.str.replace(_PREFIX, "${2}${4}")
+    problem = "has another unit than the first value; export the data without formatting"
+    table.refuse_value(cells, bases != bases[0], problem)
+    table.note(f"{cells.name!r} is in {bases[0] or 'plain numbers'}")
+    prefixes = units.str.replace(_PREFIX, "${1}${3}").set(bases == units, "")
+    bare = replace(table, frame=cells.str.extract(_NUMBER).to_frame(), headings=[cells.name])
+    return bare.numbers(cells.name, "value") * prefixes.replace_strict(_FACTORS, default=1.0)
 
 
 def _without_repetitions(table: Table, rows: pl.DataFrame, contents: Contents) -> pl.DataFrame:

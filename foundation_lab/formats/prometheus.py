@@ -40,7 +40,7 @@ def read_prometheus(path: Path, text: bytes, contents: Contents) -> None:
         if data.result_type in {"matrix", "vector"}:
             _read_result(path, position, data.result, contents)
         else:
-            contents.skip(path, position, f"a {data.result_type}, which has no series")
+            contents.skip(path, position, f"a result of the type {data.result_type} has no series")
 
 
 def _read_result(path: Path, position: str, result: list[Any], contents: Contents) -> None:

@@ -12,17 +12,17 @@ import polars as pl
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.call_tables import read_call_table
 from foundation_lab.formats.chrome import read_chrome
-from foundation_lab.formats.columns import KNOWN, letters
+from foundation_lab.formats.columns import KNOWN, choose, find, letters
 from foundation_lab.formats.dialects import TABLE, dialect_of
 from foundation_lab.formats.documents import BEGINNING
 from foundation_lab.formats.jaeger import read_jaeger
 from foundation_lab.formats.json_tables import json_tables
-from foundation_lab.formats.logs.json_logs import read_json_log
-from foundation_lab.formats.logs.lines import lines_of
+from foundation_lab.formats.logs.json_logs import MESSAGES, read_json_log, read_messages
+from foundation_lab.formats.logs.lines import LINE, lines_of
 from foundation_lab.formats.logs.load_tests import read_gatling_binary, read_jmeter_xml
 from foundation_lab.formats.logs.text_logs import format_of, read_text_log
 from foundation_lab.formats.logs.w3c import FIELDS, read_w3c
-from foundation_lab.formats.metric_tables import holds_series, read_metric_table
+from foundation_lab.formats.metric_tables import TIME_HEADINGS, holds_series, read_metric_table
 from foundation_lab.formats.options import NO_COLUMN
 from foundation_lab.formats.otlp import read_otlp
 from foundation_lab.formats.prometheus import read_prometheus
@@ -99,20 +99,34 @@ def read_file(path: Path, options: Options, contents: Contents) -> None:
 def read_any_table(table: Table, options: Options, contents: Contents) -> None:
     """Add the calls or the series in a table to the contents."""
     dialect = dialect_of(table.headings)
-    if options.holds == "series" or (
+    time, message = (find(table.frame.columns, each) for each in (TIME_HEADINGS, MESSAGES))
+    if time and message and _holds_access_log(table, message, options):
+        numbers = [int(table.line(row).split()[-1]) for row in range(len(table.frame))]
+        rows = table.frame.with_columns(pl.Series(LINE, numbers))
+        read_messages(table.path, rows, (time, message), options, contents)
+    elif options.holds == "series" or (
         not options.holds and dialect is TABLE and holds_series(table)
     ):
         read_metric_table(table, options, contents)
     else:
-        if dialect is not TABLE and not dialect.rows:  # a table's operations stay as they are
+        # A table's operations stay as they are, unless the tool writes the methods apart.
+        if dialect is not TABLE and not dialect.rows and "method" not in dialect.roles():
             dialect = dialect._replace(columns=f"{dialect.columns} method=")
         read_call_table(table, dialect, options, contents)
+
+
+def _holds_access_log(table: Table, message: str, options: Options) -> bool:
+    """Return whether a table has no durations of its own, but lines of an access log."""
+    texts = table.frame[message].drop_nulls().head(1000)
+    timed = choose(table.headings, TABLE, options.headings).keys() & {"start", "duration"}
+    is_text = texts.dtype == pl.String and options.holds != "series"
+    return is_text and not timed and format_of(texts) is not None
 
 
 def _wanted(options: Options) -> list[str]:
     """Return the headings by which the first row of a table is found."""
     named = [each for each in options.headings.values() if each != NO_COLUMN]
-    return named or [*KNOWN, *map(letters, KNOWN), "date", "value"]
+    return named or [*KNOWN, *map(letters, KNOWN), *TIME_HEADINGS, "value"]
 
 
 def _read_text(path: Path, head: bytes, options: Options, contents: Contents) -> None:

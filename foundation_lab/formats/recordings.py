@@ -50,7 +50,7 @@ def recording_of(files: Sequence[Path], contents: Contents) -> Recording:
     Raises:
         InvalidFile: There are no rows, or only some of the files have dates.
     """
-    rows = _taken(contents)
+    rows = _taken(files[0], contents)
     rows = _without_repetitions(rows, files, contents)
     if rows.is_empty():
         nothing = (f"{files[0]}: no calls, log records or samples", *contents.notes[1:])
@@ -83,9 +83,9 @@ def recording_of(files: Sequence[Path], contents: Contents) -> Recording:
     return Recording([ImportedPart(rows)], facts)
 
 
-def _taken(contents: Contents) -> pl.DataFrame:
+def _taken(path: Path, contents: Contents) -> pl.DataFrame:
     """Remove the rows from the contents, and return them with only the columns that occur."""
-    frames = [frame for frame in (*contents.frames, contents.samples()) if len(frame)]
+    frames = [frame for frame in (*contents.frames, contents.samples(path)) if len(frame)]
     contents.frames.clear()
     times = pl.DataFrame(schema={name: ROWS[name] for name in ("start", "end")})
     return pl.concat([times, *frames], how="diagonal")

@@ -64,6 +64,13 @@ LOGS = {
     "nginx, named": log(NGINX + ' uct="0.001" rt={s}.000 urt="0.100"'),
     "nginx, unit in name": log(NGINX + " duration_ms={s}000.0"),
     "ingress-nginx": log(NGINX + " 431 {s}.000 [shop-80] [] 10.0.0.1:80 612 0.100 200 5f"),
+    "nginx from Loki": log("2026-03-02 12:00:09.000\t" + NGINX + " {s}.000"),
+    "nginx in a table": log(
+        '2026-03-02 12:00:09,"' + NGINX.replace('"', '""') + ' {s}.000"', "@timestamp,@message\n"
+    ),
+    "nginx in CloudWatch's events": json.dumps(
+        {"events": [{"timestamp": T, "message": m} for m in log(NGINX + " {s}.000").splitlines()]}
+    ),
     "nginx in syslog": log("Mar  2 12:00:09 host nginx[7]: " + NGINX + " {s}.000"),
     "nginx in Docker Compose": log("\x1b[36mweb_1 |\x1b[0m " + NGINX + " {s}.000"),
     "nginx in the journal": log(
@@ -78,6 +85,10 @@ LOGS = {
         "2026-03-02\t12:00:0{end}\tFRA\tGET\t{path}\t{status}\t{s}",
         "#Fields: date time x-edge-location cs-method cs-uri-stem sc-status time-taken\n",
     ),
+    "CloudFront, JSON": log(
+        '{{"date":"2026-03-02","time":"12:00:0{end}","x-edge-location":"FRA","cs-method":"GET",'
+        '"cs-uri-stem":"{path}","sc-status":"{status}","time-taken":"{s}.000"}}'
+    ),
     "W3C, quoted": log(
         '12:00:0{end}  "a b" GET "{path}" {status} {s}.0',
         "#Date: 02-Mar-2026 00:00:00\n#Fields: time x cs-method cs-uri sc-status time-taken\n",
@@ -87,6 +98,10 @@ LOGS = {
         "#fields\tts\tmethod\turi\tstatus_code\tduration\n#types\ttime\n",
     ),
     "ALB": log(f"h2 {END} app/shop/5f {AWS}"),
+    "ALB from Athena": log(
+        END + ",shop,{s}.0,{status},GET,http://a{path}",
+        "time,elb,target_processing_time,elb_status_code,request_verb,request_url\n",
+    ),
     "ELB": log(f"{START} shop {AWS}"),
     "Envoy": log(f"[{START}] {REQUEST}" + ' - 0 9 {s}000 1 "-" "b" "id{s}" "shop" "-"'),
     "Istio": log(f"[{START}] {REQUEST}" + ' - via_upstream - "-" 0 9 {s}000 1 "-" "b" "-" "shop"'),
@@ -181,6 +196,10 @@ LOGS = {
     "own JSON": log(
         as_json(time=END, durationMs="#{s}000", statusCode="#{status}", route="GET {path}")
     ),
+    "own table": log(END + ",GET {path},{status},{s}000", "time,url,code,latency_ms\n"),
+    "own table, dates": log(END + ",GET {path},{status},{s}s", "Date,Path,Status,Duration\n"),
+    "siege": log("   4,HTTP/1.1,{status},  {s}.00,   3372,GET {path},0,2026-03-02 12:00:0{end}"),
+    "Molotov": log("{t0}.0,{s}.0,GET {path},{status}", "timestamp,elapsed,label,responseCode\n"),
     "JMeter": log(
         "{t0}000,{s}000,GET {path},{status},{ok},1,http://a/",
         "timeStamp,elapsed,label,responseCode,success,Latency,URL\n",
@@ -261,6 +280,50 @@ def test_damaged_line_is_listed_with_its_number_in_any_block(read, name, monkeyp
     number = text.count("\n") + 2
     with pytest.warns(formats.NotAllRead, match=f"read: 1;.*line {number}: .*cut"):
         assert len(read(text.encode() + b"\ncut \xff\n" + text.encode()).calls) == 36
+
+
+@pytest.mark.filterwarnings("ignore::foundation_lab.formats.NotAllRead")
+@pytest.mark.parametrize(
+    "late",
+    [
+        {"request_id": "new key"},
+        {"request": {"uri": "/a", "host": "new nested key"}},
+        {"request": "no object"},
+        {"status": "-", "duration": "3", "ts": T + 1},
+        {"request_id": 2**70},
+        {"msg": "no call", "status": None, "duration": None},
+        {"log": json.dumps({"status": 503})},
+    ],
+)
+def test_json_gives_the_same_in_one_block_and_in_many(read, monkeypatch, late):
+    line = json.dumps(json.loads(LOGS["Caddy"].splitlines()[0]) | late)
+    text = f"{LOGS['Caddy'] * 9}{line}\n\n" * 3
+    whole = read(text)
+    monkeypatch.setattr(files, "PART", 333)
+    parts = read(text)
+    assert parts.calls.equals(whole.calls)
+    assert (parts.counts, parts.facts) == (whole.counts, whole.facts)
+
+
+def test_error_that_caddy_also_logs_as_a_request_counts_once(read):
+    error = json.loads(LOGS["Caddy"].splitlines()[1]) | {"logger": "http.log.error", "msg": "EOF"}
+    recording = read(LOGS["Caddy"] + json.dumps(error))
+    assert_both_requests(recording)
+    assert recording.frame("log.record")["message"].to_list() == ["EOF"]
+
+
+def test_time_of_the_upstream_server_does_not_win_by_rounding(read):
+    assert_both_requests(read(log(NGINX + " 431 {s}.000 [shop-80] [] ::1 612 {s}.001 200 5f")))
+
+
+def test_minus_one_is_a_duration_that_was_not_measured(read):
+    calls = read(LOGS["ALB from Athena"].replace("5.0", "-1.0")).calls
+    assert calls.select("duration", "outcome").row(1) == (None, "timeout")
+
+
+def test_url_without_a_path_is_the_root(read):
+    calls = read(LOGS["vegeta"].replace("/cart", "")).calls
+    assert calls["operation"].to_list() == ["GET /", "GET /pay"]
 
 
 def test_objects_may_be_indented_or_wrapped(read):

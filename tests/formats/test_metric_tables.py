@@ -16,6 +16,16 @@ FRAME = {
     "data": {"values": [[1772452800000, 1772452860000], [0.5, 2]]},
 }
 POINTS = [{"Timestamp": at, "Sum": value, "Maximum": 9} for at, value in ((A, 0.5), (B, 2))]
+SAME_LABEL = [
+    {"Id": name, "Label": "CPU", "Timestamps": [A, B], "Values": values}
+    for name, values in (("m1", [7, 7]), ("m2", [0.5, 2]))
+]
+
+
+def unnamed(query, values, **config):
+    """Return Grafana's answer to a query whose result has no name."""
+    schema = {"refId": query, "fields": [{"type": "time"}, {"name": "Value", "config": config}]}
+    return {"frames": [{"schema": schema, "data": {"values": [[A, B], values]}}]}
 
 
 @pytest.fixture
@@ -36,6 +46,15 @@ def read(tmp_path):
         (json.dumps({"results": {"A": {"frames": [FRAME]}}}), 'up{a="b"}'),
         (json.dumps({"Label": "Errors", "Datapoints": POINTS}), 'Errors{statistic="Sum"}'),
         (json.dumps({"MetricDataResults": [{"Timestamps": [B, A], "Values": [2, 0.5]}]}), "cpu"),
+        (json.dumps({"request": {}, "response": {"results": {"A": {"frames": [FRAME]}}}}), "up"),
+        (json.dumps({"MetricDataResults": SAME_LABEL}), 'CPU{id="m2"}'),
+        (json.dumps({"results": {"A": unnamed("A", [7, 7]), "B": unnamed("B", [0.5, 2])}}), "B"),
+        (json.dumps(unnamed("A", [0.5, 2], displayNameFromDS="errors")), "errors"),
+        (f"Id,m1,m2\nLabel,CPU,CPU\n{A},7,0.5\n{B},7,2", 'CPU{column="3"}'),
+        (f"Report,CDN\n\nDistributionID,TimeBucket,Requests\nE,{A},0.5\nE,{B},2", "Requests"),
+        (f"Time,free\n{A},512 MiB\n{B},2 GiB", "free / 2^30"),
+        (f"Time,rate\n{A},500 req/s\n{B},2.00K req/s", "rate / 1000"),
+        (f"Time,users\n{A},500 K\n{B},2 Mil", "users / 1e6"),
         (f"Time,used\n{A},0.5%\n{B},2%", "used"),
         (f"time,status,value\n{A},500,0.5\n{A},200,9\n{B},500,2", 'cpu{status="500"}'),
         (f"Id,m1\nStatusCode,Complete\nPeriod,60\nLabel,Latency\n{A},0.5\n{B},2", "Latency"),
@@ -48,6 +67,22 @@ def read(tmp_path):
 def test_rules_find_the_series_of_a_table(read, text, expression):
     values = query(expression, read(text), until=60)["value"]
     assert (values[0], values[-1]) == (0.5, 2)
+
+
+def test_single_average_of_cloudwatch_is_no_summary_row(read):
+    source = read(json.dumps({"Label": "Load", "Datapoints": [{"Timestamp": A, "Average": 2}]}))
+    assert next(source.select("Load", 0, 0)).labels == {"statistic": "Average"}
+
+
+def test_different_values_for_one_series_and_time_are_pointed_out():
+    frames = (pl.DataFrame({"time": [A, B], "up": [1, last]}) for last in (1, 0))
+    assert "same metric, labels and time as another: 1" in formats.read(*frames).describe()
+
+
+def test_latencies_at_equal_distances_may_be_a_metric():
+    frame = pl.DataFrame({"time": range(0, 150, 15), "latency_ms": 7})
+    assert "use read_series" in formats.read(frame).describe()
+    assert "use read_series" not in formats.read(frame[[0, 1, 3]]).describe()
 
 
 def test_any_frame_can_be_read_as_series():
@@ -68,7 +103,7 @@ def test_values_that_are_left_out_are_listed(read, row, reason):
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        (f"Time,free\n{A},900 MiB\n{B},1.1 GiB", "line 3: .*without formatting"),
+        (f"Time,free\n{A},900 rpm\n{B},15 req/s", "line 3: .*without formatting"),
         (f"time,svc,ms\n{A},shop,250", "name it with duration=.*read_series"),
         ('{"MetricDataResults": [{"Timestamps": [1], "Values": []}]}', "different lengths"),
         (f"Time,who\n{A},Ada", "no column with durations of calls or values"),

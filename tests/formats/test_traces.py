@@ -4,6 +4,10 @@ import json
 
 import polars as pl
 import pytest
+from opentelemetry.sdk.resources import Resource
+from opentelemetry.sdk.trace import TracerProvider
+from opentelemetry.sdk.trace.export import ConsoleSpanExporter, SimpleSpanProcessor
+from opentelemetry.trace import SpanKind, StatusCode
 
 from foundation_lab import formats
 from tests.formats.samples import attributes, of_service, span, write_lines
@@ -126,6 +130,26 @@ def test_zipkin_v1_has_both_sides_in_one_span(calls):
 def test_code_decides_where_a_server_leaves_the_status_unset(calls, found, outcome):
     served = span(1, 0, 5, kind=2, attributes=attributes(found))
     assert calls({"batches": [of_service("shop", spans=[served])]})["outcome"].item() == outcome
+
+
+def test_spans_that_the_sdk_prints_are_read(tmp_path):
+    path, provider = tmp_path / "out.txt", TracerProvider(resource=Resource({"service.name": "a"}))
+    with path.open("w") as file:
+        provider.add_span_processor(SimpleSpanProcessor(ConsoleSpanExporter(out=file)))
+        tracer = provider.get_tracer("shop")
+        with tracer.start_as_current_span("buy", kind=SpanKind.SERVER):
+            inner = tracer.start_span("pay", kind=SpanKind.CLIENT)
+            inner.set_status(StatusCode.ERROR, "timed out")
+            inner.end()
+    found = formats.read(path).calls
+    assert callers(found) == {"client a": "server a", "server a": None}
+    assert set(found.select("operation", "outcome").rows()) == {("pay", "timeout"), ("buy", "ok")}
+
+
+def test_traces_that_tempo_found_are_requests(calls):
+    found = {"rootServiceName": "shop", "rootTraceName": "buy", "durationMs": 250}
+    rows = calls({"traces": [found | {"traceID": "a", "startTimeUnixNano": f"{START}000"}]})
+    assert rows.select("service", "operation", "duration").rows() == [("shop", "buy", 0.25)]
 
 
 @pytest.mark.parametrize("form", ["csv", "json", "frame"])

@@ -36,8 +36,8 @@ QUOTED: Final = r'"(?:[^"\\]|\\.)*"'
 _DAY = r"[0-9]{1,2}/[A-Za-z]{3}/[0-9]{4}[: ][0-9]{2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]+)?"
 _LOCAL = rf"{_DAY}(?: [+-][0-9]{{4}})?"
 _ISO = r"[0-9]{4}-[0-9]{2}-[0-9]{2}[T ][0-9:.]{8,}(?:Z| ?[+-][0-9:]{4,5})?"
-_ANY_PREFIX = r"^(?:[^\t]*? )??"
-"""What syslog, Docker and others write before a line."""
+_ANY_PREFIX = r"^(?:[-0-9:. TZ]+\t)?(?:[^\t]*? )??"
+"""What syslog, Docker, Grafana and others write before a line."""
 _CELL = r'(?:"(?:[^"]|"")*"|[^,"]*)'
 
 
@@ -241,6 +241,15 @@ WITHOUT_HEADINGS: Final = (
             ),
         ),
         lambda rows: rows.with_columns(_unquoted("label", "responseCode")),
+    ),
+    LineFormat(
+        Dialect("results of siege", columns="duration=duration", unit="s"),
+        (
+            (
+                r"^[0-9]+,HTTP/[0-9.]+,(?<status>[0-9]+), *(?<duration>[0-9.]+), *"
+                rf"[0-9]+,(?<url>.*),[0-9]+,(?<time>{_ISO})"
+            ),
+        ),
     ),
 )
 """CSV files, which apply only if the first line matches."""

@@ -72,8 +72,10 @@ def with_durations(
                 path, "all lines", f"{listed}; if one is the duration, set duration and unit"
             )
         return COMMON._replace() if fields else COMMON  # a copy ends the search
-    # The time of the request includes the times of upstream servers.
-    field = max(likely, key=lambda each: sum(map(float, each.values)))
+    # The time of the request includes those of upstream servers, which may be rounded up by 1 ms.
+    sums = [sum(map(float, each.values)) for each in likely]
+    least = max(sums) - 0.0011 * max(len(each.values) for each in likely)
+    field = next(each for each, total in zip(likely, sums, strict=True) if total >= least)
     if field.unit is None and options.unit is None:
         message = (
             f"{path}: {field.values[0]!r} in {field.name} may be a duration; set unit to us "

@@ -10,7 +10,7 @@ import polars as pl
 
 from foundation_lab.formats.call_tables import read_call_table
 from foundation_lab.formats.columns import choose
-from foundation_lab.formats.dialects import Dialect
+from foundation_lab.formats.dialects import W3C, Dialect
 from foundation_lab.formats.logs.lines import LINE, lines_of, skip_lines, table_of
 
 if TYPE_CHECKING:
@@ -21,11 +21,6 @@ if TYPE_CHECKING:
 
 FIELDS: Final = r"(?i)^#\s?fields[:\t]"
 
-_W3C: Final = Dialect(
-    "log in W3C format",
-    columns="duration=time-taken operation=cs-uri-stem|cs-uri-path|cs-uri method=cs-method "
-    "outcome=sc-status service=s-sitename correlation_id=x-edge-request-id",
-)
 _ZEEK: Final = Dialect("log of Zeek", columns="start=ts duration=duration|rtt", unit="s")
 
 
@@ -65,13 +60,13 @@ def _rows(path: Path, lines: pl.DataFrame, names: list[str], contents: Contents)
 def _read_rows(
     path: Path, rows: pl.DataFrame, date: str | None, options: Options, contents: Contents
 ) -> None:
-    dialect = _ZEEK if "ts" in rows else _W3C
+    dialect = _ZEEK if "ts" in rows else W3C
     if "time" in rows and ("date" in rows or date) and len(rows["time"][0]) < 19:
         day = pl.col("date") if "date" in rows else pl.lit(date)
         zone = "" if options.parsing.time_zone else "Z"  # the format prescribes UTC
         rows = rows.with_columns(time=day + " " + pl.col("time") + zone)
     taken = choose(rows.columns, dialect, {}).get("duration")
-    if dialect is _W3C and taken:
+    if dialect is W3C and taken:
         # The format has seconds with decimals; IIS writes whole milliseconds.
         seconds = "x-edge-location" in rows or rows[taken].str.contains(".", literal=True).any()
         dialect = dialect._replace(unit="s" if seconds else "ms")
