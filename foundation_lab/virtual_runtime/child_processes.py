@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import multiprocessing.connection
 import multiprocessing.process
+import multiprocessing.util
 import os
 import weakref
 from contextlib import suppress
@@ -35,6 +36,21 @@ def process_patches() -> Iterator[Patch]:
         yield cooperative(multiprocessing.connection.Connection, "_recv_bytes", _receive)
         yield cooperative(SemLock, "_make_methods", _make_methods)
         yield cooperative(SemLock, "__enter__", _enter)
+
+
+def terminate_pool(thread: Any) -> bool:
+    """Terminate the `multiprocessing.Pool` whose results a thread reads; return whether it has one.
+
+    A pool needs its threads to stop its processes. Without them it would wait forever: in a
+    finalizer, which ignores the exceptions of timeouts, or at the exit of the interpreter.
+    """
+    target = getattr(thread, "_target", None)
+    if getattr(target, "__qualname__", None) != "Pool._handle_results":
+        return False
+    for finalizer in list(vars(multiprocessing.util)["_finalizer_registry"].values()):
+        if any(argument is thread for argument in finalizer._args or ()):
+            finalizer()
+    return True
 
 
 def _start(waits: Waits, real: Any, child: Any, *args: Any, **options: Any) -> None:

@@ -15,6 +15,7 @@ from foundation_lab.simulation.asyncio_loop.executor import Inline
 from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.asyncio_loop.tasks import Future, Numbered, settle
+from foundation_lab.virtual_runtime.originals import running_thread
 from foundation_lab.virtual_runtime.patches import replaced, undone_by
 
 if TYPE_CHECKING:
@@ -45,9 +46,12 @@ _LOOPS: Final = Numbered()
 @contextmanager
 def event_loops(sim: Simulation, clocks: VirtualClocks, *, threads: bool) -> Iterator[None]:
     """Create event loops on the simulation's clock; those of other simulations count as closed."""
+    home = running_thread()
 
     def new_event_loop(policy: object = None) -> Any:
         kind = getattr(policy or (_Policy and _policy()), "_loop_factory", None)
+        if threads and running_thread() != home:  # only one real thread may run the simulation
+            return (kind or asyncio.SelectorEventLoop)()
         is_in_python = isinstance(kind, type) and issubclass(kind, asyncio.BaseEventLoop)
         if kind is not None and is_in_python and not kind.__module__.startswith("asyncio."):
             return kind()  # it waits in virtual time, too: see `real_loops`

@@ -8,12 +8,14 @@ import socket
 import sys
 import threading
 from pathlib import Path
+from traceback import walk_stack
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.simulation.asyncio_loop.blocking import (
     resume_running_loop,
     suspend_running_loop,
 )
+from foundation_lab.simulation.asyncio_loop.tasks import is_user_code
 from foundation_lab.virtual_runtime.thread_locals import LocalValues
 
 if TYPE_CHECKING:
@@ -57,10 +59,10 @@ class ThreadBody:
             values.initialise()
             function()
 
-        self._root = self._green = scheduler._greenlet.greenlet(run)
-        self._current = scheduler._greenlet.getcurrent
-        self._scheduler = scheduler
-        self._begun = False
+        self._root = self._green = scheduler.greenlet.greenlet(run)
+        self._current = scheduler.greenlet.getcurrent
+        self.scheduler = scheduler
+        self._begun = self._is_detached = False
 
     @property
     def gi_frame(self) -> FrameType | None:
@@ -70,6 +72,18 @@ class ThreadBody:
             frame = frame.f_back
         return self._green.gr_frame if frame is None else frame
 
+    def is_of_a_library(self) -> bool:
+        """Return whether the blocked thread runs code of libraries, and none of the user's."""
+        files = [frame.f_code.co_filename for frame, _ in walk_stack(self._green.gr_frame)]
+        called = [file for file in files if not file.startswith(_NOT_THE_USERS)]
+        return bool(called) and not any(map(is_user_code, called))
+
+    def detach(self) -> None:
+        """End the process of the blocked thread; another process may resume the thread."""
+        self._is_detached = True
+        self.process.deliver(GeneratorExit())
+        self._is_detached = False
+
     def send(self, value: object) -> Any:
         """Run the thread until it blocks again; return the event or seconds it waits for."""
         arguments = (value,) if self._begun else ()
@@ -78,11 +92,13 @@ class ThreadBody:
 
     def throw(self, error: BaseException) -> Any:
         """Raise an exception at the point where the thread is blocked."""
+        if self._is_detached:
+            raise StopIteration
         return self._resume(self._green.throw, error)
 
     def block(self, target: Any) -> Any:
         """Block the thread, which must be the caller, until an event; return its value."""
-        return self._scheduler.block(target)
+        return self.scheduler.block(target)
 
     def suspend(self, target: Any) -> Any:
         """Yield an event or seconds to the process; the thread must be the caller."""
@@ -93,21 +109,21 @@ class ThreadBody:
         """Do nothing: the thread stays suspended."""
 
     def _resume(self, switch: Callable[..., object], *arguments: object) -> object:
-        coroutines = self._scheduler.sim._coroutines
+        coroutines = self.scheduler.sim._coroutines
         loop, running = coroutines.loop, suspend_running_loop()
         self._root.parent = self._current()
-        outer, self._scheduler.running_body = self._scheduler.running_body, self
+        outer, self.scheduler.running_body = self.scheduler.running_body, self
         self._values.exchange()
         try:
             target = switch(*arguments)
         finally:
             self._values.exchange()
-            self._scheduler.running_body = outer
+            self.scheduler.running_body = outer
             resume_running_loop(running)
             coroutines.loop = loop
         if self._root.dead:
             self._values.clear()
-            self._scheduler._processes.pop(self.process, None)  # its thread object may be freed
+            self.scheduler._processes.pop(self.process, None)  # its thread object may be freed
             raise StopIteration
         return target
 

@@ -6,7 +6,7 @@ import asyncio
 import concurrent.futures.thread as pools
 import threading
 from collections import deque
-from itertools import count
+from itertools import count, filterfalse
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary, WeakSet
 
@@ -17,9 +17,11 @@ from foundation_lab.simulation.asyncio_loop.blocking import (
     suspend_running_loop,
 )
 from foundation_lab.simulation.asyncio_loop.loop import Idle
-from foundation_lab.simulation.asyncio_loop.poller import poller_of
+from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch, poller_of
 from foundation_lab.simulation.process import MainProgramError, Process
 from foundation_lab.simulation.waiting import describe_event
+from foundation_lab.virtual_runtime import parked_threads
+from foundation_lab.virtual_runtime.child_processes import terminate_pool
 from foundation_lab.virtual_runtime.clock_dispatch import real
 from foundation_lab.virtual_runtime.event_loops import loops_of
 from foundation_lab.virtual_runtime.locks import EndlessWait, VirtualLock
@@ -59,9 +61,10 @@ class ThreadScheduler:
     Attributes:
         names: Names of all threads by identifier, also after their end.
         pools: Pools that have started threads.
-        ends: For each thread, the event of its end.
         running_body: The running thread; ``None`` while the main program or the simulation runs.
         is_closing: Whether the remaining threads are being joined or terminated.
+        is_ending: Whether they are being terminated, and may not wait any more.
+        outside: The hold on the clock while the main program waits, if real threads may wake it.
         starts_lasting: Whether threads started now, and those that they start, outlive the block.
         keeps_idle: Whether daemons that wait for work outlive the block. Libraries start them at
             their first use, and rely on them in later tests.
@@ -74,19 +77,20 @@ class ThreadScheduler:
             raise MissingExtra.of("greenlet", "threads") from None
         self.sim = sim
         self._blocks_loops = blocks_loops
-        self._greenlet = greenlet
-        self._idents = count(FIRST_IDENT)
+        self.greenlet = greenlet
+        self._idents = filterfalse(parked_threads.PARKED.__contains__, count(FIRST_IDENT))
         self._main_ident = running_thread()
         self.names: dict[int | None, str] = {}
         self._processes: dict[Process, threading.Thread | None] = {}
         self._lasting: dict[Process, Any] = {}
         self.pools: WeakSet[Any] = WeakSet()
-        self.ends: WeakKeyDictionary[threading.Thread, Any] = WeakKeyDictionary()
+        self._ends: WeakKeyDictionary[threading.Thread, Any] = WeakKeyDictionary()
         self.running_body: ThreadBody | None = None
         self.is_closing = False
         self.starts_lasting = False
         self.keeps_idle = poller_of(sim).is_of_a_suite
-        self._ending = False
+        self.is_ending = False
+        self.outside: Hold | None = None
         self._refusals = 0
 
     @classmethod
@@ -103,7 +107,7 @@ class ThreadScheduler:
             message = "virtual_threads: the simulation runs; enter the block outside of it"
             raise RuntimeError(message)
         scheduler = _SCHEDULERS.pop(sim, None) or cls(sim, blocks_loops=blocks_loops)
-        scheduler._ending = False
+        scheduler.is_ending, scheduler.outside = False, None
         return scheduler
 
     # -- blocking ------------------------------------------------------------------------------
@@ -128,7 +132,15 @@ class ThreadScheduler:
                 "events, a task awaits asyncio.sleep"
             )
             raise RuntimeError(message)
-        poller_of(self.sim).wake()
+        return self._run_until(event, is_a_sleep=event is not target)
+
+    def _run_until(self, event: Any, *, is_a_sleep: bool) -> Any:
+        """Run the simulation while the main program waits for an event."""
+        poller = poller_of(self.sim)
+        poller.wake()
+        watch = None
+        if self.outside is not None and not is_a_sleep:
+            poller.add(watch := Watch(lambda: None, hold=lambda: self.outside))
         try:
             value = self.sim.run(until=event)
         except DeadlockError:
@@ -137,7 +149,9 @@ class ThreadScheduler:
         except MainProgramError as carried:
             raise carried.error from None
         finally:
-            if event is not target and not event.processed:  # a signal has ended the sleep
+            if watch is not None:
+                poller.remove(watch)
+            if is_a_sleep and not event.processed:  # a signal has ended the sleep
                 self.sim.cancel(event)
         if self.sim.stopped:
             message = f"the simulation was stopped at t={self.sim.now:g}; the main program waits"
@@ -147,15 +161,16 @@ class ThreadScheduler:
     def _suspend(self, body: ThreadBody, target: Any) -> Any:
         """Suspend the running thread until the simulation resumes it."""
         sim = self.sim
-        if self._ending:
+        if self.is_ending:
             target = self._refuse_to_wait()
-        coroutines, process = sim._coroutines, sim._active_proc
+        coroutines, process, own = sim._coroutines, sim._active_proc, body.process
         loop, running = coroutines.loop, suspend_running_loop()
         try:
             return body.suspend(target)
         finally:
             resume_running_loop(running)
-            sim._active_proc, coroutines.loop = process, loop
+            if own.is_alive:  # else it was parked
+                sim._active_proc, coroutines.loop = process, loop
 
     def _refuse_to_wait(self) -> Any:
         """Raise `GreenletExit` again in a terminated thread that tries to wait.
@@ -164,8 +179,8 @@ class ThreadScheduler:
         """
         self._refusals += 1
         if self._refusals <= REFUSALS:
-            raise self._greenlet.GreenletExit
-        _ABANDONED.append(self._greenlet.getcurrent())
+            raise self.greenlet.GreenletExit
+        _ABANDONED.append(self.greenlet.getcurrent())
         return self.sim.wait("nothing: it was ended")
 
     def sleep(self, seconds: float) -> None:
@@ -191,15 +206,35 @@ class ThreadScheduler:
 
     def start(self, function: Callable[[], object], name: str, thread: Any = None) -> int:
         """Start a virtual thread, and return its identifier."""
-        ident = next(self._idents)
-        self.names[ident] = name
-        body: Any = ThreadBody(function, ident, self)
+        body = ThreadBody(function, next(self._idents), self)
+        self._run(body, name, thread)
+        return body.ident
+
+    def adopt(self, body: ThreadBody, thread: threading.Thread) -> None:
+        """Resume a thread that was parked by an earlier block."""
+        body.scheduler = self
+        self._run(body, thread.name, thread)
+
+    def end_of(self, thread: threading.Thread) -> Any:
+        """Return the event of a virtual thread's end, or ``None`` for any other thread."""
+        if thread not in self._ends and parked_threads.is_parked(thread):
+            self._expect_end(thread)
+        return self._ends.get(thread)
+
+    def _expect_end(self, thread: threading.Thread) -> None:
+        self._ends.setdefault(thread, self.sim.wait(f"the thread {thread.name} to end"))
+
+    def _run(self, body: Any, name: str, thread: Any) -> None:
+        self.names[body.ident] = name
+        if thread is not None:
+            self._expect_end(thread)
+            thread._ident = body.ident
+            threading._active[body.ident] = thread  # type: ignore[attr-defined]
         daemon = thread is not None and thread.daemon
         process = body.process = self.sim.process(body, name=name, daemon=daemon)
         self._processes[process] = thread
         if self.starts_lasting or self.running_body in self._lasting.values():
             self._lasting[process] = body
-        return ident
 
     def forget_lasting(self) -> None:
         """Let no thread outlive the block."""
@@ -225,15 +260,35 @@ class ThreadScheduler:
 
     def end_all(self) -> None:
         """Terminate the remaining threads, except those that outlive the block."""
-        self.is_closing = self._ending = True
+        self.is_closing = True
+        try:
+            for process, thread in list(self._processes.items()):
+                is_kept = process in self._lasting or _is_idle(process)
+                if (
+                    thread is not None
+                    and process.is_alive
+                    and not is_kept
+                    and terminate_pool(thread)
+                ):
+                    ENDED.append(process.name)
+        finally:
+            self._end_threads()
+
+    def _end_threads(self) -> None:
+        self.is_ending = True
         self._lasting = {each: body for each, body in self._lasting.items() if each.is_alive}
         kept = {*self._lasting, *filter(_is_idle, self._processes if self.keeps_idle else ())}
         for process, thread in list(self._processes.items()):
-            if process.is_alive and process not in kept:
-                self._refusals = 0
-                self._terminate(process)
-                if thread is not None:  # a thread that has not run yet does not do this itself
-                    mark_as_ended(thread)
+            if not process.is_alive or process in kept:
+                continue
+            if thread is not None and parked_threads.can_be_parked(process):
+                parked_threads.ParkedThread(process, thread)
+                continue
+            self._refusals = 0
+            self._terminate(process)
+            if thread is not None:  # a thread that has not run yet does not do this itself
+                mark_as_ended(thread)
+        parked_threads.end_needless(self)
         for pool in self.pools:  # a pool that outlives the block must start new threads then
             pool._threads.intersection_update(map(self._processes.get, kept))
             pool._idle_semaphore = threading.Semaphore(0)
@@ -253,7 +308,7 @@ class ThreadScheduler:
         idle = getattr(process._target, "loop", None)
         if idle is not None:
             _ABANDONED.extend(idle.pending_tasks())
-        process.deliver(self._greenlet.GreenletExit())
+        process.deliver(self.greenlet.GreenletExit())
         for loop in loops:
             if not loop.is_running():
                 _ABANDONED.extend(loop.pending_tasks())

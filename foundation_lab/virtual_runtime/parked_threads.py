@@ -1,0 +1,93 @@
+"""Idle threads of libraries, kept from one block of virtual time for the next.
+
+A library may start a worker at its first use and rely on it ever after, as a module's aiosqlite
+engine does. Such a thread is *parked* at the end of its block: it belongs to no simulation until
+it gets work, so it leaves no trace in tests that do not use it.
+"""
+
+from __future__ import annotations
+
+from contextlib import nullcontext, suppress
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.simulation.asyncio_loop.finalizers import is_finalizing
+from foundation_lab.simulation.engine import Simulation
+from foundation_lab.virtual_runtime.locks import EndlessWait, VirtualLock
+from foundation_lab.virtual_runtime.originals import running_thread
+from foundation_lab.virtual_runtime.thread_body import mark_as_ended
+
+if TYPE_CHECKING:
+    import threading
+
+    from foundation_lab.virtual_runtime.thread_body import ThreadBody
+    from foundation_lab.virtual_runtime.thread_scheduler import ThreadScheduler
+
+MOST: Final = 64
+"""Number of threads that stay parked; each keeps the simulation of its first block in memory."""
+
+PARKED: Final[dict[int, ParkedThread]] = {}
+"""The parked threads by identifier, the oldest first."""
+
+
+def can_be_parked(process: Any) -> bool:
+    """Return whether a thread is a daemon of a library that waits for work without a timeout."""
+    is_idle = process.daemon and isinstance(process._target, EndlessWait)
+    return is_idle and process._generator.is_of_a_library()
+
+
+def is_parked(thread: threading.Thread) -> bool:
+    """Return whether a thread is parked."""
+    return any(parked.thread is thread for parked in tuple(PARKED.values()))
+
+
+def end_needless(scheduler: ThreadScheduler) -> None:
+    """End the parked threads that cannot continue, and the oldest ones above `MOST`."""
+    for ident, parked in list(PARKED.items()):
+        if parked.home == running_thread() and (parked.is_stranded or len(PARKED) > MOST):
+            del PARKED[ident]
+            parked.wait.on_release = None
+            parked.body.scheduler = scheduler
+            with suppress(StopIteration):
+                parked.body.throw(scheduler.greenlet.GreenletExit())
+
+
+class ParkedThread:
+    """Ends the process of a thread, and starts a new one when the thread gets its lock.
+
+    Args:
+        process: The thread's process; see `can_be_parked`.
+        thread: The thread.
+
+    Attributes:
+        home: Identifier of the real thread in which it can run.
+        is_stranded: Whether it got its lock where it could not continue.
+    """
+
+    def __init__(self, process: Any, thread: threading.Thread) -> None:
+        self.thread = thread
+        self.body: ThreadBody = process._generator
+        self.wait: EndlessWait = process._target
+        self.home = running_thread()
+        self.is_stranded = False
+        self.body.detach()
+        self.wait.on_release = self._resume
+        mark_as_ended(thread)
+        PARKED[self.body.ident] = self
+
+    def _resume(self) -> None:
+        scheduler = VirtualLock.scheduler
+        is_ending = scheduler is not None and scheduler.is_ending
+        if is_ending or running_thread() != self.home or is_finalizing():
+            self.is_stranded = True
+            return
+        del PARKED[self.body.ident]
+        if scheduler is not None:
+            scheduler.adopt(self.body, self.thread)
+            return
+        # Outside of virtual time, as in the teardown of a session, the thread works at once.
+        from foundation_lab.virtual_runtime.threads import virtual_threads  # noqa: PLC0415  (imports this module)
+
+        with virtual_threads(Simulation(), clock=lambda *_, **__: nullcontext()):
+            borrowed: Any = VirtualLock.scheduler
+            borrowed.adopt(self.body, self.thread)
+            borrowed.block(0.0)
