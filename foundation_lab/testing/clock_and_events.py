@@ -33,8 +33,20 @@ class Clock:
     Moving it to an instant runs all steps due then: after ``advance(5)``, a test sees what happens
     after five seconds.
 
+    ``sim.run(until=5)`` stops before these steps, as in SimPy. The clock advances even if nothing
+    is left to run. It cannot be moved from a process or coroutine.
+
     Args:
         sim: The simulation.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation
+        >>> from foundation_lab.testing import Clock
+        >>> sim = Simulation()
+        >>> db = Backend(sim, "db", service_time=2.0)
+        >>> process = sim.process(db.request())
+        >>> Clock(sim).advance(2), process.is_alive
+        (2.0, False)
     """
 
     def __init__(self, sim: Simulation) -> None:

@@ -26,7 +26,24 @@ if TYPE_CHECKING:
 
 
 class VacuousWait(UserWarning):
-    """A wait that proves nothing, because its condition held before the action."""
+    """A wait that proves nothing, because its condition held before the action.
+
+    A wait is vacuous if its predicate held before its `block`. With a mark, it is vacuous if the
+    service had that state at the mark and was not restarted since; other waits are if nothing has
+    happened since.
+
+    To make the warning an error in pytest, set ``filterwarnings =
+    ["error::foundation_lab.testing.VacuousWait"]``.
+
+    Examples:
+        >>> import pytest
+        >>> from foundation_lab import Backend, Simulation
+        >>> from foundation_lab.testing import VacuousWait, wait_for_service_ready
+        >>> sim = Simulation()
+        >>> db = Backend(sim, "db", service_time=2.0)
+        >>> with pytest.warns(VacuousWait):
+        ...     ready = wait_for_service_ready(sim, "db", block=lambda: None)  # it was ready before
+    """
 
 
 class ConditionExpectation(Expectation):

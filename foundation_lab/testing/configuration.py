@@ -1,11 +1,6 @@
 """Settings of the test kit: limits that end a wait, and the detail of failure messages.
 
-The pytest plugin sets them from its options; a test can change them for a block:
-
-```python
-with settings(same_instant=10_000, wall=5.0):
-    wait_for(sim, lambda: breaker.state is State.OPEN)
-```
+The pytest plugin sets them from its options.
 """
 
 from __future__ import annotations
@@ -67,12 +62,23 @@ def configure(**changes: Any) -> Settings:
 def settings(**changes: Any) -> Iterator[Settings]:
     """Change settings for the duration of the block.
 
+    `same_instant` is the number of steps at one instant that count as a livelock. `wall` limits the
+    real seconds of a wait, and never shortens its virtual time limit.
+
     Args:
         changes: Attributes of `Settings`.
 
     Raises:
         ValueError: A limit is not above 0.
         TypeError: There is no such setting.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import settings, wait_for
+        >>> sim = Simulation()
+        >>> with settings(same_instant=10_000, wall=5.0):
+        ...     wait_for(sim, lambda: sim.now == 0)
+        True
     """
     token = _CURRENT.set(replace(_CURRENT.get(), **changes))
     try:

@@ -348,6 +348,16 @@ def capture_events(
     Raises:
         AssertionError: With `consume`, some events were not popped.
         UnknownName: A pattern can match no event.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import capture_events
+        >>> sim = Simulation()
+        >>> with capture_events(sim, "shop") as captured:
+        ...     _ = sim.telemetry.emit("shop.placed")
+        ...     _ = sim.telemetry.emit("bank.paid")
+        >>> [record.name for record in captured.records]
+        ['shop.placed']
     """
     wanted = [wanted_event(pattern) for pattern in patterns or ("**",)]
     return Capture(sim, wanted, consume=consume, since=since)

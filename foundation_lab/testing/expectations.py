@@ -1,11 +1,5 @@
 """Expectations: assert that an action causes certain events, or does not cause them.
 
-```python
-with assert_event(sim, "circuit_breaker.state_change", {"to": "open"}, within=10.0) as opened:
-    sim.process(three_failing_calls(sim))
-assert opened.time == 3.0
-```
-
 An expectation records events from the start of its block. At the end of the block, it runs the
 simulation until it is decided, for at most `within` virtual seconds (an event at exactly that time
 still counts) or until no events are scheduled. The simulation stops right after the deciding step.
@@ -69,6 +63,17 @@ def assert_event(
 ) -> EventExpectation:
     """Expect an event.
 
+    The functions `assert_telemetry_event`, `refute_telemetry_event` and so on are longer names of
+    the same assertions.
+
+    - `block` may return a generator, which is started as a process, or a coroutine, which is
+      started as a task. What it has started continues after the assertion. In a process or
+      coroutine, `block` runs when the assertion is awaited.
+    - An exception in the block, or in its task during the wait, is raised and ends the assertion.
+    - The columns of the event bus (``process``, ``node``, ``cause``, ...) count as fields.
+    - The fixture `sim` warns of an assertion that is still awaited at the end of a passed test,
+      except in a daemon, or for a refutation or upper limit with ``within=math.inf``.
+
     Args:
         sim: The simulation.
         name: An event class, a name (dotted or as a tuple), a prefix or a pattern.
@@ -85,6 +90,16 @@ def assert_event(
     Raises:
         AssertionError: No matching event was emitted in time.
         UnknownName: There is no such event or field.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation
+        >>> from foundation_lab.testing import assert_event
+        >>> sim = Simulation()
+        >>> db = Backend(sim, "db", service_time=2.0)
+        >>> with assert_event(sim, Backend.Served, service_id="db") as served:
+        ...     process = sim.process(db.request())
+        >>> served.time
+        2.0
     """
     __tracebackhide__ = True
     sought = wanted_event(name, {**(wanted or {}), **fields}, where)
@@ -110,10 +125,20 @@ def refute_event(
     Arguments are those of `assert_event`. The simulation runs to the end of that time, its last
     instant included, or until no events are scheduled.
 
+    If no events are left, the clock does not advance; `Clock.advance` does that.
+
     Raises:
         AssertionError: A matching event was emitted, the run was stopped early, or telemetry was
             disabled.
         UnknownName: There is no such event or field.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation
+        >>> from foundation_lab.testing import refute_event
+        >>> sim = Simulation()
+        >>> db = Backend(sim, "db", service_time=2.0)
+        >>> with refute_event(sim, Backend.Served, within=1.5):
+        ...     process = sim.process(db.request())
     """
     __tracebackhide__ = True
     sought = wanted_event(name, {**(wanted or {}), **fields}, where)
@@ -148,6 +173,16 @@ def assert_count(
         AssertionError: There were too few or too many events.
         ValueError: No number is given, or the numbers contradict each other.
         UnknownName: There is no such event or field.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation
+        >>> from foundation_lab.testing import assert_count
+        >>> sim = Simulation()
+        >>> db = Backend(sim, "db", service_time=2.0)
+        >>> with assert_count(sim, Backend.Served, exactly=2) as served:
+        ...     processes = [sim.process(db.request()) for _ in range(2)]
+        >>> [record.time for record in served.records]
+        [2.0, 4.0]
     """
     __tracebackhide__ = True
     least, most = bounds(exactly, at_least, at_most)
@@ -175,6 +210,8 @@ def assert_sequence(
     All assignments of events to steps are tried, so a match that leads nowhere does not prevent a
     later one.
 
+    Events of one instant are in the order of their emission. Time limits include their end.
+
     Args:
         sim: The simulation.
         steps: Names, pairs of a name and its expected fields, or results of `step`.
@@ -196,6 +233,17 @@ def assert_sequence(
         AssertionError: A step is missing or out of order.
         UnknownName: There is no such event or field.
         ValueError: There are no steps, or the rules contradict each other.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import assert_sequence, bind
+        >>> sim = Simulation()
+        >>> steps = [("shop.placed", {"order": bind("n")}), ("shop.paid", {"order": bind("n")})]
+        >>> with assert_sequence(sim, steps) as paid:
+        ...     for name, order in [("placed", "a"), ("placed", "b"), ("paid", "b")]:
+        ...         _ = sim.telemetry.emit(f"shop.{name}", metadata={"order": order})
+        >>> paid.bound
+        {'n': 'b'}
     """
     __tracebackhide__ = True
     if order not in ORDERS:
@@ -228,6 +276,15 @@ def assert_any(
     Raises:
         AssertionError: None of the events was emitted in time.
         UnknownName: There is no such event or field.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import assert_any
+        >>> sim = Simulation()
+        >>> with assert_any(sim, ["shop.paid", "shop.cancelled"]) as ended:
+        ...     timer = sim.call_in(3.0, lambda: sim.telemetry.emit("shop.cancelled"))
+        >>> ended.time
+        3.0
     """
     __tracebackhide__ = True
     sought = [as_step(each).wanted for each in _some(choices, "assert_any")]

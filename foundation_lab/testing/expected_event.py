@@ -1,18 +1,4 @@
-"""Expected events: a name or pattern, matchers of field values, and a predicate.
-
-An expected value can be any of these; `mismatch` tries them in this order:
-
-- an object that is ``==`` to the field: a plain value, ``pytest.approx(...)``, ``mock.ANY``, a
-  matcher of another library; lists equal tuples of the same values, nested ones too;
-- ``...``: the field exists and is not ``None``;
-- a type: the field is an instance; ``float`` accepts integers, ``int`` accepts 3.0 (which is how
-  recordings store 3) but no booleans;
-- a compiled regular expression that matches the whole text;
-- a predicate that returns a true value for the field's value;
-- ``bind("x")``: any value except ``None``, which gets the name ``x``; every other ``bind("x")``,
-  also in later steps of a sequence, requires an equal value. ``bind("x", matcher)`` accepts only
-  what fits the matcher.
-"""
+"""Expected events: a name or pattern, matchers of field values, and a predicate."""
 
 from __future__ import annotations
 
@@ -80,6 +66,15 @@ def bind(name: str, matcher: Any = ...) -> Bind:
 
     Raises:
         TypeError: The name is not a string.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import assert_event, bind
+        >>> sim = Simulation()
+        >>> with assert_event(sim, "shop.placed", order=bind("n", str)) as placed:
+        ...     _ = sim.telemetry.emit("shop.placed", metadata={"order": "a"})
+        >>> placed.bound
+        {'n': 'a'}
     """
     if not isinstance(name, str):
         message = f"bind({name!r}): give the value a name, as in bind('service')"
@@ -94,6 +89,24 @@ def mismatch(
 ) -> dict[str, tuple[Any, Any]]:
     """Return the fields that differ from their expected values.
 
+    An expected value can be any of these, tried in this order:
+
+    - an object that is ``==`` to the field: a plain value, ``pytest.approx(...)``, ``mock.ANY``, a
+      matcher of another library; lists equal tuples of the same values, nested ones too;
+    - ``...``: the field exists and is not ``None``;
+    - a type: the field is an instance; ``float`` accepts integers, ``int`` accepts 3.0 (which is
+      how recordings store 3) but no booleans;
+    - a compiled regular expression that matches the whole text;
+    - a predicate that returns a true value for the field's value; coroutine functions and
+      generators are refused;
+    - ``bind("x")``: any value except ``None``, which gets the name ``x``; every other
+      ``bind("x")``, also in later steps of a sequence, requires an equal value. ``bind("x",
+      matcher)`` accepts only what fits the matcher.
+
+    No matcher fits a missing field. In a recording, a field with ``None`` of an event without a
+    class is missing. A matcher that raises an exception fails the test, not the code that emitted
+    the event.
+
     Args:
         record_fields: The values of an event's fields by name.
         wanted: The expected values.
@@ -102,8 +115,10 @@ def mismatch(
     Returns:
         A pair (expected, actual) for each field that differs; `ABSENT` stands for a missing field.
 
-    >>> mismatch({"attempt": 2, "error": "TimedOut"}, {"attempt": 3, "error": ...})
-    {'attempt': (3, 2)}
+    Examples:
+        >>> from foundation_lab.testing import mismatch
+        >>> mismatch({"attempt": 2, "error": "TimedOut"}, {"attempt": 3, "error": ...})
+        {'attempt': (3, 2)}
     """
     return differences(record_fields, wanted, dict(bound or {}))
 

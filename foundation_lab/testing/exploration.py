@@ -1,9 +1,5 @@
 """Exploration: a simulation that varies the order of steps at one instant.
 
-```python
-sim = Exploration(seed=17, schedule="pct")
-```
-
 Processes and tasks that start or resume change places, and so do messages that reach one agent.
 Other function calls, such as those of timers, deadlines and asyncio's ``call_soon``, are never
 overtaken, because asyncio guarantees their order. Time and priority still come first. `Simulation`
@@ -74,6 +70,13 @@ class Deviation(msgspec.Struct, frozen=True):
 class Exploration(Simulation):
     """A simulation that varies the order of steps at each instant.
 
+    - ``shuffle`` makes all orders equally likely.
+    - ``pct`` gives random priorities that change at two points, so one process may run far ahead
+      (probabilistic concurrency testing: Burckhardt et al., ASPLOS 2010).
+    - Time and priority are respected. Timers, deadlines, interrupts and ``call_soon`` are never
+      overtaken.
+    - The same arguments give the same choices; `schedule_digest` identifies them.
+
     Args:
         seed: The seed of all random streams, including schedule and jitter.
         schedule: ``shuffle``, ``pct``, ``fifo``, or an object with the method `choose`.
@@ -88,6 +91,17 @@ class Exploration(Simulation):
 
     Raises:
         ValueError: There is no such schedule, or jitter is not from 0 to 1 (exclusive).
+
+    Examples:
+        >>> from foundation_lab import Exploration
+        >>> sim, order = Exploration(seed=5, schedule="shuffle"), []
+        >>> def customer(name):
+        ...     yield 1.0
+        ...     order.append(name)
+        >>> processes = [sim.process(customer(name), name=name) for name in "abc"]
+        >>> sim.run()
+        >>> order
+        ['b', 'c', 'a']
     """
 
     def __init__(

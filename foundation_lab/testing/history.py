@@ -77,6 +77,15 @@ def mark(sim: Simulation) -> Mark:
 
     A mark taken before an action and passed as ``since=`` to a wait after it excludes earlier
     events. It also lets the wait warn if its condition held before the action.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation
+        >>> from foundation_lab.testing import mark
+        >>> sim = Simulation()
+        >>> db = Backend(sim, "db", service_time=2.0)
+        >>> sim.run(until=3.0)
+        >>> mark(sim).time
+        3.0
     """
     return Mark(
         sim.telemetry.sequence,

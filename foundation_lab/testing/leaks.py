@@ -35,6 +35,9 @@ class LeakError(AssertionError):
 def check_leaks(sim: Simulation, level: Level = "forbid") -> None:
     """Check that nothing has leaked.
 
+    A slot, permit, connection, token or span is *lost* if its holder has ended. A slot whose
+    request was passed on belongs to its new owner.
+
     Args:
         sim: The simulation.
         level: ``lost``: no resource is lost. ``forbid``: no resource is in use, only daemons live,
@@ -43,6 +46,17 @@ def check_leaks(sim: Simulation, level: Level = "forbid") -> None:
     Raises:
         LeakError: Something has leaked.
         ValueError: There is no such level.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation
+        >>> from foundation_lab.testing import check_leaks
+        >>> sim = Simulation()
+        >>> db = Backend(sim, "db", service_time=2.0)
+        >>> process = sim.process(db.request())
+        >>> sim.run(until=1)
+        >>> check_leaks(sim, "lost")  # the slot is in use, but its holder lives
+        >>> sim.run()
+        >>> check_leaks(sim, "forbid")
     """
     __tracebackhide__ = True
     if level not in LEVELS:

@@ -249,6 +249,13 @@ def monitor(sim: Simulation, *properties: Property | Invariant, stop: bool = Fal
     The run begins with the block, which must run the simulation itself. At the end of the block,
     every property must hold.
 
+    Without a block, call `attach`, then `check` or `verdicts`, then `detach`. A verdict has
+    `holds`, `hits` (how often the property was tested), `left_open` and `counterexample`. A monitor
+    that could not see events fails.
+
+    After a passed test, the fixture `sim` reports violations that the test has not read. Without
+    the fixture, a monitor that was never checked emits a warning.
+
     Args:
         sim: The simulation.
         properties: The properties, and invariants such as those of `foundation_lab.agents`.
@@ -256,6 +263,15 @@ def monitor(sim: Simulation, *properties: Property | Invariant, stop: bool = Fal
 
     Raises:
         ValueError: No property is given.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import leads_to, monitor
+        >>> sim = Simulation()
+        >>> with monitor(sim, leads_to("shop.placed", "shop.paid", within=5)):
+        ...     _ = sim.telemetry.emit("shop.placed")
+        ...     timer = sim.call_in(3, lambda: sim.telemetry.emit("shop.paid"))
+        ...     sim.run()
     """
     _some(properties)
     return Monitor(sim, tuple(map(as_property, properties)), stop=stop)
@@ -264,6 +280,9 @@ def monitor(sim: Simulation, *properties: Property | Invariant, stop: bool = Fal
 def judge(recording: Recording, *properties: Property | Invariant, start: float = 0.0) -> Judgement:
     """Return the verdicts on a recorded run; they equal those of a monitor.
 
+    A predicate that reads other state than its record sees the final state here, and the current
+    one in a monitor.
+
     Args:
         recording: The recording.
         properties: The properties, and invariants such as those of `foundation_lab.agents`.
@@ -271,6 +290,13 @@ def judge(recording: Recording, *properties: Property | Invariant, start: float 
 
     Raises:
         ValueError: No property is given.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import judge, never
+        >>> sim = Simulation()
+        >>> _ = sim.telemetry.emit("shop.placed")
+        >>> judge(sim.recording, never("shop.lost")).check()
     """
     _some(properties)
     checked = [as_property(one) for one in properties]

@@ -45,6 +45,15 @@ def always(
     Raises:
         UnknownName: There is no such event or field.
         ValueError: The event is given without any condition.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import always, judge
+        >>> sim = Simulation()
+        >>> _ = sim.telemetry.emit("shop.paid", {"amount": 12})
+        >>> (verdict,) = judge(sim.recording, always("shop.paid", amount=lambda x: x > 0))
+        >>> verdict.holds, verdict.hits
+        (True, 1)
     """
     if callable(what) and not isinstance(what, type):
         return always("**", where=what)
@@ -63,7 +72,17 @@ def never(
     where: Callable[[Record], object] | None = None,
     **fields: Any,
 ) -> Property:
-    """Return the property that an event is never emitted; arguments are those of `assert_event`."""
+    """Return the property that an event is never emitted; arguments are those of `assert_event`.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import judge, never
+        >>> sim = Simulation()
+        >>> _ = sim.telemetry.emit("shop.lost")
+        >>> (verdict,) = judge(sim.recording, never("shop.lost"))
+        >>> verdict.holds
+        False
+    """
     sought = wanted_event(name, {**(wanted or {}), **fields}, where)
     return Property(f"never {sought}", (sought,), Never)
 
@@ -85,6 +104,15 @@ def eventually(
     Raises:
         UnknownName: There is no such event or field.
         ValueError: `within` is negative or not a number.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import eventually, judge
+        >>> sim = Simulation()
+        >>> _ = sim.telemetry.emit("shop.paid")
+        >>> (verdict,) = judge(sim.recording, eventually("shop.paid", within=5))
+        >>> verdict.holds
+        True
     """
     sought = wanted_event(name, {**(wanted or {}), **fields}, where)
     return Property(
@@ -102,6 +130,16 @@ def never_after(first: Step, then: Step, /) -> Property:
 
     Raises:
         UnknownName: There is no such event or field.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import judge, never_after
+        >>> sim = Simulation()
+        >>> _ = sim.telemetry.emit("shop.closed")
+        >>> _ = sim.telemetry.emit("shop.placed")
+        >>> (verdict,) = judge(sim.recording, never_after("shop.closed", "shop.placed"))
+        >>> verdict.holds
+        False
     """
     one, other = as_step(first).wanted, as_step(then).wanted
     return Property(f"never {other} after {one}", (one, other), NeverAfter)
@@ -122,6 +160,15 @@ def leads_to(first: Step, then: Step, /, *, within: float = math.inf) -> Propert
     Raises:
         UnknownName: There is no such event or field.
         ValueError: `within` is negative or not a number.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import judge, leads_to
+        >>> sim = Simulation()
+        >>> _ = sim.telemetry.emit("shop.placed")
+        >>> (verdict,) = judge(sim.recording, leads_to("shop.placed", "shop.paid", within=5))
+        >>> verdict.holds, verdict.left_open  # the run ended before the time limit
+        (True, 1)
     """
     one, other = as_step(first).wanted, as_step(then).wanted
     return Property(
@@ -143,6 +190,14 @@ def sometimes(
 
     It proves that the sweep covers what it is meant to test, such as a fault or a rare branch. A
     single run cannot violate it. Arguments are those of `assert_event`.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import judge, sometimes
+        >>> sim = Simulation()
+        >>> (verdict,) = judge(sim.recording, sometimes("shop.late"))
+        >>> verdict.holds, verdict.hits
+        (True, 0)
     """
     sought = wanted_event(name, {**(wanted or {}), **fields}, where)
     return Property(f"sometimes {sought}", (sought,), Sometimes)

@@ -39,6 +39,16 @@ def wait_for_resource_cleanup(
 
     Raises:
         AssertionError: The wait timed out, or no resource manager has such a resource.
+
+    Examples:
+        >>> from foundation_lab import ResourceManager, Simulation
+        >>> from foundation_lab.testing import wait_for_resource_cleanup
+        >>> sim = Simulation()
+        >>> licences = ResourceManager(sim, "licences", {"cad": 2})
+        >>> process = sim.process(licences.call("cad", lambda: sim.timeout(3.0)))
+        >>> sim.run(until=1)
+        >>> wait_for_resource_cleanup(sim, "cad"), sim.now
+        (True, 3.0)
     """
     __tracebackhide__ = True
 
@@ -84,6 +94,16 @@ def wait_for_connection_pool_ready(
 
     Raises:
         AssertionError: The wait timed out, or there is no such pool.
+
+    Examples:
+        >>> from foundation_lab import ConnectionManager, Simulation
+        >>> from foundation_lab.testing import wait_for_connection_pool_ready
+        >>> sim = Simulation()
+        >>> pool = ConnectionManager(sim, "db", size=1)
+        >>> process = sim.process(pool.call(lambda: sim.timeout(3.0)))
+        >>> sim.run(until=1)
+        >>> wait_for_connection_pool_ready(sim, "db") is pool, sim.now
+        (True, 3.0)
     """
     __tracebackhide__ = True
 
@@ -124,6 +144,15 @@ def wait_for_metric_threshold(
 
     Raises:
         AssertionError: The wait timed out, or no service has such a metric.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation
+        >>> from foundation_lab.testing import wait_for_metric_threshold
+        >>> sim = Simulation()
+        >>> db = Backend(sim, "db", service_time=2.0)
+        >>> processes = [sim.process(db.request()) for _ in range(3)]
+        >>> wait_for_metric_threshold(sim, "db.waiting", 2)
+        2
     """
     __tracebackhide__ = True
     if comparison not in (">=", "<="):
@@ -188,6 +217,15 @@ def wait_for_agent_registration(
 
     Raises:
         AssertionError: The wait timed out.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.telemetry import events
+        >>> from foundation_lab.testing import wait_for_agent_registration
+        >>> sim = Simulation()
+        >>> timer = sim.call_in(2.0, lambda: sim.telemetry.emit(events.agent.Registered("ann", ())))
+        >>> wait_for_agent_registration(sim, "ann").time
+        2.0
     """
     __tracebackhide__ = True
     kinds = (events.agent.Registered, events.agent.Unregistered)
@@ -227,6 +265,15 @@ def wait_for_coordination_completion(
 
     Raises:
         AssertionError: The session failed, which ends the wait at once, or the wait timed out.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.telemetry import events
+        >>> from foundation_lab.testing import wait_for_coordination_completion
+        >>> sim = Simulation()
+        >>> _ = sim.telemetry.emit(events.coordination.Completed("vote", "yes", 1.0))
+        >>> wait_for_coordination_completion(sim, "vote").event.result
+        'yes'
     """
     __tracebackhide__ = True
     if not isinstance(session_id, str):

@@ -143,12 +143,22 @@ def lab_schedules(*, max_choices: int = 100, most: int = 7) -> SearchStrategy[Ch
     Failing examples shrink towards 0, which is first in, first out, so they deviate only where it
     matters.
 
+    Create the simulation in the test, because Hypothesis runs many examples with the same fixtures.
+
     Args:
         max_choices: Maximum number of choices; the order after them is first in, first out.
         most: The largest choice.
 
     Raises:
         MissingExtra: Hypothesis is not installed.
+
+    Examples:
+        >>> from hypothesis import given
+        >>> from foundation_lab.testing import Exploration, lab_schedules
+        >>> @given(lab_schedules())
+        ... def test_orders(schedule):
+        ...     sim = Exploration(schedule=schedule)
+        ...     sim.run()
     """
     try:
         from hypothesis import strategies as st  # noqa: PLC0415  (an extra)

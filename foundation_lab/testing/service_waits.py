@@ -33,12 +33,25 @@ def wait_for_service_ready(
 ) -> Any:
     """Wait until a service exists and is up; it can be created during the wait.
 
+    `kind` selects one of several services with the same name. Other arguments are those of
+    `wait_for`.
+
     Returns:
         The service.
 
     Raises:
         AssertionError: The wait timed out.
         ValueError: Several services have this name.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation
+        >>> from foundation_lab.testing import wait_for_service_ready
+        >>> sim = Simulation()
+        >>> db = Backend(sim, "db", service_time=2.0)
+        >>> db.kill()
+        >>> timer = sim.call_in(4.0, db.restart)
+        >>> wait_for_service_ready(sim, "db") is db, sim.now
+        (True, 4.0)
     """
     __tracebackhide__ = True
 
@@ -76,6 +89,15 @@ def wait_for_service_health(
     Raises:
         AssertionError: The wait timed out.
         ValueError: `expected` is not a health status, or several services have this name.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation
+        >>> from foundation_lab.testing import wait_for_service_health
+        >>> sim = Simulation()
+        >>> db = Backend(sim, "db", service_time=2.0)
+        >>> timer = sim.call_in(4.0, db.kill)
+        >>> wait_for_service_health(sim, "db", "unhealthy") is db, sim.now
+        (True, 4.0)
     """
     __tracebackhide__ = True
     health = _health(expected)
@@ -117,6 +139,16 @@ def wait_for_health_improvement(
         AssertionError: The wait timed out.
         ValueError: The earlier health was the best already, or there is no such service, or
             several.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation
+        >>> from foundation_lab.testing import wait_for_health_improvement
+        >>> sim = Simulation()
+        >>> db = Backend(sim, "db", service_time=2.0)
+        >>> db.kill()
+        >>> timer = sim.call_in(4.0, db.restart)
+        >>> wait_for_health_improvement(sim, "db") is db, sim.now
+        (True, 4.0)
     """
     __tracebackhide__ = True
     service = require_service(sim, name, kind)
@@ -165,6 +197,15 @@ def wait_for_process_restart(
         AssertionError: The wait timed out.
         UnknownName: There is no such service.
         ValueError: Several services have this name.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation, Supervisor
+        >>> from foundation_lab.testing import wait_for_process_restart
+        >>> sim = Simulation()
+        >>> db = Backend(sim, "db", service_time=2.0)
+        >>> root = Supervisor(sim, "root", [db], restart_delay=3.0)
+        >>> wait_for_process_restart(sim, "db", block=db.kill) is db, sim.now
+        (True, 3.0)
     """
     __tracebackhide__ = True
     service = require_service(sim, name, kind)

@@ -62,6 +62,16 @@ def step(
     Raises:
         UnknownName: There is no such event or field.
         ValueError: `within` is negative or not a number.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import assert_sequence, step
+        >>> sim = Simulation()
+        >>> with assert_sequence(sim, ["shop.placed", step("shop.paid", within=2)]) as paid:
+        ...     _ = sim.telemetry.emit("shop.placed")
+        ...     timer = sim.call_in(2.0, lambda: sim.telemetry.emit("shop.paid"))
+        >>> paid.time
+        2.0
     """
     sought = wanted_event(name, {**(wanted or {}), **fields}, where)
     return SequenceStep(sought, require_seconds(within))

@@ -22,8 +22,22 @@ class Sweep:
     Call `add` after each run and `check` at the end. A sweep fails if a run violates a property, or
     if no run hits a property made by `sometimes`.
 
+    A sweep without any run fails, too.
+
     Args:
         name: The name of the test.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import Sweep, judge, sometimes
+        >>> sweep = Sweep("orders")
+        >>> for seed in range(4):
+        ...     sim = Simulation(seed)
+        ...     _ = sim.telemetry.emit("shop.late" if seed == 2 else "shop.paid")
+        ...     sweep.add(seed, judge(sim.recording, sometimes("shop.late")))
+        >>> sweep.check()
+        >>> sweep.lines()
+        ['sometimes shop.late(): checked in 1 of 4 runs']
     """
 
     def __init__(self, name: str = "the sweep") -> None:

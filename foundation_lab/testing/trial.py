@@ -23,11 +23,19 @@ HOW = "write SEED[:SCHEDULE[:VARIANT]][~JITTER], such as 17, 17:pct or 17:shuffl
 class Trial(NamedTuple):
     """One way to run a test.
 
+    Its text is the argument of ``--lab-replay``: ``SEED[:SCHEDULE[:VARIANT]][~JITTER]``.
+
     Attributes:
         seed: The seed of every random stream.
         schedule: The order at one instant: ``fifo``, ``shuffle`` or ``pct``.
         variant: Selects another schedule for the same seed.
         jitter: Maximum change of each delay, as a fraction.
+
+    Examples:
+        >>> from foundation_lab.testing import Trial
+        >>> trial = Trial.parse("17:pct")
+        >>> trial.seed, trial.schedule
+        (17, 'pct')
     """
 
     seed: int = 0

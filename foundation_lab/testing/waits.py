@@ -59,6 +59,15 @@ def wait_for(
 
     Raises:
         AssertionError: The wait timed out.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import wait_for
+        >>> sim = Simulation()
+        >>> answers = []
+        >>> timer = sim.call_in(1.5, lambda: answers.append("ready"))
+        >>> wait_for(sim, lambda: answers), sim.now
+        (['ready'], 1.5)
     """
     __tracebackhide__ = True
     wait = Wait(
@@ -88,6 +97,16 @@ def assert_condition(
 
     Raises:
         AssertionError: The predicate did not become true in time.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.testing import assert_condition
+        >>> sim = Simulation()
+        >>> answers = []
+        >>> with assert_condition(sim, lambda: answers) as answered:
+        ...     timer = sim.call_in(1.5, lambda: answers.append("ready"))
+        >>> answered.value
+        ['ready']
     """
     __tracebackhide__ = True
     words = what or describe_wanted(predicate)

@@ -195,7 +195,8 @@ class Watchdog:
         """Decide whether a part must end, or must yield because it makes no progress."""
         now, computed = _now(), time.process_time()
         most = part.at_most
-        if self._instant != part.virtual or (blocked := self._blocked_thread()) is None:
+        is_new = not part.computed  # reading it earlier would cost every test four system calls
+        if is_new or self._instant != part.virtual or (blocked := self._blocked_thread()) is None:
             part.reset_progress(now, computed, self._instant)
         elif computed - part.computed < IDLE * (now - part.since):
             still = now - part.since
@@ -315,7 +316,7 @@ class _Part:
         self.is_blocked = False
         self.interrupts = 0
         self.began = _now()
-        self.reset_progress(self.began, time.process_time(), virtual)
+        self.reset_progress(self.began, 0.0, virtual)
 
     @property
     def may_end(self) -> bool:

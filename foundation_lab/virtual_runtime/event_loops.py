@@ -126,10 +126,11 @@ def _current_loop(sim: Simulation) -> Iterator[None]:
         return {}
 
     def leave() -> None:
-        loop = state().get("_loop")
+        now = state()
+        loop = now.get("_loop")
         if isinstance(loop, VirtualLoop) and loop.apart:
             poller.current_loop = loop
-            state().update(before)
+            now.update(before)
 
     poller, before = poller_of(sim), {"_loop": None, "_set_called": False, **state()}
     if poller.current_loop is not None:

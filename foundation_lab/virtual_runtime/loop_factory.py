@@ -15,8 +15,39 @@ class LoopFactory:
 
     It fits wherever a loop factory is expected: ``asyncio.Runner(loop_factory=LoopFactory())``,
     ``anyio.run(main, backend_options={"loop_factory": LoopFactory()})``, the hook
-    ``pytest_asyncio_loop_factories``. For an existing simulation pass its method
-    `Simulation.event_loop`.
+    ``pytest_asyncio_loop_factories``, which returns ``{"virtual": LoopFactory()}``. For an existing
+    simulation pass its method `Simulation.event_loop`.
+
+    All virtual loops follow these rules:
+
+    - Calls for the same time run in the order of scheduling. A call for the past runs now, one for
+      infinity never. A cancelled timer neither advances the clock nor keeps a run alive.
+    - A process starts before other entries of its instant; a task starts in its turn.
+    - Tasks, and futures of events and executors, are numbered and hashed by their number. Plain
+      futures and tasks of your own task factory are not. Unnamed tasks are ``Task-1`` and so on in
+      each loop.
+    - `asyncio.as_completed` starts coroutines in the order of its arguments, unless its name was
+      imported before.
+    - Callbacks and functions in `asyncio.to_thread` have the context of the task that scheduled
+      them. After ``sim.do`` and ``sim.call``, the last event of the call causes the caller's next
+      one.
+    - A plain ``yield coroutine()`` is cancelled by an interrupt without waiting; ``yield task`` is
+      not cancelled. A process whose task has just ended gets the result first, and the interrupt at
+      its next wait.
+    - A task that returns a connection or token passes it to the task that started it.
+    - At the end, tasks are cancelled and asynchronous generators closed in the order of their
+      start.
+    - Exceptions that no task awaits raise `TaskFailed`, or become a note on the exception of the
+      main coroutine. ``sim.run`` and ``sim.check_invariants`` raise those reported so far. Your own
+      exception handler turns that off.
+    - A task that a finalizer starts cannot fail the run, and is not run when schedules are
+      explored.
+    - Real threads may use ``call_soon_threadsafe``, at times that are not reproducible. The clock
+      waits only for the loop's executor, but a running thread prevents a `DeadlockError`.
+    - A busy wait is 100,000 clock readings in one callback (option `reads_at_once`), or a million
+      callbacks at one instant (`callbacks_at_once`). The option `read_cost` makes each reading of
+      ``loop.time()`` later than the last.
+    - Debug mode does not report slow callbacks.
 
     Args:
         seed: The seed of each simulation.
@@ -24,6 +55,15 @@ class LoopFactory:
 
     Attributes:
         sim: The simulation of the latest loop.
+
+    Examples:
+        >>> import asyncio
+        >>> from foundation_lab import LoopFactory
+        >>> factory = LoopFactory()
+        >>> with asyncio.Runner(loop_factory=factory) as runner:
+        ...     runner.run(asyncio.sleep(3600))
+        >>> factory.sim.now
+        3600.0
     """
 
     def __init__(self, seed: int = 0, **options: Any) -> None:

@@ -38,14 +38,14 @@ _real_poll: Final[Any] = getattr(select, "poll", None)
 
 @contextmanager
 def system_waits(sim: Simulation, block: Callable[[Any], object]) -> Iterator[Waits]:
-    """Run the simulation during waits for the operating system in the block.
+    """Let the `cooperative` functions run the simulation while they wait, during the block.
 
     Args:
         sim: The simulation.
         block: Blocks the caller until an event.
     """
     waits = Waits(sim, block)
-    with replaced([(Waits, "active", waits), *_patches()]):
+    with replaced([(Waits, "active", waits)]):
         try:
             yield waits
         finally:
@@ -58,10 +58,12 @@ class Waits:
 
     Attributes:
         active: The instance of the present block.
+        is_patched: Whether the functions that wait for files and processes are replaced.
         children: A watch for each process that the block has started.
     """
 
     active: ClassVar[Waits | None] = None
+    is_patched: ClassVar[bool] = False
 
     def __init__(self, sim: Simulation, block: Callable[[Any], object]) -> None:
         self.sim = sim
@@ -205,7 +207,8 @@ def _is_in_a_thread() -> bool:
     return VirtualLock.scheduler is not None and VirtualLock.scheduler.running_body is not None
 
 
-def _patches() -> Iterator[Patch]:
+def file_patches() -> Iterator[Patch]:
+    """Yield the replacements of the functions that wait for files."""
     yield cooperative(select, "select", _select)
     for name in ("SelectSelector", "PollSelector", "EpollSelector", "KqueueSelector"):
         if hasattr(selectors, name):

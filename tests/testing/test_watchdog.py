@@ -58,8 +58,8 @@ def test_afterwards():
 
 
 def compute(seconds: float) -> None:
-    end = time.process_time() + seconds
-    while time.process_time() < end:
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
         pass
 
 

@@ -40,6 +40,14 @@ class Inline:
 
     A `ThreadPoolExecutor` passed for a call is ignored. Any other executor, such as a process pool,
     is used, and the clock waits for it.
+
+    Examples:
+        >>> import asyncio
+        >>> from foundation_lab import Inline, Simulation
+        >>> sim = Simulation()
+        >>> loop = sim.event_loop(executor=Inline(cost=0.25))
+        >>> sim.run_async(asyncio.to_thread(sum, [1, 2, 3])), sim.now
+        (6, 0.25)
     """
 
     def __init__(self, cost: float | Callable[[], float] = 0.0) -> None:
@@ -81,6 +89,14 @@ class Workers:
 
     Args:
         max_workers: Maximum number of threads; see `ThreadPoolExecutor`.
+
+    Examples:
+        >>> import asyncio
+        >>> from foundation_lab import Simulation, Workers
+        >>> sim = Simulation()
+        >>> loop = sim.event_loop(executor=Workers())
+        >>> sim.run_async(asyncio.to_thread(sum, [1, 2, 3])), sim.now
+        (6, 0.0)
     """
 
     def __init__(self, max_workers: int | None = None) -> None:

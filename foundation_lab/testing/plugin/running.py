@@ -27,6 +27,7 @@ If this test passes without --lab-virtual, it may depend on one of these:
   - computing and waiting for other processes take no virtual time
   - threads change only where one waits, and not while it waits in C code
   - file times, and clocks of C code and of other processes, are real
+  - servers of asyncio that are not on localhost are in memory, and have no file descriptors
 For exact times, without a microsecond for each reading of the clock: --lab-read-cost=0"""
 
 ENDED_THREADS = (
