@@ -5,236 +5,126 @@ from __future__ import annotations
 import ast
 import gc
 import math
-from contextlib import contextmanager
-from pathlib import Path
+from textwrap import shorten
 from typing import TYPE_CHECKING
 
-import msgspec
-
-from foundation_lab.sleep_audit.classification import Verdict, classify
-from foundation_lab.sleep_audit.context import gather, statement_of
-from foundation_lab.sleep_audit.costs import Cost, cost
-from foundation_lab.sleep_audit.finding import Audit, Finding, Problem, Purpose, rounded
+from foundation_lab.sleep_audit.costs import cost
+from foundation_lab.sleep_audit.durations import exactly
+from foundation_lab.sleep_audit.finding import Audit, Finding, Problem, rounded
 from foundation_lab.sleep_audit.project import Project
+from foundation_lab.sleep_audit.purposes import classify
 from foundation_lab.sleep_audit.replacements import replacement
-from foundation_lab.sleep_audit.scopes import FUNCTIONS
-from foundation_lab.sleep_audit.source_files import WHOLE_FILE, Text, allowances, python_files, read
+from foundation_lab.sleep_audit.sites import SLEEPERS
+from foundation_lab.sleep_audit.source_files import allowances, lines_that_allow, read_all
 from foundation_lab.sleep_audit.wrappers import find_places
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable
+    from pathlib import Path
 
-    from foundation_lab.sleep_audit.source_files import Allowance
+    from foundation_lab.sleep_audit.purposes import Verdict
     from foundation_lab.sleep_audit.wrappers import Place, Wrapper
+
+_UNUSED = "this comment allows no sleep: there is none here"
+_NO_REASON = "this comment gives no reason, so it allows nothing: '# lab: allow-sleep <reason>'"
 
 
 def audit(paths: Iterable[str | Path]) -> Audit:
-    """Find the sleeps in Python files, without importing or running them.
-
-    Args:
-        paths: Files and folders.
-
-    Returns:
-        The findings and problems, sorted by file and line.
+    """Find the sleeps in files and folders of Python code, without importing or running it.
 
     Raises:
         FileNotFoundError: A path does not exist.
     """
-    given = [Path(path) for path in paths]
-    for path in given:
-        if not path.exists():
-            raise FileNotFoundError(f"{path}: no such file or folder")
-    sources, problems = _sources(python_files(given))
-    with _without_collector():
-        return _Audit(sources, problems).result()
-
-
-def audit_text(text: str, name: str = "test_it.py") -> Audit:
-    """Find the sleeps in source code, as if it were in a file with this name."""
-    return _Audit([Text(name, text)], []).result()
-
-
-@contextmanager
-def _without_collector() -> Iterator[None]:
-    """Disable garbage collection, which would traverse millions of syntax nodes repeatedly."""
-    enabled = gc.isenabled()
-    gc.disable()
+    collects = gc.isenabled()
+    gc.disable()  # it would traverse millions of syntax nodes repeatedly
     try:
-        yield
+        return _audit(*read_all(paths))
     finally:
-        if enabled:
+        if collects:
             gc.enable()
 
 
-def _sources(files: list[Path]) -> tuple[list[Text], list[Problem]]:
-    sources, problems = [], []
-    for file in files:
-        name = file.as_posix().encode("utf-8", "backslashreplace").decode()
+def audit_text(text: str, name: str = "test_it.py") -> Audit:
+    r"""Find the sleeps in source code, as if it were in a file with this name.
+
+    Examples:
+        >>> (found,) = audit_text("import time\nwhile not ready(): time.sleep(0.1)").findings
+        >>> found.seconds, str(found.purpose)
+        (0.1, 'polling')
+    """
+    return _audit({name: text}, [])
+
+
+def _audit(texts: dict[str, str], unreadable: list[Problem]) -> Audit:
+    project = Project(texts, SLEEPERS)
+    places = find_places(project)
+    wrappers: dict[ast.AST, Wrapper] = {p.wrapper.function: p.wrapper for p in places if p.wrapper}
+    comments = {path: allowances(texts[path]) for path in texts if path not in project.problems}
+    findings, used = [], set()
+    for place in places:
+        path, here = place.module.path, comments[place.module.path]
+        comment = next((here[line] for line in lines_that_allow(place) if line in here), None)
+        used.add((path, comment))
+        allowed = comment.reason if comment and comment.reason else None
         try:
-            sources.append(Text(name, read(file)))
-        except (ValueError, OSError) as error:
-            problems.append(Problem(name, 0, f"not audited: {error}"))
-    return sources, problems
-
-
-class _Audit:
-    def __init__(self, sources: list[Text], problems: list[Problem]) -> None:
-        self._project = Project(sources)
-        self._problems = problems
-        self._files = len(sources) + len(problems)
-        self._verdicts: dict[ast.AST, Verdict] = {}
-
-    def result(self) -> Audit:
-        places = find_places(self._project)
-        called: dict[ast.AST, Wrapper] = {
-            place.wrapper.function: place.wrapper for place in places if place.wrapper is not None
-        }
-        findings = [self._finding(place, called) for place in places]
-        findings, comments = self._allow(places, findings)
-        errors = [
-            Problem(path, getattr(error, "lineno", 0) or 0, f"not audited: {_reason(error)}")
-            for path, error in self._project.errors.items()
-        ]
-        return Audit(
-            self._files,
-            tuple(sorted(findings, key=lambda f: (f.file, f.line, f.column, f.kind, f.call))),
-            tuple(sorted([*self._problems, *errors, *comments])),
-        )
-
-    def _finding(self, place: Place, called: dict[ast.AST, Wrapper]) -> Finding:
-        spent = cost(place, self._project)
-        context = gather(place, spent.each)
-        verdict = classify(context, self._verdict_on(place.wrapper))
-        evidence = verdict.evidence
-        wrapper = called.get(place.function) if place.function is not None else None
-        is_counted_there = wrapper is not None and wrapper.calls > 0
-        if is_counted_there and wrapper is not None:
-            plural = "call" if wrapper.calls == 1 else "calls"
-            evidence = (
-                *evidence,
-                f"its seconds are counted at {wrapper.calls} {plural} of {wrapper.name}",
-            )
-            spent = Cost(spent.each, spent.times, spent.total._replace(low=0.0, high=0.0))
-        node = place.site.node
-        return Finding(
-            file=place.module.path,
-            line=node.lineno,
-            column=node.col_offset + 1,
-            test=place.module.tree.qualified(place.function or node),
-            kind=place.site.kind,
-            call=_code(node),
-            via=None if place.wrapper is None else place.wrapper.where(),
-            seconds=_exact(spent.each.exact),
-            at_least=rounded(spent.each.low),
-            times=None if spent.times.exact is None else int(spent.times.exact),
-            total=_exact(spent.total.exact),
-            total_at_least=rounded(spent.total.low),
-            purpose=verdict.purpose,
-            confidence=verdict.confidence,
-            evidence=evidence,
-            replacement=replacement(context, verdict.purpose),
-        )
-
-    def _verdict_on(self, wrapper: Wrapper | None) -> Verdict | None:
-        """Return the verdict on a wrapper: that on the first sleep in it."""
-        if wrapper is None:
-            return None
-        known = self._verdicts.get(wrapper.function)
-        if known is None:
-            self._verdicts[wrapper.function] = _NOTHING  # wrappers may call each other
-            first = wrapper.places[0]
-            context = gather(first, cost(first, self._project).each)
-            known = classify(context, self._verdict_on(first.wrapper))
-            self._verdicts[wrapper.function] = known
-        return known
-
-    def _allow(
-        self, places: list[Place], findings: list[Finding]
-    ) -> tuple[list[Finding], list[Problem]]:
-        """Mark the findings that a comment allows; return a problem for each useless comment."""
-        comments = {path: allowances(s.text) for path, s in self._project.sources.items()}
-        used: set[tuple[str, int]] = set()
-        kept = []
-        for place, finding in zip(places, findings, strict=True):
-            here = comments[finding.file]
-            lines = (*_lines(place), WHOLE_FILE) if here else ()
-            allowance = next((here[n] for n in lines if n in here), None)
-            if allowance is not None:
-                used.add((finding.file, allowance.line))
-                if allowance.reason:
-                    finding = _with_reason(finding, allowance)  # noqa: PLW2901
-            kept.append(finding)
-        problems = [
-            Problem(path, each.line, _problem_text(each, is_used=(path, each.line) in used))
-            for path, found in comments.items()
-            for each in found.values()
-            if path not in self._project.errors
-            and (not each.reason or (path, each.line) not in used)
-        ]
-        return kept, problems
-
-
-def _problem_text(allowance: Allowance, *, is_used: bool) -> str:
-    if allowance.reason and not is_used:
-        return "this comment allows no sleep: there is none here"
-    return "this comment gives no reason, so it allows nothing: '# lab: allow-sleep <reason>'"
-
-
-def _with_reason(finding: Finding, allowance: Allowance) -> Finding:
-    return msgspec.structs.replace(finding, allowed=allowance.reason)
-
-
-def _lines(place: Place) -> list[int]:
-    """Return the lines where a comment allows this sleep: its statement and function heads."""
-    node = place.site.node
-    if place.site.kind == "fixture" and place.function is not None:
-        return [node.lineno, *_head_lines(place.function)]
-    statement = statement_of(place)
-    end = statement.end_lineno or statement.lineno
-    if isinstance(statement, ast.While | ast.For | ast.With | ast.If | ast.Try):
-        end = max(node.lineno, statement.body[0].lineno - 1)
-    own = [
-        *range(node.lineno, (node.end_lineno or node.lineno) + 1),
-        *range(statement.lineno, end + 1),
+            findings.append(_finding(place, project, wrappers.get(place.scope), allowed))
+        except RecursionError:
+            project.problems[path] = Problem(path, place.site.node.lineno, "nested too deeply")
+    problems = [
+        Problem(path, each.line, _UNUSED if each.reason else _NO_REASON)
+        for path, found in comments.items()
+        for each in found.values()
+        if not each.reason or (path, each) not in used
     ]
-    heads = [
-        line
-        for above in place.module.tree.above(node)
-        if isinstance(above, FUNCTIONS)
-        for line in _head_lines(above)
-    ]
-    return [*dict.fromkeys([*own, *heads])]
+    return Audit(
+        len(texts) + len(unreadable),
+        tuple(sorted(findings, key=lambda f: (f.file, f.line, f.column, f.kind, f.call))),
+        tuple(sorted([*unreadable, *project.problems.values(), *problems])),
+    )
 
 
-def _head_lines(function: ast.AST) -> list[int]:
-    if not isinstance(function, FUNCTIONS):
-        return []
-    first = min([function.lineno, *(each.lineno for each in function.decorator_list)])
-    return list(range(first, max(function.body[0].lineno, function.lineno + 1)))
-
-
-def _code(node: ast.AST) -> str:
-    if isinstance(node, ast.While):
-        text = (
-            f"while {ast.unparse(node.test)}: {'; '.join(ast.unparse(each) for each in node.body)}"
+def _finding(
+    place: Place, project: Project, around: Wrapper | None, allowed: str | None
+) -> Finding:
+    """Return the finding of a sleep; `around` is the wrapper that contains it, if that is used."""
+    each, times, total = cost(place, project)
+    purpose, confidence, evidence = _verdict(place, project, ())
+    if around is not None:
+        calls = f"{around.calls} call{'s' * (around.calls != 1)}"
+        evidence, total = (
+            (*evidence, f"its seconds are counted at {calls} of {around.name}"),
+            exactly(0.0),
         )
-    else:
-        text = ast.unparse(node)
-    line = " ".join(text.split())
-    return line if len(line) <= _MAX_LENGTH else line[: _MAX_LENGTH - 1] + "…"
+    node, via = place.site.node, place.wrapper
+    code = node.arg if isinstance(node, ast.arg) else ast.unparse(node)
+    return Finding(
+        file=place.module.path,
+        line=node.lineno,
+        column=node.col_offset + 1,
+        test=place.module.qualified(node),
+        kind=place.site.kind,
+        call=shorten(code, 160, placeholder="…"),
+        via=via and f"{via.name} ({via.module.path}:{via.function.lineno})",
+        seconds=_finite(each.exact),
+        at_least=rounded(each.low),
+        times=None if _finite(times.exact) is None else int(times.low),
+        total=_finite(total.exact),
+        total_at_least=rounded(total.low),
+        purpose=purpose,
+        confidence=confidence,
+        evidence=evidence,
+        replacement=replacement(place, each, purpose),
+        allowed=allowed,
+    )
 
 
-def _exact(seconds: float | None) -> float | None:
-    return None if seconds is None or math.isinf(seconds) else rounded(seconds)
+def _verdict(place: Place, project: Project, callers: tuple[Wrapper, ...]) -> Verdict:
+    """Return the verdict on a sleep; a wrapper contributes that on the first sleep in it."""
+    wrapper, inherited = place.wrapper, None
+    if wrapper is not None and wrapper not in callers:
+        inherited = _verdict(wrapper.places[0], project, (*callers, wrapper))
+    return classify(place, cost(place, project).each, inherited)
 
 
-def _reason(error: BaseException) -> str:
-    if isinstance(error, SyntaxError):
-        return f"not valid Python: {error.msg}"
-    if isinstance(error, RecursionError | MemoryError):
-        return "nested too deeply"
-    return str(error)
-
-
-_NOTHING = Verdict(Purpose.UNKNOWN, 0.0, ())
-_MAX_LENGTH = 160
+def _finite(number: float | None) -> float | None:
+    return None if number is None or math.isinf(number) else rounded(number)

@@ -21,7 +21,7 @@ class Replacement(msgspec.Struct, frozen=True):
 
     Attributes:
         advice: One sentence of advice.
-        code: Example code with the names of the finding.
+        code: Code that runs in place of the statement with the sleep.
     """
 
     advice: str
@@ -152,7 +152,7 @@ def sums(findings: Iterable[Finding], key: Callable[[Finding], str]) -> list[Sum
 
 def rounded(seconds: float) -> float:
     """Return seconds without floating-point noise."""
-    return round(seconds, 9)
+    return round(float(seconds), 9)
 
 
 def _row(each: Sum) -> dict[str, object]:

@@ -1,51 +1,31 @@
-"""Automatic fixes: rewrites of sleeps that cannot change what a test checks.
-
-- *An unreachable sleep*, after a ``return``, ``raise``, ``break`` or ``continue`` of the same
-  block, is removed.
-- *A sleep as the last statement of a test* is removed if the test is synchronous, starts nothing
-  and takes no fixtures, and neither its class nor its module has a teardown: there is nothing left
-  to check, and no other code that could use the time.
-- ``time.sleep(0)`` in such a test is removed: there are no other threads that it could let run.
-- ``select.select([], [], [], t)`` and ``threading.Event().wait(t)`` of a new event become
-  ``time.sleep(t)``: the same pause, more readable and known to virtual time.
-
-All other sleeps need a decision: whether ``asyncio.sleep(0.1)`` waits for a task or simulates work
-cannot be derived with certainty.
-"""
+"""Automatic fixes: rewrites of sleeps that cannot change what a test checks; see `changes`."""
 
 from __future__ import annotations
 
 import ast
 import difflib
 import os
+import re
 import shutil
 import tempfile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from foundation_lab.errors import MissingExtra
-from foundation_lab.sleep_audit.context import statement_of
-from foundation_lab.sleep_audit.project import Project, parameter_names
-from foundation_lab.sleep_audit.scopes import FUNCTIONS
-from foundation_lab.sleep_audit.source_files import Text, allowances, python_files, read
+from foundation_lab.sleep_audit.module import argument, fixture_option, last_name, parameters
+from foundation_lab.sleep_audit.project import Project
+from foundation_lab.sleep_audit.sites import SLEEPERS
+from foundation_lab.sleep_audit.source_files import allowances, lines_that_allow, read_all
 from foundation_lab.sleep_audit.wrappers import find_places
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from foundation_lab.sleep_audit.scopes import Function
     from foundation_lab.sleep_audit.wrappers import Place
 
 
 class Fix(NamedTuple):
-    """The rewrite of one statement.
-
-    Attributes:
-        line: The first line of the statement.
-        duration: The argument of the ``time.sleep`` that replaces the statement; ``None`` if the
-            statement is removed.
-        why: Why the rewrite is safe.
-    """
+    """The rewrite of a line to ``time.sleep(duration)``, or its removal, and why that is safe."""
 
     line: int
     duration: str | None
@@ -92,133 +72,76 @@ class Change(NamedTuple):
 def changes(paths: Iterable[str | Path]) -> list[Change]:
     """Return the safe fixes of all files, without writing them.
 
+    - An unreachable sleep is removed.
+    - ``time.sleep(0)``, and a ``time.sleep`` that is the last statement, are removed from a test
+      that is synchronous, starts nothing, and has no fixtures and no teardown. Automatic fixtures
+      in a ``conftest.py`` are not considered.
+    - ``select.select([], [], [], t)`` and ``threading.Event().wait(t)`` become ``time.sleep(t)``.
+
     Raises:
         FileNotFoundError: A path does not exist.
         MissingExtra: libcst is not installed.
     """
-    _require_libcst()
-    given = [Path(path) for path in paths]
-    for path in given:
-        if not path.exists():
-            raise FileNotFoundError(f"{path}: no such file or folder")
-    files, sources = {}, []
-    for path in python_files(given):
-        try:
-            sources.append(Text(path.as_posix(), read(path)))
-        except (ValueError, OSError):
-            continue  # reported by the audit
-        files[path.as_posix()] = path
-    project = Project(sources)
+    try:
+        import libcst  # noqa: F401, PLC0415
+    except ImportError as error:
+        raise MissingExtra.of("libcst", "fix") from error
+    project = Project(read_all(paths)[0], SLEEPERS)
+    allowed = {path: allowances(text) for path, text in project.texts.items()}
     fixes: dict[str, list[Fix]] = {}
     for place in find_places(project):
-        fix = None if _is_allowed(place) else fix_of(place)
-        if fix is not None:
-            fixes.setdefault(place.module.path, []).append(fix)
-    return [_change(files[name], found) for name, found in sorted(fixes.items())]
+        path = place.module.path
+        if allowed[path].keys().isdisjoint(lines_that_allow(place)) and (
+            fix := _fix(place, project)
+        ):
+            fixes.setdefault(path, []).append(fix)
+    return [_change(Path(path), found) for path, found in sorted(fixes.items())]
 
 
-def fix_of(place: Place) -> Fix | None:  # noqa: PLR0911  (one return a rule)
-    """Return the safe fix of a sleep, or ``None``."""
-    statement = statement_of(place)
-    if not _is_only_the_sleep(place, statement):
+def _fix(place: Place, project: Project) -> Fix | None:
+    module, (node, kind, duration, _), statement = place.module, place.site, place.statement
+    lines = module.lines[statement.lineno - 1 : statement.end_lineno]
+    shares_line = ";" in "".join(lines) or lines[0][: statement.col_offset].strip()
+    if shares_line or not isinstance(statement, ast.Expr) or statement.value is not node:
         return None
-    if place.site.kind in ("sleep", "select", "wait") and _is_unreachable(place, statement):
+    called, (before, after) = project.origin(module, vars(node)["func"]), place.neighbours()
+    if kind != "wrapper" and any(isinstance(each, _JUMPS) for each in before):
         return Fix(statement.lineno, None, "it is unreachable")
-    node = place.site.node
-    if _is_time_sleep(place):
-        if not _is_alone(place):
-            return None
-        if place.module.folding.fold(_duration(place)).exact == 0:
+    if called == "time.sleep" and _is_alone(place):
+        if getattr(duration, "value", None) == 0:
             return Fix(statement.lineno, None, "it lets other threads run, and there are none")
-        if isinstance(place.function, FUNCTIONS) and place.function.body[-1] is statement:
+        if not after and module.parents[statement] is place.scope:
             return Fix(statement.lineno, None, "nothing is checked after it")
-    elif place.site.kind == "select" or (
-        place.site.kind == "wait"
-        and isinstance(node, ast.Call)
-        and isinstance(node.func, ast.Attribute)
-        and isinstance(node.func.value, ast.Call)
-        and place.module.tree.dotted(node.func.value) == "threading.Event()"
-    ):
-        return Fix(statement.lineno, ast.unparse(_duration(place)), "it is the same pause")
+    is_new = isinstance(getattr(vars(node)["func"], "value", None), ast.Call)
+    is_pause = called == "select.select" or (called == "threading.Event().wait" and is_new)
+    if is_pause and isinstance(duration, ast.expr):
+        return Fix(statement.lineno, ast.unparse(duration), "it is the same pause")
     return None
-
-
-def _duration(place: Place) -> ast.expr:
-    duration = place.site.duration
-    return duration if isinstance(duration, ast.expr) else ast.Constant(duration)
-
-
-def _is_only_the_sleep(place: Place, statement: ast.stmt) -> bool:
-    """Return whether the statement consists of the sleep, on lines of its own."""
-    if not isinstance(statement, ast.Expr) or statement.value is not place.site.node:
-        return False
-    lines = place.module.lines[statement.lineno - 1 : statement.end_lineno]
-    return ";" not in "".join(lines) and not lines[0][: statement.col_offset].strip()
-
-
-def _is_time_sleep(place: Place) -> bool:
-    node = place.site.node
-    return isinstance(node, ast.Call) and place.module.tree.dotted(node.func) == "time.sleep"
-
-
-def _is_unreachable(place: Place, statement: ast.stmt) -> bool:
-    block = getattr(place.module.tree.parents.get(statement), "body", [])
-    if statement not in block:
-        return False
-    before = block[: block.index(statement)]
-    return any(isinstance(e, ast.Return | ast.Raise | ast.Break | ast.Continue) for e in before)
 
 
 def _is_alone(place: Place) -> bool:
     """Return whether a sleep is in a synchronous test without concurrent code or teardown."""
-    function = place.function
-    if not isinstance(function, ast.FunctionDef) or not place.module.is_test(function):
+    module, test = place.module, place.scope
+    if not isinstance(test, ast.FunctionDef) or not module.is_test(test):
         return False
-    given = set(parameter_names(function)) - {"self"} - _parametrized_names(function)
-    if given or function.args.vararg or function.args.kwarg:
-        return False
-    owner = place.module.tree.class_around(function)
-    if owner is not None:
-        # A base class may have a setup or teardown.
-        methods = {each.name for each in owner.body if isinstance(each, FUNCTIONS)}
-        if methods & _AROUND_TESTS or [b for b in owner.bases if ast.unparse(b) != "object"]:
-            return False
-    words = {
-        each.attr if isinstance(each, ast.Attribute) else each.id
-        for each in ast.walk(function)
-        if isinstance(each, ast.Attribute | ast.Name)
-    }
-    marks = " ".join(ast.unparse(each) for each in function.decorator_list)
-    return (
-        words.isdisjoint(_STARTING)
-        and "usefixtures" not in marks
-        and not _has_autouse_fixture(place)
+    marks = [each for each in test.decorator_list if isinstance(each, ast.Call)]
+    listed = [argument(m, 0, "argnames") or m for m in marks if last_name(m.func) == "parametrize"]
+    known = {"self", *(name for each in listed for name in re.findall(r"\w+", ast.unparse(each)))}
+    owner = module.class_around(test)
+    functions = [*module.all(ast.FunctionDef), *module.all(ast.AsyncFunctionDef)]
+    return not (
+        {each.arg for each in parameters(test)} - known
+        or test.args.vararg
+        or test.args.kwarg
+        or (owner and [base for base in owner.bases if last_name(base) != "object"])
+        or any(
+            _AROUND_TESTS.match(name)
+            for scope in module.above(test)
+            for name in module.names[scope]
+        )
+        or any(last_name(each) in _STARTING for each in ast.walk(test))
+        or any(fixture_option(each, "autouse", default=False) for each in functions)
     )
-
-
-def _has_autouse_fixture(place: Place) -> bool:
-    return any(
-        place.module.fixture_name(each) and place.module.option(each, "autouse") is not None
-        for each in place.module.tree.functions
-    )
-
-
-def _parametrized_names(function: Function) -> set[str]:
-    names: set[str] = set()
-    for decorator in function.decorator_list:
-        if isinstance(decorator, ast.Call) and ast.unparse(decorator.func).endswith("parametrize"):
-            first = decorator.args[0] if decorator.args else None
-            if isinstance(first, ast.Constant) and isinstance(first.value, str):
-                names |= {name.strip() for name in first.value.split(",")}
-            elif isinstance(first, ast.Tuple | ast.List):
-                names |= {str(e.value) for e in first.elts if isinstance(e, ast.Constant)}
-    return names
-
-
-def _is_allowed(place: Place) -> bool:
-    statement = statement_of(place)
-    here = allowances(place.module.text)
-    return any(n in here for n in range(statement.lineno, (statement.end_lineno or 0) + 1))
 
 
 def _change(path: Path, fixes: list[Fix]) -> Change:
@@ -260,15 +183,10 @@ def _rewriter(fixes: tuple[Fix, ...]) -> Any:
             sleep = libcst.parse_expression(f"time.sleep({fix.duration})")
             return updated_node.with_changes(body=[libcst.Expr(sleep)])
 
-        def leave_IndentedBlock(  # noqa: N802  (libcst's name)
-            self, original_node: libcst.IndentedBlock, updated_node: libcst.IndentedBlock
-        ) -> Any:
-            return _with_comments_restored(original_node, updated_node, gone)
-
-        def leave_Module(  # noqa: N802  (libcst's name)
-            self, original_node: libcst.Module, updated_node: libcst.Module
-        ) -> Any:
-            return _with_comments_restored(original_node, updated_node, gone)
+        def on_leave(self, original_node: Any, updated_node: Any) -> Any:
+            node = super().on_leave(original_node, updated_node)
+            is_block = isinstance(original_node, libcst.IndentedBlock | libcst.Module)
+            return _with_comments_restored(original_node, node, gone) if is_block else node
 
     return Rewriter()
 
@@ -302,23 +220,14 @@ def _with_import_of_time(module: Any) -> Any:
     return AddImportsVisitor(context).transform_module(module)
 
 
-def _require_libcst() -> None:
-    try:
-        import libcst  # noqa: F401, PLC0415
-    except ImportError as error:
-        raise MissingExtra.of("libcst", "fix") from error
-
-
-_AROUND_TESTS = {
-    "setUp", "tearDown", "setUpClass", "tearDownClass", "setup_method", "teardown_method",
-    "setup_class", "teardown_class", "setup", "teardown",
-}  # fmt: skip
+_JUMPS = (ast.Return, ast.Raise, ast.Break, ast.Continue)
+_AROUND_TESTS = re.compile(r"set_?up|tear_?down|pytestmark", re.IGNORECASE)
 _STARTING = {
     "Thread", "Process", "Popen", "Timer", "start", "submit", "ThreadPoolExecutor", "Pool",
     "ProcessPoolExecutor", "create_task", "ensure_future", "gather", "run", "spawn", "fork",
     "start_soon", "run_in_executor", "run_in_thread", "delay", "apply_async", "send", "enqueue",
     "publish", "notify", "start_new_thread", "addCleanup", "subprocess", "multiprocessing",
     "threading", "asyncio", "gevent", "eventlet", "greenlet", "run_forever", "background",
-    "add_job", "schedule", "signal", "connect",
+    "add_job", "schedule", "signal", "connect", "usefixtures",
 }  # fmt: skip
 """Names that indicate code running concurrently with the test."""

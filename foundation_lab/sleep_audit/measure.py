@@ -60,7 +60,7 @@ class SuiteFailed(RuntimeError):
 
 
 def measure(paths: Sequence[str | Path], folder: Path | None = None) -> Measurement:
-    """Run a test suite in real time, and again in virtual time if the plugin supports it.
+    """Run a test suite in real time, and again in virtual time.
 
     Each run is a separate pytest process.
 
@@ -78,13 +78,10 @@ def measure(paths: Sequence[str | Path], folder: Path | None = None) -> Measurem
     )
     again: dict[str, Any] | None = None
     note = None
-    if not _can_be_virtual(folder):
-        note = f"the pytest plugin has no option {VIRTUAL} here, so there was no second run"
-    else:
-        try:
-            again = _run(paths, [VIRTUAL], folder)
-        except SuiteFailed as error:
-            note = f"the run with {VIRTUAL} failed: {error}"
+    try:
+        again = _run(paths, [VIRTUAL], folder)
+    except SuiteFailed as error:
+        note = f"the run with {VIRTUAL} failed: {error}"
     return Measurement(
         tests=len(first["outcomes"]),
         seconds=round(first["seconds"], 3),
@@ -134,17 +131,6 @@ def _plugin() -> list[str]:
     """Return the option that loads the pytest plugin, if it is not installed as one."""
     installed = any(e.value == _PLUGIN for e in entry_points(group="pytest11"))
     return [] if installed else ["-p", _PLUGIN]
-
-
-def _can_be_virtual(folder: Path | None) -> bool:
-    done = subprocess.run(  # noqa: S603
-        [sys.executable, "-m", "pytest", *_plugin(), "--help"],
-        cwd=folder,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    return VIRTUAL in done.stdout
 
 
 _PLUGIN = "foundation_lab.testing.plugin"

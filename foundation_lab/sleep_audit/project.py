@@ -1,81 +1,50 @@
-"""The audited modules as a project, and the resolution of names between them."""
+"""The audited files as a project, and the resolution of names between them."""
 
 from __future__ import annotations
 
 import ast
 import re
 import warnings
+from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
-from foundation_lab.sleep_audit.durations import Folding, is_self
-from foundation_lab.sleep_audit.scopes import FUNCTIONS, Assigned, Imported, Tree, parameters
+from foundation_lab.sleep_audit.finding import Problem
+from foundation_lab.sleep_audit.module import Module, is_self, last_name
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Container, Iterable
 
-    from foundation_lab.sleep_audit.scopes import Function
-    from foundation_lab.sleep_audit.source_files import Text
+    from foundation_lab.sleep_audit.module import Binding
+
+MAX_DEPTH = 12
+"""Largest number of aliases, imports and base classes that are followed; they may form cycles."""
 
 
-class Module:
-    """One audited module.
+class Defined(NamedTuple):
+    """A value, parameter, function or class in an audited file."""
 
-    Attributes:
-        path: The path of the file, as findings show it.
-        name: The dotted name.
-    """
+    module: Module
+    node: ast.AST
 
-    def __init__(self, source: Text, name: str, tree: ast.Module, project: Project) -> None:
-        self.path = source.path
-        self.text = source.text
-        self.name = name
-        is_package = source.path.endswith("__init__.py")
-        self.tree = Tree(name, tree, is_package=is_package)
-        self.lines = source.text.splitlines()
-        self.folding = Folding(self.tree, project.constant)
 
-    def fixture_name(self, function: Function) -> str | None:
-        """Return the fixture name of a function, or ``None`` if it is not a fixture."""
-        for decorator in function.decorator_list:
-            call = decorator if isinstance(decorator, ast.Call) else None
-            name = ast.unparse(call.func if call else decorator)
-            if name.rpartition(".")[2] in ("fixture", "yield_fixture"):
-                named = [k.value for k in call.keywords if k.arg == "name"] if call else []
-                if named and isinstance(named[0], ast.Constant):
-                    return str(named[0].value)
-                return function.name
-        return None
-
-    def option(self, function: Function, name: str) -> ast.expr | None:
-        """Return an argument of the ``fixture`` decorator: ``params``, ``scope``, ``autouse``."""
-        for decorator in function.decorator_list:
-            if isinstance(decorator, ast.Call) and "fixture" in ast.unparse(decorator.func):
-                for keyword in decorator.keywords:
-                    if keyword.arg == name:
-                        return keyword.value
-        return None
-
-    def is_test(self, function: ast.AST) -> bool:
-        """Return whether a function is a test: named ``test…`` and not inside another function."""
-        return (
-            isinstance(function, FUNCTIONS)
-            and function.name.startswith("test")
-            and not self.tree.functions_around(function)
-        )
+Target: TypeAlias = Defined | str | None
+"""What a name refers to: audited code, the dotted name of other code, or something unknown."""
 
 
 class Project:
-    """Several modules that may import each other.
+    """Files that may import each other; they are parsed when they are needed.
 
     Args:
-        sources: The files, as paths and source code.
+        texts: The source code by path.
+        external: Dotted names that are never looked for in the audited files.
     """
 
-    def __init__(self, sources: list[Text]) -> None:
-        self.sources = {source.path: source for source in sources}
-        self.errors: dict[str, SyntaxError | RecursionError | ValueError | MemoryError] = {}
-        self._names = {source.path: module_name(Path(source.path)) for source in sources}
+    def __init__(self, texts: dict[str, str], external: Container[str]) -> None:
+        self.texts, self._external = texts, external
+        self.problems: dict[str, Problem] = {}
+        self._modules: dict[str, Module | None] = {}
+        self._names = {path: _module_name(Path(path)) for path in texts}
         self._paths: dict[str, str] = {}
         for path, name in self._names.items():
             # Without an `__init__.py`, parent folders may still be part of the imported name.
@@ -83,213 +52,111 @@ class Project:
             for start in range(len(folders)):
                 self._paths.setdefault(".".join([*folders[start:], name]), path)
         self._paths |= {name: path for path, name in self._names.items()}
-        self._modules: dict[str, Module | None] = {}
-        self._with_tests = {
-            Path(path).parent
-            for path, source in self.sources.items()
-            if _TEST_FILE.match(Path(path).name)
-            and (path.endswith("conftest.py") or count_tests(source.text))
-        }
-        self._busy: set[str] = set()
-        self._words: dict[str, set[str]] = {}
+        self._with_tests = {Path(path).parent for path in texts if _TEST_FILE.search(path)}
 
-    def module(self, path: str) -> Module | None:
-        """Return the module of a file, or ``None`` if the file cannot be parsed."""
-        if path not in self._modules:
-            tree, source = self.parse(path), self.sources[path]
-            self._modules[path] = (
-                None if tree is None else Module(source, self._names[path], tree, self)
-            )
-        return self._modules[path]
+    @cached_property
+    def words(self) -> dict[str, set[str]]:
+        """The words of each file."""
+        return {path: set(re.findall(r"\w+", text)) for path, text in self.texts.items()}
 
     def parse(self, path: str) -> ast.Module | None:
-        """Return the syntax tree of a file, or record the error and return ``None``."""
+        """Return the syntax tree of a file, or note the problem and return ``None``."""
         try:
-            with warnings.catch_warnings():
-                warnings.simplefilter("ignore")  # such as invalid escapes in the audited strings
-                return ast.parse(self.sources[path].text, path)
-        except (SyntaxError, RecursionError, ValueError, MemoryError) as error:
-            self.errors[path] = error
-            return None
+            with warnings.catch_warnings(action="ignore"):  # such as invalid escapes in strings
+                return ast.parse(self.texts[path], path)
+        except SyntaxError as error:
+            line, reason = error.lineno or 0, f"not valid Python: {error.msg}"
+        except (RecursionError, MemoryError, ValueError):
+            line, reason = 0, "nested too deeply"
+        self.problems[path] = Problem(path, line, f"not audited: {reason}")
+        return None
+
+    def module(self, path: str) -> Module | None:
+        """Return the module of a file, or ``None`` if it cannot be parsed."""
+        if path not in self._modules:
+            tree, name = self.parse(path), self._names[path]
+            package = name if path.endswith("__init__.py") else name.rpartition(".")[0]
+            self._modules[path] = tree and Module(path, package, self.texts[path], tree)
+        return self._modules[path]
 
     def is_test_code(self, path: str) -> bool:
         """Return whether a file is in a test folder, or in the same folder as test files."""
-        file = Path(path)
-        return file.parent in self._with_tests or not _TEST_FOLDERS.isdisjoint(
-            file.absolute().parent.parts
-        )
+        folder = Path(path).parent
+        return folder in self._with_tests or not _TEST_FOLDERS.isdisjoint(folder.absolute().parts)
 
-    def words(self) -> dict[str, set[str]]:
-        """Return the set of words in each file."""
-        if not self._words:
-            found = {path: set(_WORD.findall(s.text)) for path, s in self.sources.items()}
-            self._words = found
-        return self._words
+    def origin(self, module: Module, node: ast.AST, depth: int = 0) -> Target:  # noqa: PLR0911
+        """Return what an expression refers to, through all aliases and imports.
 
-    def importable_from(self, module: Module, name: str) -> set[str]:
-        """Return the last name parts of all modules from which a name may be imported."""
-        own = module.name.rpartition(".")[2]
-        return {own} | {
-            self._names[path].rpartition(".")[2]
-            for path, words in self.words().items()
-            if name in words and own in words
-        }
-
-    def sleeping_names(self) -> frozenset[str]:
-        """Return all aliases of functions whose name contains ``sleep``."""
-        return frozenset(
-            name
-            for source in self.sources.values()
-            if "sleep" in source.text
-            for pair in _RENAMED.findall(source.text)
-            for name in pair
-            if name
-        )
-
-    def origin(self, dotted: str, depth: int = 0) -> str | None:
-        """Return the original of an imported name, across all modules that re-export it.
-
-        Returns:
-            The dotted name in a module that is not audited, or ``None`` if an audited module
-            defines it.
+        After ``import time as t``, ``t.sleep`` gives ``time.sleep``. An instance of an audited
+        class gives the class; another call gives a name such as ``queue.Queue()``.
         """
-        if ":" in dotted:
-            return None
-        found = self._split(dotted)
-        if found is None or depth > _MAX_DEPTH:
-            return dotted
-        path, names = found
-        module = self.module(path) if names else None
-        if module is None:
-            return None
-        binding = next(iter(reversed(module.tree.scope.names.get(names[0], []))), None)
-        onwards = None
-        if isinstance(binding, Imported):
-            onwards = binding.dotted
-        elif isinstance(binding, Assigned) and isinstance(binding.value, ast.Name | ast.Attribute):
-            onwards = module.tree.dotted(binding.value)
-        elif binding is None and module.tree.stars:
-            onwards = f"{module.tree.stars[-1]}.{names[0]}"
-        return onwards and self.origin(".".join([onwards, *names[1:]]), depth + 1)
-
-    def constant(self, dotted: str) -> tuple[Tree, ast.expr] | None:
-        """Return a constant by its dotted name: the tree of its module, and the expression."""
-        found = self._binding(dotted)
-        if found is None or not isinstance(found[1], Assigned) or found[1].value is None:
-            return None
-        return found[0].tree, found[1].value
-
-    def function(self, module: Module, node: ast.expr) -> tuple[Module, Function] | None:
-        """Return the function that an expression refers to, if an audited module defines it."""
-        if isinstance(node, ast.Attribute) and is_self(node.value):
-            around = module.tree.class_around(node)
-            return None if around is None else self._method(module, around, node.attr)
-        dotted = module.tree.dotted(node)
-        return None if dotted is None else self.named(dotted)
-
-    def named(self, dotted: str) -> tuple[Module, Function] | None:
-        """Return a function by its dotted name, as imported or as ``module:Class.method``."""
-        place, _, rest = dotted.replace("()", "").partition(":")
-        if rest:
-            module = self.module(self._paths[place]) if place in self._paths else None
-            return None if module is None else self._within(module, rest.split("."))
-        found = self._split(place)
-        if found is None:
-            return None
-        path, names = found
-        module = self.module(path)
-        return None if module is None else self._within(module, names)
-
-    def _within(  # noqa: PLR0911  (one return a kind of name)
-        self, module: Module, names: list[str]
-    ) -> tuple[Module, Function] | None:
-        if not names:
-            return None
-        scope = module.tree.scope
-        for position, name in enumerate(names):
-            binding = next(iter(reversed(scope.names.get(name, []))), None)
-            rest = names[position + 1 :]
-            if isinstance(binding, Imported):
-                return self._follow_import(".".join([binding.dotted, *rest]))
-            if isinstance(binding, Assigned) and isinstance(
-                binding.value, ast.Name | ast.Attribute
+        match node:
+            case _ if depth > MAX_DEPTH:
+                return None
+            case ast.Call(args=[ast.Constant(value=str(name)), *_]) if (
+                last_name(node.func) in _IMPORTERS
             ):
-                dotted = module.tree.dotted(binding.value)
-                return self._follow_import(".".join([dotted, *rest])) if dotted else None
-            if isinstance(binding, FUNCTIONS) and not rest:
-                return module, binding
-            if isinstance(binding, ast.ClassDef) and len(rest) == 1:
-                return self._method(module, binding, rest[0])
-            if not isinstance(binding, (*FUNCTIONS, ast.ClassDef)):
-                return None
-            scope = module.tree.scope_in(binding)
-        return None
+                return name
+            case ast.Call() if not last_name(node):
+                made = self.origin(module, node.func, depth + 1)
+                if isinstance(made, Defined):
+                    return made if isinstance(made.node, ast.ClassDef) else None
+                return made and f"{made}()"
+            case ast.Name() | ast.Attribute() | ast.Call():
+                targets = reversed(self.definitions(module, node, depth))
+                found = (
+                    self.origin(*t, depth + 3) if isinstance(t, Defined) else t for t in targets
+                )
+                return next(filter(None, found), None)
+            case ast.arg() if node in module.defaults:
+                return self.origin(module, module.defaults[node], depth + 1)
+        return None if isinstance(node, ast.expr) else Defined(module, node)
 
-    def _follow_import(self, dotted: str) -> tuple[Module, Function] | None:
-        """Follow an import, but not in a cycle."""
-        if dotted in self._busy:
-            return None
-        self._busy.add(dotted)
-        try:
-            return self.named(dotted)
-        finally:
-            self._busy.discard(dotted)
+    def definitions(self, module: Module, node: ast.expr, depth: int = 0) -> list[Target]:
+        """Return everything that is bound to a name or attribute, through imports only."""
+        if isinstance(node, ast.Name):
+            return self._bound(module, node.id, module.lookup(node.id, node), depth)
+        base = node.args[0] if isinstance(node, ast.Call) else getattr(node, "value", node)
+        around = module.class_around(node) if is_self(base) else None
+        owner = Defined(module, around) if around else self.origin(module, base, depth + 1)
+        return self._members(owner, last_name(node), depth)
 
-    def _method(
-        self, module: Module, owner: ast.ClassDef, name: str, depth: int = 0
-    ) -> tuple[Module, Function] | None:
-        for binding in reversed(module.tree.scope_in(owner).names.get(name, [])):
-            if isinstance(binding, FUNCTIONS):
-                return module, binding
-        for base in owner.bases if depth < _MAX_DEPTH else []:
-            dotted = module.tree.dotted(base)
-            found = dotted and self._class(module, dotted)
-            if found:
-                method = self._method(found[0], found[1], name, depth + 1)
-                if method is not None:
-                    return method
-        return None
+    def _bound(
+        self, module: Module, name: str, found: Iterable[Binding], depth: int
+    ) -> list[Target]:
+        targets: list[Target] = []
+        for each in found or [f"{star}.{name}" for star in module.stars]:
+            if isinstance(each, str):
+                targets += self._imported(each, depth + 1)
+            else:
+                targets.append(each and Defined(module, each))
+        # Any name may come from a star import of unaudited code: definitions count first.
+        return targets if found else sorted(targets, key=lambda each: isinstance(each, Defined))
 
-    def _class(self, module: Module, dotted: str) -> tuple[Module, ast.ClassDef] | None:
-        rest = dotted.partition(":")[2]
-        bindings: Sequence[object]
-        if rest:
-            bindings = module.tree.scope.names.get(rest, [])
-        else:
-            found = self._binding(dotted)
-            if found is None:
-                return None
-            module, bindings = found[0], [found[1]]
-        classes = [each for each in bindings if isinstance(each, ast.ClassDef)]
-        return (module, classes[-1]) if classes else None
+    def _members(self, owner: Target, name: str, depth: int) -> list[Target]:
+        if isinstance(owner, str):
+            return self._imported(f"{owner}.{name}", depth + 1)
+        if owner is None or not isinstance(owner.node, ast.ClassDef) or depth > MAX_DEPTH:
+            return []
+        module, cls = owner.module, owner.node
+        if name in module.names[cls]:
+            return self._bound(module, name, module.names[cls][name], depth)
+        bases = (self.origin(module, base, depth + 1) for base in cls.bases)
+        inherited = (self._members(b, name, depth + 1) for b in bases if isinstance(b, Defined))
+        return next(filter(None, inherited), [])
 
-    def _binding(self, dotted: str, depth: int = 0) -> tuple[Module, object] | None:
-        found = self._split(dotted)
-        if found is None or len(found[1]) != 1 or depth > _MAX_DEPTH:
-            return None
-        module = self.module(found[0])
-        if module is None:
-            return None
-        bindings = module.tree.scope.names.get(found[1][0], [])
-        if not bindings:
-            return None
-        last = bindings[-1]
-        if isinstance(last, Imported):
-            return self._binding(last.dotted, depth + 1)
-        return module, last
-
-    def _split(self, dotted: str) -> tuple[str, list[str]] | None:
-        """Split a dotted name into the path of an audited module and the names within."""
-        parts = dotted.split(".")
-        for end in range(len(parts), 0, -1):
-            path = self._paths.get(".".join(parts[:end]))
-            if path is not None and not (end == 1 and parts[0] in _NEVER_AUDITED):
-                return path, parts[end:]
-        return None
+    def _imported(self, dotted: str, depth: int) -> list[Target]:
+        home, _, name = dotted.rpartition(".")
+        if home not in self._paths or dotted in self._external:
+            return [dotted]
+        module = self.module(self._paths[home]) if depth <= MAX_DEPTH else None
+        found = module.lookup(name, module.tree) if module else []
+        if dotted in self._paths and found in ([], [dotted]):
+            return [dotted]  # a module of a package
+        return self._bound(module, name, found, depth) if module else []
 
 
-def module_name(path: Path) -> str:
-    """Return the dotted name of a module, starting with its top-level package."""
+def _module_name(path: Path) -> str:
     parts = [] if path.stem == "__init__" else [path.stem]
     folder = path.parent
     while (folder / "__init__.py").exists() and folder.name:
@@ -298,20 +165,6 @@ def module_name(path: Path) -> str:
     return ".".join(parts) or path.parent.name
 
 
-def parameter_names(function: Function) -> list[str]:
-    """Return the names of a function's parameters."""
-    return [name for name, _ in parameters(function.args)]
-
-
-def count_tests(text: str) -> int:
-    """Return the number of functions named ``test…`` in source code."""
-    return len(re.findall(r"^\s*(?:async\s+)?def\s+test", text, re.MULTILINE))
-
-
-_WORD = re.compile(r"\w+")
-_RENAMED = re.compile(r"\bsleep\w* as (\w+)|\b(\w+) = [\w.]*sleep\w*[ \t]*(?:#|$)", re.MULTILINE)
-_TEST_FILE = re.compile(r"(test_.*|.*_tests?|tests?|conftest)\.py$")
+_IMPORTERS = {"__import__", "import_module", "importorskip"}
+_TEST_FILE = re.compile(r"(^|/)(test_[^/]*|[^/]*_tests?|tests?|conftest)\.py$")
 _TEST_FOLDERS = {"tests", "test", "t", "testing", "spec", "specs", "integration", "e2e"}
-_NEVER_AUDITED = {"time", "asyncio", "threading", "queue", "select", "signal", "subprocess"}
-"""Modules of the standard library, even if a file of the project has the same name."""
-_MAX_DEPTH = 8

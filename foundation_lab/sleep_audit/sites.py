@@ -3,341 +3,248 @@
 from __future__ import annotations
 
 import ast
+import math
+import re
 from typing import TYPE_CHECKING, NamedTuple
 
-from foundation_lab.sleep_audit.scopes import FUNCTIONS, Imported, Parameter, last_name
-from foundation_lab.sleep_audit.sleepers import (
-    FRESH_QUEUES,
-    FRESH_WAITS,
-    LAST_NAMES,
-    METHODS,
-    NAMES,
-    SHELLS,
-    SLEEPERS,
-    Sleeper,
-    is_busy_wait,
-    length_of,
-    program_sleep,
-)
+from foundation_lab.sleep_audit.module import argument, is_self, last_name
+from foundation_lab.sleep_audit.project import Defined
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Iterator
 
-    from foundation_lab.sleep_audit.scopes import Tree
+    from foundation_lab.sleep_audit.module import Module
+    from foundation_lab.sleep_audit.project import Project
 
 
 class Site(NamedTuple):
     """One sleep in the code.
 
     Attributes:
-        node: The call, the name passed as an argument, or the loop.
-        kind: One of the values of `foundation_lab.sleep_audit.finding.Finding.kind`.
-        duration: The duration as an expression or in seconds; ``None`` if the code has none.
+        node: The call, the name passed as an argument, the loop, or the use of a fixture.
+        kind: One of the values of `Finding.kind`.
+        duration: An expression or seconds; ``None`` if the code states no duration.
         unit: The unit of the expression, in seconds.
     """
 
-    node: ast.expr | ast.While
+    node: ast.expr | ast.While | ast.arg
     kind: str
-    duration: ast.expr | float | None
+    duration: ast.expr | float | None = None
     unit: float = 1.0
 
 
-class Search(NamedTuple):
-    """Parameters of the search in one module.
+class Sleeper(NamedTuple):
+    """A function that sleeps: position and unit of its duration, or its fixed seconds."""
 
-    Attributes:
-        origin: The parameter of `sites`.
-        names: All names under which the module may call functions that sleep.
-    """
-
-    origin: Callable[[str], str | None]
-    names: set[str]
+    position: int | None = 0
+    unit: float = 1.0
+    seconds: float | None = None
 
 
-def sites(
-    module: Tree, origin: Callable[[str], str | None], others: frozenset[str] = frozenset()
-) -> Iterator[Site]:
-    """Find the sleeps in a module.
-
-    Args:
-        module: The module.
-        origin: A function that returns the original of a dotted name, or ``None`` if an audited
-            module defines it.
-        others: Aliases of functions that sleep in other modules.
-    """
-    search = Search(origin, _names_here(module, LAST_NAMES | others))
-    for call in module.calls:
-        site = _of_call(module, call, search)
-        if site is not None:
-            yield site
-        yield from _passed_on(module, call, search)
-    for loop in module.loops:
-        if is_busy_wait(module, loop):
-            yield Site(loop, "busy_wait", length_of(module, loop))
+def _each(names: str, sleeper: Sleeper) -> dict[str, Sleeper]:
+    return dict.fromkeys(names.split(), sleeper)
 
 
-def _names_here(module: Tree, names: frozenset[str]) -> set[str]:
-    """Return the names and their aliases in a module, to skip most calls quickly."""
-    known = set(names)
-    aliases = list(module.aliases)
-    while found := {alias for alias, name in aliases if name in known} - known:
-        known |= found
-    return known
+SLEEPERS = {
+    **_each("time.sleep asyncio.sleep asyncio.tasks.sleep anyio.sleep trio.sleep", Sleeper()),
+    **_each("gevent.sleep eventlet.sleep curio.sleep tornado.gen.sleep", Sleeper()),
+    **_each("anyio.sleep_until anyio.sleep_forever signal.pause signal.sigwait", Sleeper(None)),
+    **_each("trio.sleep_until trio.sleep_forever", Sleeper(None)),
+    **_each("anyio.lowlevel.checkpoint trio.lowlevel.checkpoint", Sleeper(None, seconds=0.0)),
+    **_each("uasyncio.sleep_ms pygame.time.wait pygame.time.delay", Sleeper(unit=1e-3)),
+    "twisted.internet.task.deferLater": Sleeper(1),
+}
+METHODS = _each("wait_for_timeout qWait", Sleeper(unit=1e-3))
+"""Methods that sleep on any object: their names are unique to one library."""
+NAMES = {"sleep", "asleep", "async_sleep", "sleep_ms", "sleep_forever"}
+"""Names that identify a sleeper in code that is not audited."""
+MAY_SLEEP = re.compile(
+    r"sleep|\.wait\(|select\(|Queue\(|pause|sigwait|call_later|call_at|deferLater|checkpoint"
+    r"|qWait|wait_for_timeout|time\.delay"
+    r"""|while [^\n]*:\s*(#.*\n\s*)*(pass|continue|\.\.\.|\w+ = |["'])"""
+)
+"""Files with direct sleeps match this pattern, or contain an alias of a sleeper."""
 
 
-def sleeper_of(  # noqa: PLR0911  (one return a way to name it)
-    module: Tree, node: ast.expr, search: Search
-) -> Sleeper | None:
-    """Return the description of a function that sleeps, or ``None`` for any other expression."""
-    if not isinstance(node, ast.Name | ast.Attribute | ast.Call):
+class Search:
+    """The search for sleeps in a module; `aliases` are the names of sleepers in other modules."""
+
+    def __init__(self, project: Project, module: Module, aliases: set[str]) -> None:
+        self._project, self._module = project, module
+        known = {name.rpartition(".")[2] for name in SLEEPERS}
+        self._names = module.with_aliases({*known, *NAMES, *METHODS, *aliases})
+
+    def sites(self) -> Iterator[Site]:
+        """Yield the sleeps."""
+        for call in self._module.all(ast.Call):
+            if site := self._called(call):
+                yield site
+            if last_name(call.func) not in _INSPECTING:
+                yield from self._passed(call)
+        for loop in self._module.all(ast.While):
+            if _is_busy_wait(loop):
+                yield Site(loop, "busy_wait", self._length(loop.test))
+
+    def _dotted(self, node: ast.AST) -> str:
+        origin = self._project.origin(self._module, node)
+        return origin if isinstance(origin, str) else ""
+
+    def _sleeper(self, node: ast.expr) -> Sleeper | None:
+        name = last_name(node)
+        if name not in self._names or name in METHODS:
+            return METHODS.get(name)
+        dotted = self._dotted(node)
+        is_named = dotted.rpartition(".")[2] in NAMES and "()" not in dotted
+        return SLEEPERS.get(dotted, Sleeper() if is_named else None)
+
+    def _is_injected(self, node: ast.expr) -> bool:
+        """Return whether a ``sleep`` is a parameter outside of tests, or is stored in `self`."""
+        targets = self._project.definitions(self._module, node) if last_name(node) in NAMES else []
+        found = [each for each in targets if isinstance(each, Defined)]
+        if isinstance(node, ast.Attribute):
+            return is_self(node.value) and any(isinstance(each.node, ast.expr) for each in found)
+        return any(
+            isinstance(each, ast.arg) and not module.is_test(module.functions_around(each)[0])
+            for module, each in found
+            if module.functions_around(each)
+        )
+
+    def _called(self, call: ast.Call) -> Site | None:
+        name, receiver = last_name(call.func), getattr(call.func, "value", None)
+        sleeper = self._sleeper(call.func) or (Sleeper() if self._is_injected(call.func) else None)
+        if sleeper is not None:
+            kind = "pause" if self._dotted(call.func).startswith("signal.") else "sleep"
+            given = None if sleeper.position is None else argument(call, sleeper.position, *_TIMES)
+            return Site(call, kind, given or sleeper.seconds, sleeper.unit)
+        if name in ("wait", "get") and receiver is not None:
+            timeout = argument(call, int(name == "get"), "timeout")
+            return Site(call, "wait", timeout) if timeout and self._times_out(call) else None
+        if name == "select" and len(call.args) == 4:
+            is_pause = all(ast.unparse(each) in ("[]", "()", "None") for each in call.args[:3])
+            return Site(call, "select", call.args[3]) if is_pause else None
+        if name in ("call_later", "call_at") and len(call.args) > 1 and receiver is not None:
+            is_loop = ast.unparse(receiver).removesuffix("()").lower().endswith("loop")
+            resumes = is_loop and last_name(call.args[1]) in _RESUMING
+            duration = call.args[0] if name == "call_later" else None
+            return Site(call, "call_later", duration) if resumes else None
+        is_command = name in _SHELLS and self._dotted(call.func).startswith(_SHELL_MODULES)
+        if is_command and (seconds := _command_sleep(call)) is not None:
+            return Site(call, "process", seconds if _SHELLS[name] else None)
         return None
-    last = last_name(node)
-    if last not in search.names:
-        return None
-    if isinstance(node, ast.Attribute) and node.attr in METHODS:
-        return METHODS[node.attr]
-    dotted = module.dotted(node)
-    if dotted is None:
-        return _from_star(module, node, search)
-    if dotted in SLEEPERS:
-        return SLEEPERS[dotted]
-    outside = dotted if "()" in dotted else search.origin(dotted)
-    if outside in SLEEPERS:
-        return SLEEPERS[outside]
-    # `from celery.utils import sleep`: the name suffices if the module is not audited
-    known = outside is not None and outside.rpartition(".")[2] in NAMES and "()" not in outside
-    return Sleeper() if known and _is_imported(module, node) else None
 
+    def _passed(self, call: ast.Call) -> Iterator[Site]:
+        """Yield sleepers that are arguments: ``submit(time.sleep, 1)``, ``f(sleep=time.sleep)``."""
+        for value, following in zip(call.args, [*call.args[1:], None], strict=False):
+            if not isinstance(value, ast.Call) and (sleeper := self._sleeper(value)):
+                yield Site(value, "passed", following, sleeper.unit)
+        for keyword in call.keywords:
+            if sleeper := self._sleeper(keyword.value):
+                of_thread = getattr(argument(call, None, "args"), "elts", None) or [None]
+                yield Site(keyword.value, "passed", of_thread[0], sleeper.unit)
 
-def _of_call(  # noqa: PLR0911  (one return a kind of sleep)
-    module: Tree, call: ast.Call, search: Search
-) -> Site | None:
-    function = call.func
-    sleeper = sleeper_of(module, function, search) or _by_name(module, function)
-    if sleeper is not None:
-        kind = "pause" if module.dotted(function) in ("signal.pause", "signal.sigwait") else "sleep"
-        return Site(call, kind, _argument(call, sleeper), sleeper.unit)
-    if not isinstance(function, ast.Attribute | ast.Name):
-        return None
-    last = function.attr if isinstance(function, ast.Attribute) else function.id
-    if last in ("wait", "acquire") and isinstance(function, ast.Attribute):
-        return _fresh_wait(module, call, function)
-    if last == "get" and isinstance(function, ast.Attribute):
-        return _fresh_get(module, call, function)
-    dotted = module.dotted(function) if last in _LAST_NAMES else None
-    if dotted == "select.select" and len(call.args) == 4 and all(map(_is_empty, call.args[:3])):
-        return Site(call, "select", call.args[3])
-    if dotted is not None and dotted in SHELLS:
-        seconds = program_sleep(call)
-        if seconds is None:
-            return None
-        # `Popen` and its relatives do not wait for the program.
-        starts = dotted.rpartition(".")[2] in ("Popen", "popen") or "create_subprocess" in dotted
-        return Site(call, "process", None if starts else seconds)
-    if last in ("call_later", "call_at") and isinstance(function, ast.Attribute):
-        return _timer(call, last)
-    return None
-
-
-def _argument(call: ast.Call, sleeper: Sleeper) -> ast.expr | float | None:
-    if sleeper.constant is not None:
-        return sleeper.constant
-    if sleeper.position is None:
-        return None
-    if len(call.args) > sleeper.position:
-        given = call.args[sleeper.position]
-        return None if isinstance(given, ast.Starred) else given
-    named = [each.value for each in call.keywords if each.arg in sleeper.keywords]
-    return named[0] if named else None
-
-
-def _from_star(module: Tree, node: ast.expr, search: Search) -> Sleeper | None:
-    """Return the sleeper imported by a star: ``from time import *``, or from a re-exporting module.
-
-    For modules that are not audited the name suffices: ``sleep``, or ``time.sleep``.
-    """
-    root = node
-    while isinstance(root, ast.Attribute):
-        root = root.value
-    if not isinstance(root, ast.Name) or module.scope_of(node).lookup(root.id)[0]:
-        return None
-    name = ast.unparse(node)
-    for star in module.stars:
-        if f"{star}.{name}" in SLEEPERS:
-            return SLEEPERS[f"{star}.{name}"]
-        outside = search.origin(f"{star}.{name}")
-        if outside in SLEEPERS:
-            return SLEEPERS[outside]
-        if outside == f"{star}.{name}" and (name in NAMES or name in SLEEPERS):
-            return SLEEPERS.get(name, Sleeper())
-    return None
-
-
-def _by_name(module: Tree, node: ast.expr) -> Sleeper | None:
-    """Return a sleeper for a parameter or attribute that is named ``sleep`` or similar."""
-    if isinstance(node, ast.Name) and node.id in NAMES:
-        bindings, scope = module.scope_of(node).lookup(node.id)
-        given = any(isinstance(each, Parameter) for each in bindings)
-        owner = None if scope is None else scope.owner
-        is_test = isinstance(owner, FUNCTIONS) and owner.name.startswith("test")
-        return Sleeper() if given and not is_test else None
-    if isinstance(node, ast.Attribute) and node.attr in NAMES:
-        around = module.class_around(node)
-        own = isinstance(node.value, ast.Name) and node.value.id in ("self", "cls")
-        if own and around is not None:
-            names = module.scope_in(around).names
-            if f".{node.attr}" in names and node.attr not in names:
-                return Sleeper()
-    return None
-
-
-def _is_imported(module: Tree, node: ast.expr) -> bool:
-    """Return whether the root of a name is an import or parameter, not an object of the test."""
-    root = node
-    while isinstance(root, ast.Attribute):
-        root = root.value
-    if not isinstance(root, ast.Name):
-        return False
-    bindings, _ = module.scope_of(root).lookup(root.id)
-    return any(isinstance(each, Imported | Parameter) for each in bindings)
-
-
-def _passed_on(module: Tree, call: ast.Call, search: Search) -> Iterator[Site]:
-    """Find functions that sleep and are passed as arguments: ``Retrying(sleep=time.sleep)``."""
-    if last_name(call.func) in _LOOKED_AT:
-        return
-    positional = list(call.args)
-    for place, argument in enumerate(positional):
-        if isinstance(argument, ast.Attribute | ast.Name) and _can_be_passed_on(argument):
-            sleeper = sleeper_of(module, argument, search)
-            if sleeper is not None:
-                after = positional[place + 1 : place + 2]
-                # `submit(time.sleep, 1)`, `to_thread(time.sleep, 1)`, `partial(time.sleep, 1)`
-                yield Site(argument, "passed", after[0] if after else None, sleeper.unit)
-    for keyword in call.keywords:
-        value = keyword.value
-        if isinstance(value, ast.Attribute | ast.Name) and _can_be_passed_on(value):
-            sleeper = sleeper_of(module, value, search)
-            if sleeper is not None:
-                yield Site(value, "passed", _thread_argument(call), sleeper.unit)
-
-
-def _can_be_passed_on(node: ast.Attribute | ast.Name) -> bool:
-    last = node.attr if isinstance(node, ast.Attribute) else node.id
-    return isinstance(node.ctx, ast.Load) and not last.startswith(("Mock", "mock"))
-
-
-def _thread_argument(call: ast.Call) -> ast.expr | None:
-    """Return the first of `args`: 2 in ``Thread(target=time.sleep, args=(2,))``."""
-    for keyword in call.keywords:
-        if keyword.arg == "args" and isinstance(keyword.value, ast.Tuple | ast.List):
-            return keyword.value.elts[0] if keyword.value.elts else None
-    return None
-
-
-def _timeout(call: ast.Call, position: int) -> ast.expr | None:
-    named = [each.value for each in call.keywords if each.arg == "timeout"]
-    if named:
-        return named[0]
-    return call.args[position] if len(call.args) > position else None
-
-
-def _fresh_wait(module: Tree, call: ast.Call, function: ast.Attribute) -> Site | None:
-    """Find ``Event().wait(t)`` of an event that is never set, or that the test expects unset."""
-    timeout = _timeout(call, 0 if function.attr == "wait" else 1)
-    if timeout is None:
-        return None
-    dotted = module.dotted(function.value)
-    if function.attr == "wait" and dotted in FRESH_WAITS:
-        if isinstance(function.value, ast.Call) or _only_waited_for(module, function.value):
-            return Site(call, "wait", timeout)
-        if dotted.endswith("Event()") and _is_refuted(module, call):
-            return Site(call, "wait", timeout)
-    return None
-
-
-def _fresh_get(module: Tree, call: ast.Call, function: ast.Attribute) -> Site | None:
-    """Find ``queue.get(timeout=t)`` of a queue that is empty, or that the test expects empty."""
-    timeout = _timeout(call, 1)
-    if timeout is None or module.dotted(function.value) not in FRESH_QUEUES:
-        return None
-    fresh = isinstance(function.value, ast.Call) or _only_waited_for(module, function.value)
-    return Site(call, "wait", timeout) if fresh or _must_be_empty(module, call) else None
-
-
-def _only_waited_for(module: Tree, node: ast.expr) -> bool:
-    """Return whether a local variable is used for nothing but waiting."""
-    if not isinstance(node, ast.Name):
-        return False
-    _, scope = module.scope_of(node).lookup(node.id)
-    if scope is None or not isinstance(scope.owner, FUNCTIONS):
-        return False
-    for use in module.uses:
-        if isinstance(use, ast.Name) and use.id == node.id:
-            if module.scope_of(use).lookup(use.id)[1] is not scope:
-                continue
-            above = module.parents.get(use)
-            if isinstance(above, ast.withitem):
-                continue
-            if not (isinstance(above, ast.Attribute) and above.attr in ("wait", "get", "acquire")):
-                return False
-    return True
-
-
-def _is_refuted(module: Tree, call: ast.Call) -> bool:
-    """Return whether a test asserts that the wait fails: ``assert not e.wait(1)``."""
-    above = module.parents.get(call)
-    if isinstance(above, ast.UnaryOp) and isinstance(above.op, ast.Not):
-        return isinstance(module.parents.get(above), ast.Assert)
-    if isinstance(above, ast.Compare) and len(above.comparators) == 1:
-        other = above.comparators[0]
-        false = isinstance(other, ast.Constant) and other.value is False
-        return false and isinstance(module.parents.get(above), ast.Assert)
-    named = isinstance(above, ast.Call) and isinstance(above.func, ast.Attribute)
-    return named and getattr(above.func, "attr", "") == "assertFalse"  # type: ignore[union-attr]
-
-
-def _must_be_empty(module: Tree, call: ast.Call) -> bool:
-    """Return whether the test expects ``Empty``: ``with pytest.raises(queue.Empty):``."""
-    for above in module.above(call):
-        if isinstance(above, FUNCTIONS):
+    def _times_out(self, call: ast.Call) -> bool:
+        """Return whether no other code can end a wait, or the test expects it to time out."""
+        module, waited = self._module, getattr(call.func, "value", call)
+        if not _WAITABLE.fullmatch(self._dotted(waited)):
             return False
-        if isinstance(above, ast.With | ast.AsyncWith):
-            expected = [ast.unparse(item.context_expr) for item in above.items]
-            if any("aises" in each and "Empty" in each for each in expected):
-                return True
+        if isinstance(waited, ast.Call) or is_refuted(module, call):
+            return True
+        name = last_name(waited)
+        bindings = module.lookup(name, waited)
+        if not isinstance(waited, ast.Name) or bindings is module.lookup(name, module.tree):
+            return False
+        uses = [
+            module.parents[each]
+            for each in module.all(ast.Name)
+            if each.id == name and isinstance(each.ctx, ast.Load)
+            if module.lookup(name, each) is bindings
+        ]
+        return all(isinstance(use, ast.withitem) or last_name(use) in _WAITING for use in uses)
+
+    def _length(self, test: ast.expr) -> ast.expr | None:
+        """Return 2 for ``time() - start < 2``, and for ``time() < end`` if ``end = time() + 2``."""
+        if not isinstance(test, ast.Compare) or len(test.ops) != 1 or not _reads_clock(test):
+            return None
+        limit, clock = sorted([test.left, *test.comparators], key=_reads_clock)
+        if isinstance(clock, ast.BinOp) and isinstance(clock.op, ast.Sub):
+            return limit
+        end = self._value(limit)
+        if isinstance(end, ast.BinOp) and isinstance(end.op, ast.Add):
+            sides = [side for side in (end.left, end.right) if not _reads_clock(self._value(side))]
+            return sides[0] if len(sides) == 1 else None
+        return None
+
+    def _value(self, node: ast.expr) -> ast.AST:
+        bindings = self._module.lookup(node.id, node) if isinstance(node, ast.Name) else []
+        return bindings[-1] if bindings and isinstance(bindings[-1], ast.AST) else node
+
+
+def is_refuted(module: Module, wait: ast.AST) -> bool:
+    """Return whether a test expects a wait to time out: ``assert not event.wait(1)``."""
+    for outer, _ in module.steps_up(wait):
+        if (
+            isinstance(outer, ast.Assert)
+            or last_name(getattr(outer, "func", None)) == "assertFalse"
+        ):
+            return bool(re.search(r"^assert not |(is|==) False|assertFalse", ast.unparse(outer)))
+        if any(re.search(r"aises.*Empty", ast.unparse(i)) for i in getattr(outer, "items", ())):
+            return True
     return False
 
 
-def _timer(call: ast.Call, name: str) -> Site | None:
-    """Find timers that only resume the test: ``loop.call_later(1, future.set_result, 0)``."""
-    base = call.func.value if isinstance(call.func, ast.Attribute) else call.func
-    named = ast.unparse(base).rpartition(".")[2].removesuffix("()").lower()
-    if len(call.args) < 2 or not named.endswith("loop"):
+def only_queries(condition: ast.AST) -> bool:
+    """Return whether a condition reads a state, and calls only functions that change nothing."""
+    nodes = list(ast.walk(condition))
+    calls = [last_name(each.func) for each in nodes if isinstance(each, ast.Call)]
+    acts = any(isinstance(each, ast.Await | ast.Yield | ast.NamedExpr) for each in nodes)
+    reads = any(isinstance(each, ast.Name) for each in nodes)
+    return reads and not acts and all(name.startswith(_QUERIES) for name in calls)
+
+
+def _is_busy_wait(loop: ast.While) -> bool:
+    idle = all(
+        isinstance(each, ast.Pass | ast.Continue)
+        or (isinstance(each, ast.Expr) and isinstance(each.value, ast.Constant))
+        or (isinstance(each, ast.Assign) and _reads_clock(each.value))
+        for each in loop.body
+    )
+    return idle and (_reads_clock(loop.test) or only_queries(loop.test))
+
+
+def _reads_clock(node: ast.AST) -> bool:
+    calls = (each for each in ast.walk(node) if isinstance(each, ast.Call) and not each.args)
+    return any(last_name(call.func).removesuffix("_ns") in _CLOCKS for call in calls)
+
+
+def _command_sleep(call: ast.Call) -> float | None:
+    """Return the seconds of ``sleep 5`` in a command: infinite if unknown, ``None`` without one."""
+    given = call.args or [each.value for each in call.keywords if each.arg in ("args", "cmd")]
+    parts = [part for each in given for part in getattr(each, "elts", [each])]
+    command = " ".join(str(each.value) if isinstance(each, ast.Constant) else "?" for each in parts)
+    if len(parts) > 1 and not re.match(r"(\S*/)?(sleep|sh|bash|timeout|env) ", command):
         return None
-    action = call.args[1]
-    last = action.attr if isinstance(action, ast.Attribute) else getattr(action, "id", "")
-    if last not in ("set_result", "set", "stop", "set_exception"):
-        return None
-    return Site(call, "call_later", call.args[0] if name == "call_later" else None)
+    found = re.findall(
+        r"(?:^|[;&|]|\bthen|\bdo|-c)\s*(?:exec\s+)?(?:\S*/)?sleep\s+([^;&|]+)", command
+    )
+    times = [re.fullmatch(r"['\"]?(\d*\.?\d+)([smhd]?)['\"]?", w) for w in " ".join(found).split()]
+    seconds = [float(time[1]) * _SUFFIXES[time[2]] if time else math.inf for time in times]
+    return sum(seconds) if found else None
 
 
-def _is_empty(node: ast.expr) -> bool:
-    if isinstance(node, ast.List | ast.Tuple):
-        return not node.elts
-    return isinstance(node, ast.Constant) and node.value is None
-
-
-_LAST_NAMES = {"select", *(name.rpartition(".")[2] for name in SHELLS)}
-_LOOKED_AT = {
-    "isinstance",
-    "issubclass",
-    "getattr",
-    "hasattr",
-    "id",
-    "repr",
-    "callable",
-    "type",
-    "create_autospec",
+_TIMES = ("seconds", "delay", "secs", "duration", "timeout", "ms")
+_WAITING = {"wait", "get", "acquire"}
+_RESUMING = {"set_result", "set", "stop", "set_exception"}
+_SHELL_MODULES = ("os.", "subprocess.", "asyncio.create_subprocess")
+_SHELLS = {
+    **dict.fromkeys(("system", "run", "call", "check_call", "check_output", "getoutput"), True),
+    **dict.fromkeys(("Popen", "popen", "create_subprocess_exec", "create_subprocess_shell"), False),
+    "getstatusoutput": True,
 }
-"""Functions that only inspect a function passed to them."""
+"""Functions that start a command, and whether they wait for it."""
+_SUFFIXES = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}
+_WAITABLE = re.compile(
+    r"(threading|multiprocessing|asyncio|queue|gevent\.\w+)\.(Event|Condition|Barrier|\w*Queue)\(\)"
+)
+_CLOCKS = {"time", "monotonic", "perf_counter", "process_time", "now", "utcnow"}
+_QUERIES = ("is_", "has_", "qsize", "empty", "done", "locked", "len", "exists", "poll")
+_INSPECTING = {"isinstance", "getattr", "hasattr", "id", "repr", "callable", "create_autospec"}

@@ -9,42 +9,42 @@ import tokenize
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from foundation_lab.sleep_audit.finding import Problem
+
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
+    from foundation_lab.sleep_audit.wrappers import Place
 
-SKIPPED = frozenset(
-    {
-        "__pycache__",
-        "__pypackages__",
-        "build",
-        "dist",
-        "env",
-        "node_modules",
-        "site-packages",
-        "venv",
-    }
-)
+
+SKIPPED = {
+    "__pycache__", "__pypackages__", "build", "dist", "env", "node_modules", "site-packages",
+    "venv",
+}  # fmt: skip
 """Folders without handwritten code; hidden folders are skipped, too."""
 
 LARGEST = 4_000_000
 """Largest size of an audited file in bytes; larger ones are generated."""
 
 
-class Text(NamedTuple):
-    """The path and text of a file."""
+def read_all(paths: Iterable[str | Path]) -> tuple[dict[str, str], list[Problem]]:
+    """Return the texts of the Python files at and below the paths, and the unreadable files.
 
-    path: str
-    text: str
-
-
-def python_files(paths: Iterable[Path]) -> list[Path]:
-    """Return the Python files at and below the paths, each file once, sorted.
-
-    Links to folders are followed only if they are among the paths, because other links may form a
-    cycle. Links to files are followed; a file found twice is listed under its own name rather than
-    that of a link.
+    Raises:
+        FileNotFoundError: A path does not exist.
     """
+    texts, problems = {}, []
+    for file in _python_files([Path(path) for path in paths]):
+        name = file.as_posix().encode("utf-8", "backslashreplace").decode()
+        try:
+            texts[name] = _read(file)
+        except (ValueError, OSError) as error:
+            problems.append(Problem(name, 0, f"not audited: {error}"))
+    return texts, problems
+
+
+def _python_files(paths: list[Path]) -> list[Path]:
+    """Return each file once, under its own name rather than that of a link, sorted."""
     found: dict[str, Path] = {}
     files = [file for path in paths for file in sorted(_below(path))]
     for file in sorted(files, key=os.path.islink):  # links last
@@ -52,13 +52,7 @@ def python_files(paths: Iterable[Path]) -> list[Path]:
     return sorted(found.values())
 
 
-def read(path: Path) -> str:
-    """Return the text of a Python file, in the encoding that it declares.
-
-    Raises:
-        ValueError: The file is too large, binary, or not in its encoding.
-        OSError: The file cannot be read.
-    """
+def _read(path: Path) -> str:
     if not path.is_file():
         raise ValueError("not a regular file")
     size = path.stat().st_size
@@ -75,10 +69,11 @@ def read(path: Path) -> str:
 
 
 def _below(path: Path) -> Iterator[Path]:
+    if not path.exists():
+        raise FileNotFoundError(f"{path}: no such file or folder")
     if not path.is_dir():
         yield path
-        return
-    for folder, folders, files in os.walk(path):
+    for folder, folders, files in os.walk(path):  # follows no links, which could form a cycle
         folders[:] = sorted(each for each in folders if not _is_skipped(Path(folder, each)))
         for name in files:
             if name.endswith((".py", ".pyw")):
@@ -94,25 +89,13 @@ def _is_skipped(folder: Path) -> bool:
     )
 
 
-# -- Allowed sleeps --------------------------------------------------------------------------------
-#
-# ``# lab: allow-sleep <reason>`` on a line of a statement, or alone right above it, allows its
-# sleep; at the head of a function it allows all sleeps in the function. ``# lab:
-# allow-sleep-in-file <reason>`` allows all sleeps in a file, such as tests on a virtual clock.
-
-
 ALLOW = re.compile(
     r"#\s*lab:\s*allow[-_ ]sleeps?(?P<file>-in-file)?\b[\s:,–—-]*(?P<reason>.*)", re.IGNORECASE
 )
 
 
 class Allowance(NamedTuple):
-    """A comment that allows sleeps.
-
-    Attributes:
-        line: The line of the comment.
-        reason: The reason, or an empty text.
-    """
+    """A comment that allows sleeps: its line, and its reason, which may be empty."""
 
     line: int
     reason: str
@@ -126,7 +109,7 @@ def allowances(text: str) -> dict[int, Allowance]:
     """Return the comments that allow sleeps, by the line that they apply to."""
     if not re.search(r"allow[-_ ]sleep", text, re.IGNORECASE):
         return {}
-    lines = text.splitlines()
+    lines = text.split("\n")
     found = {}
     try:
         for token in tokenize.generate_tokens(io.StringIO(text).readline):
@@ -140,6 +123,18 @@ def allowances(text: str) -> dict[int, Allowance]:
     except (tokenize.TokenError, SyntaxError):  # rare: nearly all valid code can be tokenized
         return found
     return found
+
+
+def lines_that_allow(place: Place) -> list[int]:
+    """Return where a comment allows a sleep: its statement, the heads of functions, the file."""
+    node, statement = place.site.node, place.statement
+    lines = [*range(node.lineno, (node.end_lineno or 0) + 1)]
+    for each in (statement, *place.module.functions_around(node)):
+        first = min(part.lineno for part in (each, *getattr(each, "decorator_list", ())))
+        body = getattr(each, "body", None)
+        end = max(body[0].lineno - 1, each.lineno) if body else each.end_lineno or first
+        lines += range(first, end + 1)
+    return [*lines, WHOLE_FILE]
 
 
 def _next_code(lines: list[str], line: int) -> int:

@@ -40,7 +40,7 @@ def test_table_shows_each_sleep_and_its_replacement(folder: Path) -> None:
     done = command_line("audit-sleeps", "test_it.py", folder=folder)
     assert (done.returncode, done.stderr) == (0, "")
     assert "2 sleeps in 1 file, 3 s, 1 allowed" in done.stdout
-    assert "clock.advance(1)" in done.stdout
+    assert "virtual_time" in done.stdout
     assert "test_it.py:5" in done.stdout
 
 
@@ -152,10 +152,7 @@ def test_measure_runs_the_tests_and_sums_their_sleeps(tmp_path: Path) -> None:
     assert found.tests == 3
     assert [test for test, _ in found.by_test] == ["test_it.py::test_a", "test_it.py::test_b"]
     assert 0.04 <= found.slept < found.seconds
-    assert (found.note is None) == (found.virtual_seconds is not None)
-    if found.note is not None:
-        assert "--lab-virtual" in found.note
-        assert (found.saved, found.changed) == (None, ())
+    assert found.note is None
 
 
 @pytest.mark.usefixtures("here")
@@ -164,6 +161,7 @@ def test_suite_that_cannot_run_raises_suite_failed(tmp_path: Path) -> None:
         measure(["gone.py"], tmp_path)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("here")
 def test_measurement_is_printed_as_table_or_json(folder: Path) -> None:
     suite(folder, test_it="import time\n\ndef test_it():\n    time.sleep(0.001)\n")
@@ -174,22 +172,11 @@ def test_measurement_is_printed_as_table_or_json(folder: Path) -> None:
     assert json.loads(document.stdout)["tests"] == 1
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("here")
-def test_suite_runs_again_in_virtual_time_if_supported(tmp_path: Path) -> None:
+def test_suite_runs_again_in_virtual_time(tmp_path: Path) -> None:
     suite(
         tmp_path,
-        conftest="""
-        import time
-        from contextlib import suppress
-
-        def pytest_addoption(parser):
-            with suppress(ValueError):  # the plugin already has the option
-                parser.addoption("--lab-virtual", action="store_true")
-
-        def pytest_configure(config):
-            if config.getoption("--lab-virtual"):
-                time.sleep = lambda seconds: None
-        """,
         test_it="import time\n\ndef test_it():\n    time.sleep(0.01)\n",
     )
     found = measure(["test_it.py"], tmp_path)

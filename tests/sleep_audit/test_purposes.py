@@ -1,15 +1,12 @@
-"""Classification of sleeps by purpose, and the suggested replacements."""
+"""Classification of sleeps by purpose."""
 
 from __future__ import annotations
 
 import ast
-from collections import Counter
 
 import pytest
 
 from foundation_lab.sleep_audit import MEANINGS, Purpose, audit_text
-from foundation_lab.telemetry import catalogue
-from foundation_lab.testing import __all__ as helpers
 from tests.sleep_audit.suites import findings, only
 
 SAYS = {
@@ -328,10 +325,10 @@ SAYS_IT_BY_STRUCTURE = {
         Purpose.PROCESS_RESTART,
         """
         def test_it():
-            c = Cluster()
-            c.start()
+            server = make()
+            server.start()
             time.sleep(0.5)
-            assert c.stat == "idle"
+            assert server.stat == "up"
         """,
     ),
     "the same is done before and after": (
@@ -405,65 +402,3 @@ def _dedented(code: str) -> str:
 
 def test_every_purpose_has_a_meaning() -> None:
     assert list(MEANINGS) == list(Purpose)
-
-
-# -- replacements ----------------------------------------------------------------------------------
-
-
-@pytest.mark.parametrize("purpose", Purpose)
-def test_replacements_are_valid_python_with_existing_names(purpose: Purpose) -> None:
-    (found,) = audit_text("import time, asyncio\n" + _dedented(SAYS[purpose])).findings
-    code = found.replacement.code
-    tree = ast.parse(code)
-    known = {*helpers, "ready"}
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Call) and isinstance(node.func, ast.Name):
-            name = node.func.id
-            if name.startswith(("assert_", "refute_", "wait_for")) and "sim" in code:
-                assert name in known | {"wait_for_condition", "wait_for_message"}, code
-            if name in {"assert_event", "refute_event"}:
-                (event, *_) = node.args
-                assert isinstance(event, ast.Constant)
-                assert f"foundation.{event.value!s}" in catalogue
-
-
-def test_replacement_contains_the_names_of_the_finding() -> None:
-    found = only("import time\n" + _dedented(SAYS[Purpose.PROCESS_RESTART]))
-    assert found.replacement.code.startswith(
-        'with assert_event("service.restarted", service="worker"):\n    worker.kill()'
-    )
-    found = only("import time\n" + _dedented(SAYS[Purpose.POLLING]))
-    assert found.replacement.code == "wait_for(sim, lambda: ready())"
-    found = only("import time\n" + _dedented(SAYS[Purpose.EXPIRY]))
-    assert found.replacement.code == "clock.advance(1.1)"
-
-
-def test_replacement_in_a_test_with_sim_advances_its_clock() -> None:
-    found = only(
-        """
-        import time
-
-        def test_it(sim, cache):
-            cache.put("k", 1, ttl=1)
-            time.sleep(1.1)
-            assert cache.get("k") is None
-        """
-    )
-    assert found.replacement.code == "sim.run(until=sim.now + 1.1)"
-
-
-def test_replacements_of_main_purposes_wait_for_their_events() -> None:
-    wanted = Counter(
-        {
-            "service.restarted": 1,
-            "async.completed": 1,
-            "circuit_breaker.state_change": 1,
-            "signal.processed": 1,
-        }
-    )
-    table = (Purpose.PROCESS_RESTART, Purpose.ASYNC_TASK, Purpose.BREAKER, Purpose.PUBLISH)
-    told: Counter[str] = Counter()
-    for purpose in table:
-        (found,) = findings("import time, asyncio\n" + _dedented(SAYS[purpose]))
-        told[found.replacement.code.split('"')[1]] += 1
-    assert told == wanted

@@ -1,0 +1,94 @@
+"""Replacements run in place of their sleeps."""
+
+import ast
+import asyncio
+import inspect
+import time
+from textwrap import dedent, indent
+
+import pytest
+
+from foundation_lab.sleep_audit import Purpose
+from tests.sleep_audit.suites import only
+from tests.sleep_audit.test_purposes import SAYS
+
+TESTS = {
+    "a thread": """
+        def test_it():
+            results = []
+            threading.Timer(1, results.append, [7]).start()
+            time.sleep(3)  # the thread finishes
+            assert results == [7]
+            return time.monotonic()
+        """,
+    "a task": """
+        async def test_it():
+            task = asyncio.create_task(asyncio.wait_for(asyncio.Event().wait(), 1))
+            await asyncio.sleep(3)
+            assert task.done()
+            assert task.exception()
+            return time.monotonic()
+        """,
+}
+
+
+def replaced(code):
+    """Return the test in source code, with its sleep replaced."""
+    source = "import asyncio, queue, threading, time\n" + dedent(code)
+    found = only(source)
+    lines = source.splitlines()
+    line = lines[found.line - 1]
+    lines[found.line - 1] = indent(found.replacement.code, line[: -len(line.lstrip())])
+    names = {}
+    exec("\n".join(lines), names)
+    return names["test_it"]
+
+
+def run(test):
+    return asyncio.run(test()) if inspect.iscoroutinefunction(test) else test()
+
+
+@pytest.mark.parametrize("code", TESTS.values(), ids=TESTS)
+def test_wait_for_background_work_ends_when_the_assertion_holds(virtual_time, code):
+    start = time.monotonic()
+    assert run(replaced(code)) - start == pytest.approx(1, abs=0.02)
+
+
+def test_assertion_that_consumes_a_message_is_not_polled(virtual_time):
+    test = replaced("""
+        def test_it():
+            inbox = queue.Queue()
+            threading.Timer(1, inbox.put, ["message"]).start()
+            time.sleep(3)
+            assert inbox.get_nowait() == "message"
+            return inbox.empty()
+        """)
+    assert test()
+
+
+def test_concurrent_work_stays_concurrent(virtual_time):
+    test = replaced("""
+        async def test_it():
+            async def job():
+                await asyncio.sleep(1)
+
+            start = time.monotonic()
+            await asyncio.gather(job(), job())
+            return time.monotonic() - start
+        """)
+    assert run(test) == pytest.approx(1)
+
+
+def test_sleep_in_a_test_with_a_simulation_advances_it(sim):
+    replaced("def test_it(sim):\n    time.sleep(1.5)")(sim)
+    assert sim.now == 1.5
+
+
+@pytest.mark.parametrize("purpose", Purpose)
+def test_replacement_uses_only_names_that_the_test_has(purpose):
+    source = "import asyncio, time\n" + dedent(SAYS[purpose])
+
+    def names(code):
+        return {each.id for each in ast.walk(ast.parse(code)) if isinstance(each, ast.Name)}
+
+    assert names(only(source).replacement.code) <= names(source) | {"_", "range"}
