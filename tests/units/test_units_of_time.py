@@ -25,6 +25,7 @@ NO_MODEL = {
     "ConnectionPool",  # base class
     "Impairment",  # base class
     "Loss",  # base class
+    "QueueState",  # base class
     "RequestFault",  # base class
     "Responder",  # base class
     "Server",  # its own tests compare random graphs in several units
