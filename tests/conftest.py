@@ -5,6 +5,8 @@ from collections.abc import Iterator
 import pytest
 from hypothesis import HealthCheck, settings
 
+from tests import sizes
+
 # Use the same examples on every machine and no database of earlier failures, so that failures are
 # reproducible. Deadlines and the check for slow examples are off, because machines may be busy.
 settings.register_profile(
@@ -53,6 +55,10 @@ def ctrl_c_is_heard() -> Iterator[None]:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     yield
     signal.signal(signal.SIGINT, before)
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    sizes.quick = "not slow" in config.getoption("markexpr")
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

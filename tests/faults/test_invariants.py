@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.distributions.distribution import uniform
 from foundation_lab.faults import (
@@ -28,6 +28,7 @@ from foundation_lab.services import Backend, Supervisor, Timeout
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from tests.faults.faulty import ask, endings
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from foundation_lab.faults import Fault
@@ -59,7 +60,7 @@ instants = st.sampled_from([0.0, 0.5, 1.0, 1.5, 2.0, 3.0])
 lengths = st.sampled_from([0.5, 1.0, 1.5, 2.5])
 
 
-@settings(max_examples=300)
+@examples(300)
 @given(
     faults=st.lists(
         st.tuples(st.integers(0, len(KINDS) - 1), instants, lengths), min_size=1, max_size=7

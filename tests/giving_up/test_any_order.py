@@ -11,7 +11,7 @@ from contextlib import suppress
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import TimedOut
 from foundation_lab.services import (
@@ -28,6 +28,7 @@ from foundation_lab.services import (
 )
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.slots import Slots
+from tests.sizes import examples
 
 
 def with_slots(sim):
@@ -197,7 +198,7 @@ waits = st.tuples(
 
 
 @pytest.mark.parametrize("world", WORLDS.values(), ids=WORLDS)
-@settings(max_examples=40)
+@examples(40)
 @given(plan=st.lists(waits, min_size=2, max_size=6))
 def test_no_resource_leaks_and_every_patient_caller_is_served(world, plan):
     sim = Simulation(seed=1)

@@ -6,12 +6,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import BackendError, ServiceDown, ServiceError
 from foundation_lab.services import Backend, Cache, Timeout
 from foundation_lab.services.cache import Load
 from foundation_lab.simulation.engine import Simulation
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Hashable
@@ -357,7 +358,7 @@ def test_invalid_argument_is_rejected(arguments: dict[str, Any], message: str) -
     assert not sim.components
 
 
-@settings(max_examples=200, deadline=None)
+@examples(200)
 @given(
     single_flight=st.booleans(),
     negative_ttl=st.sampled_from([None, 1.0]),

@@ -6,7 +6,7 @@ import time
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import BackendError, ServiceDown
 from foundation_lab.services import (
@@ -27,6 +27,7 @@ from foundation_lab.telemetry import events
 from foundation_lab.workloads.workload import request
 from tests.services.circuit_breaker.breakers import calls, fail, later, play, succeed, taking
 from tests.services.test_policy import WRAPPERS, work
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.process import Process
 
 
-@settings(max_examples=150)
+@examples(150)
 @given(
     nesting=st.lists(st.sampled_from(sorted(WRAPPERS)), max_size=4),
     sent=st.lists(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import pytest
-from hypothesis import given, seed, settings, strategies as st
+from hypothesis import given, seed, strategies as st
 
 from foundation_lab.telemetry import events
 from foundation_lab.workloads.sessions import Sessions
@@ -21,6 +21,7 @@ from tests.services.world_troubles import (
 )
 from tests.services.world_wrappers import some_stages
 from tests.services.worlds import World, alone, try_once
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -184,11 +185,12 @@ def requests_are_told_of(course: Course) -> None:
         assert times == 1 or (times == 0 and ends[request]["outcome"] == "cancelled")
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("part", range(8))
+@pytest.mark.parametrize(
+    "part", [0, *(pytest.param(part, marks=pytest.mark.slow) for part in range(1, 8))]
+)
 def test_random_worlds_violate_no_invariant_and_lose_nothing(part: int) -> None:
     @seed(part)
-    @settings(max_examples=10)
+    @examples(10)
     @given(st.data())
     def worlds(data: st.DataObject) -> None:
         check(lambda options: options[data.draw(st.integers(0, len(options) - 1))])

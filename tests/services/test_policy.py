@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import BackendError, CircuitOpen, DeadlinePassed, ServiceError, TimedOut
 from foundation_lab.services import (
@@ -37,6 +37,7 @@ from foundation_lab.simulation.active_queue_management import ControlledDelay
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.queue_disciplines import AdaptiveLifo
 from foundation_lab.workloads.workload import request
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -236,7 +237,7 @@ def test_outer_timeout_ends_a_call_through_any_wrapper(wrapper: str) -> None:
     assert_nothing_is_kept(sim)
 
 
-@settings(max_examples=250, deadline=None)
+@examples(250)
 @given(
     nesting=st.lists(st.sampled_from(sorted(WRAPPERS)), max_size=5),
     calls=st.lists(

@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any
 
 import pytest
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.distributions.distribution import exponential
 from foundation_lab.errors import BackendError
@@ -14,6 +14,7 @@ from foundation_lab.services import Backend
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from foundation_lab.workloads.closed_loop import ClosedLoop
+from tests.sizes import examples
 
 SEED = 62
 
@@ -198,7 +199,7 @@ def test_lost_user_violates_the_invariant() -> None:
     assert loop.violations()[2] == "2 users have 3 requests in flight"
 
 
-@settings(max_examples=100, deadline=None)
+@examples(100)
 @given(
     changes=st.lists(
         st.tuples(st.sampled_from([0.0, 0.5, 1.0, 2.0, 3.0]), st.integers(0, 5)), max_size=8

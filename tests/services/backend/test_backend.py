@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.distributions.distribution import exponential
 from foundation_lab.errors import LoadShed, ServiceError
@@ -16,6 +16,7 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.queue_disciplines import Lifo, Priority
 from foundation_lab.telemetry import events
 from foundation_lab.workloads.workload import request
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -423,7 +424,7 @@ def test_invalid_argument_is_rejected(arguments: dict[str, Any], message: str) -
 tenths = st.integers(0, 20).map(lambda k: k / 10)
 
 
-@settings(max_examples=150, deadline=None)
+@examples(150)
 @given(
     arrivals=st.lists(tenths, max_size=8),
     interrupts=st.lists(st.tuples(tenths, st.integers(0, 7)), max_size=5),

@@ -4,13 +4,14 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.distributions.distribution import exponential
 from foundation_lab.errors import ServiceError
 from foundation_lab.faults import ErrorRate, Outage, SlowDown, inject
 from foundation_lab.services import Cpu, EventLoop, Health, Io
 from foundation_lab.simulation.engine import Simulation
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     import random
@@ -235,7 +236,7 @@ def test_invalid_argument_is_rejected(
 halves = st.integers(0, 8).map(lambda k: k / 2)
 
 
-@settings(max_examples=200, deadline=None)
+@examples(200)
 @given(
     arrivals=st.lists(halves, max_size=7),
     steps=st.lists(

@@ -4,13 +4,14 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import ServiceError
 from foundation_lab.faults import ErrorRate, Outage, SlowDown, inject
 from foundation_lab.services import Backend, Health, ProcessorSharing, WarmUp
 from foundation_lab.services.backend.processor_sharing import SharedCores
 from foundation_lab.simulation.engine import Simulation
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -176,7 +177,7 @@ def test_invalid_number_of_cores_is_rejected(cores: float) -> None:
     assert not sim.components
 
 
-@settings(max_examples=200, deadline=None)
+@examples(200)
 @given(
     jobs=st.lists(
         st.tuples(st.integers(0, 40), st.integers(0, 30), st.one_of(st.none(), st.integers(0, 40))),

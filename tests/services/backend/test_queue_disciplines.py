@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.distributions.distribution import exponential
 from foundation_lab.errors import ServiceError
@@ -26,6 +26,7 @@ from foundation_lab.simulation.queue_disciplines import (
     Ticket,
 )
 from foundation_lab.simulation.slots import Slots
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -82,7 +83,7 @@ def asking(service: Any, priority: int, deadline: float | None) -> Generator[Any
 
 
 @pytest.mark.parametrize("kind", SERVICES)
-@settings(max_examples=250, deadline=None)
+@examples(250)
 @given(
     discipline=st.sampled_from(sorted(DISCIPLINES)),
     crowd=crowds,
@@ -217,7 +218,7 @@ LAWS: dict[str, tuple[Callable[[], QueueDiscipline], Callable[[list[Any], Any, S
 }
 
 
-@settings(max_examples=250, deadline=None)
+@examples(250)
 @given(
     name=st.sampled_from(sorted(LAWS)),
     crowd=crowds,

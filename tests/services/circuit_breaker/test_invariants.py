@@ -10,12 +10,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import BackendError, ServiceError
 from foundation_lab.services import CircuitBreaker, CountWindow
 from foundation_lab.simulation.engine import Simulation
 from tests.services.circuit_breaker.breakers import calls, changes, succeed
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -102,7 +103,7 @@ class World:
             yield from self.breaker.call(work, timeout=call.timeout)
 
 
-@settings(max_examples=300)
+@examples(300)
 @given(options=OPTIONS, script=st.lists(st.tuples(st.integers(0, 3), STEPS), max_size=40))
 def test_breaker_ends_every_probe_and_leaves_the_half_open_state(
     options: dict[str, Any], script: list[tuple[int, Call | Interrupt | str]]

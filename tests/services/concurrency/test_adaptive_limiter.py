@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.distributions.distribution import erlang
 from foundation_lab.errors import (
@@ -33,6 +33,7 @@ from foundation_lab.services import (
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.workloads.arrivals import poisson
 from foundation_lab.workloads.workload import Workload
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -291,6 +292,7 @@ LIMITS: dict[str, tuple[Made, tuple[float, float], float]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("make", "region", "share"), LIMITS.values(), ids=LIMITS)
 def test_limit_converges_near_the_capacity_of_the_backend(
     make: Made, region: tuple[float, float], share: float
@@ -315,6 +317,7 @@ def mean_limit(permitted: pl.DataFrame, begin: float, end: float) -> float:
     return math.fsum(inside["limit"]) / inside.height
 
 
+@pytest.mark.slow
 def test_limit_falls_while_the_backend_is_slow_and_recovers_afterwards() -> None:
     sim = Simulation(seed=14)
     db = Backend(sim, "db", service_time=erlang(SERVICE, 100), concurrency=CAPACITY)
@@ -328,6 +331,7 @@ def test_limit_falls_while_the_backend_is_slow_and_recovers_afterwards() -> None
     assert mean_limit(permitted, 100, 120) > 1.5 * CAPACITY
 
 
+@pytest.mark.slow
 def test_vegas_mistakes_a_lasting_slow_down_for_queueing_until_its_next_probe() -> None:
     sim = Simulation(seed=15)
     db = Backend(sim, "db", service_time=SERVICE, concurrency=CAPACITY)
@@ -349,7 +353,7 @@ def cancel(process: Process) -> None:
         process.interrupt()
 
 
-@settings(max_examples=150, deadline=None)
+@examples(150)
 @given(
     initial=st.integers(1, 3),
     max_wait=st.sampled_from([0, 1, 2.5, None]),

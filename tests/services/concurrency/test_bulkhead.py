@@ -5,11 +5,12 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import BackendError, BulkheadFull, ServiceDown, ServiceError
 from foundation_lab.services import Bulkhead, Health
 from foundation_lab.simulation.engine import Simulation
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -152,7 +153,7 @@ def cancel(process: Process) -> None:
         process.interrupt()
 
 
-@settings(max_examples=150, deadline=None)
+@examples(150)
 @given(
     capacity=st.integers(1, 3),
     max_wait=st.sampled_from([0, 1, 2.5, None]),

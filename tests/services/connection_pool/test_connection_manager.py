@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import (
     CheckoutTimeout,
@@ -17,6 +17,7 @@ from foundation_lab.errors import (
 )
 from foundation_lab.services import Connection, ConnectionManager, Health, Supervisor
 from foundation_lab.simulation.engine import Simulation
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -597,7 +598,7 @@ tenths = st.integers(0, 30).map(lambda k: k / 10)
 actions = st.lists(st.tuples(tenths, st.sampled_from(["interrupt", "kill", "restart"]), tenths))
 
 
-@settings(max_examples=120, deadline=None)
+@examples(120)
 @given(
     users=st.lists(st.tuples(tenths, tenths, st.sampled_from(["call", "with", "forget"]))),
     actions=actions,

@@ -6,13 +6,14 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.distributions.distribution import uniform
 from foundation_lab.errors import ServiceError
 from foundation_lab.services import ConnectionManager
 from foundation_lab.simulation.engine import Simulation
 from tests.services.connection_pool.pools import at, checks
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -127,7 +128,7 @@ class World:
                 self.sim.process(self.drain(), name="drainer")
 
 
-@settings(max_examples=400)
+@examples(400)
 @given(
     terms=st.builds(lambda one, other: one | other, options, openings),
     users=st.lists(st.tuples(tenths, tenths, ways), min_size=2, max_size=9),

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.distributions.distribution import exponential
 from foundation_lab.errors import BackendError, NoHost, ServiceDown, ServiceError, UnknownName
@@ -26,6 +26,7 @@ from foundation_lab.services import (
 )
 from foundation_lab.services.load_balancer.algorithm_names import ALGORITHMS
 from foundation_lab.simulation.engine import Simulation
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterable
@@ -417,7 +418,7 @@ def test_same_seed_gives_the_same_recording() -> None:
     assert len(digests) == 1
 
 
-@settings(max_examples=150, deadline=None)
+@examples(150)
 @given(
     algorithm=st.sampled_from(sorted(ALGORITHMS)),
     calls=st.lists(

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import polars as pl
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import BackendError, QueueFull, ServiceDown, TimedOut
 from foundation_lab.services import (
@@ -24,6 +24,7 @@ from foundation_lab.services import (
 )
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.workloads.workload import request
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Sequence
@@ -458,7 +459,7 @@ def run(  # noqa: C901  (an operator who does all kinds of things)
     return sim
 
 
-@settings(max_examples=120)
+@examples(120)
 @given(
     actions=st.lists(ACTIONS, max_size=40),
     options=st.fixed_dictionaries(

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import pytest
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.services.queue.message import Message
 from foundation_lab.services.queue.message_store import ReadyMessages
+from tests.sizes import examples
 
 
 def message(number: int, key: str | None = None, priority: int = 0) -> Message:
@@ -55,7 +56,7 @@ def test_only_one_message_per_key_is_taken_and_a_returned_one_comes_first() -> N
     assert ready.take() is second
 
 
-@settings(max_examples=100)
+@examples(100)
 @given(st.data())
 def test_message_store_agrees_with_a_linear_search(data: st.DataObject) -> None:
     ready, waiting, out = ReadyMessages(), list[Message](), list[Message]()

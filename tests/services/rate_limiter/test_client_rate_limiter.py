@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import (
     BackendError,
@@ -36,6 +36,7 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.workloads.arrivals import poisson
 from foundation_lab.workloads.closed_loop import ClosedLoop
 from foundation_lab.workloads.workload import Workload
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -467,7 +468,7 @@ def cancel(process: Process) -> None:
         process.interrupt()
 
 
-@settings(max_examples=100, deadline=None)
+@examples(100)
 @given(
     calls=st.lists(
         st.tuples(

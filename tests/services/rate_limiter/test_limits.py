@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 import pytest
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import RateLimited, ServiceDown
 from foundation_lab.services import (
@@ -22,6 +22,7 @@ from foundation_lab.services import (
 )
 from foundation_lab.simulation.engine import Simulation
 from tests.services.rate_limiter.test_rate_limiter import acquiring
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -226,7 +227,7 @@ def cancel(process: Process) -> None:
         process.interrupt()
 
 
-@settings(max_examples=150, deadline=None)
+@examples(150)
 @given(
     kind=st.sampled_from(sorted(KINDS)),
     callers=st.lists(

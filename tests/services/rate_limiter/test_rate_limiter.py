@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import RateLimited, ServiceDown
 from foundation_lab.instants import reached
@@ -19,6 +19,7 @@ from foundation_lab.services import (
     TokenBucket,
 )
 from foundation_lab.simulation.engine import Simulation
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -266,7 +267,7 @@ limits = st.one_of(
 )
 
 
-@settings(max_examples=400, deadline=None)
+@examples(400)
 @given(
     limit=limits,
     start=instants,
@@ -289,7 +290,7 @@ def test_denied_request_is_granted_exactly_after_the_returned_wait(
         assert -1e-6 * limit.largest <= limit.remaining(now) <= limit.largest
 
 
-@settings(max_examples=200, deadline=None)
+@examples(200)
 @given(
     limit=st.integers(1, 5),
     window=st.sampled_from([0.1, 0.3, 1.0, 2.5]),

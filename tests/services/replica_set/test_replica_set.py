@@ -6,12 +6,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 import simpy
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import ServiceDown, ServiceError
 from foundation_lab.services import Backend, Health, LoadBalancer, ReplicaSet, outcome_of
 from foundation_lab.services.replica_set.replicas import Counts, next_step, share_of
 from foundation_lab.simulation.engine import Simulation
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterable
@@ -355,7 +356,7 @@ def test_invalid_argument_is_rejected() -> None:
         replicas.scale(2.5)  # type: ignore[arg-type]
 
 
-@settings(max_examples=100, deadline=None)
+@examples(100)
 @given(
     happenings=st.lists(
         st.tuples(

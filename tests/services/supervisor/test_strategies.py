@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import polars as pl
 import pytest
-from hypothesis import given, settings, strategies as st
+from hypothesis import given, strategies as st
 
 from foundation_lab.errors import ServiceDown, UnknownName
 from foundation_lab.services import (
@@ -19,6 +19,7 @@ from foundation_lab.services import (
 )
 from foundation_lab.services.supervisor.restart_policy import STRATEGIES
 from foundation_lab.simulation.engine import Simulation
+from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -674,7 +675,7 @@ def expected(
     return log
 
 
-@settings(max_examples=150)
+@examples(150)
 @given(
     st.sampled_from(STRATEGIES),
     st.integers(1, 4),
@@ -699,7 +700,7 @@ def test_random_crashes_agree_with_the_model(
     assert life(sim) == expected(strategy, names, crashes, intensity, period)
 
 
-@settings(max_examples=100)
+@examples(100)
 @given(
     st.sampled_from(STRATEGIES),
     st.lists(st.tuples(st.integers(1, 20), st.sampled_from("abc")), max_size=10),

@@ -1,0 +1,13 @@
+"""The size of property tests: smaller in runs that leave out the slow tests."""
+
+from __future__ import annotations
+
+from hypothesis import settings
+
+quick = False
+"""Whether this run leaves out the slow tests; `conftest.py` sets it before tests are collected."""
+
+
+def examples(number: int) -> settings:
+    """Return the settings of a test with `number` examples, or a fifth of them in a quick run."""
+    return settings(max_examples=max(1, number // 5) if quick else number)
