@@ -72,15 +72,17 @@ def check_first_run(notebook: nbformat.NotebookNode) -> None:
 
 
 def check_what_if(notebook: nbformat.NotebookNode) -> None:
-    """A table of the variants that recover, and two figures."""
-    shown = displayed(notebook)
-    assert sum(FIGURE in bundle for bundle in shown) == 2
-    pages = [str(bundle.get("text/html", "")) for bundle in shown]
-    (table,) = [page for page in pages if "recovered at" in page]
-    for variant, recovers in (("short_line", True), ("budget_of_a_ratio", False)):
-        (row,) = [line for line in table.split("<tr>") if variant in line]
-        assert ("never" not in row) == recovers
-    assert re.findall(r"<td>(\d)</td></tr>", pages[-1]) == ["0", "0", "4"], "runs that recover"
+    (compared,) = views(notebook)
+    answer = re.search(r"success in the last 26 s: better with (.*?\))\.", compared)[1]
+    assert set(re.findall(r"[a-z_]{4,}", answer)) == {
+        "no_retries",
+        "budget_of_successes",
+        "newest_first",
+        "short_line",
+        "drop_the_expired",
+    }
+    table = str(displayed(notebook)[-1]["text/html"])
+    assert re.findall(r"<td>(\d)</td></tr>", table) == ["0", "0", "4"], "runs that recover"
 
 
 def check_tests_without_sleep(notebook: nbformat.NotebookNode) -> None:
@@ -142,10 +144,19 @@ CHECKS = {
 
 # One test for each notebook, so that parallel workers do not run the same one.
 @pytest.mark.notebook
+@pytest.mark.slow
 @pytest.mark.timeout(300)
 @pytest.mark.filterwarnings("ignore::DeprecationWarning", "ignore::ResourceWarning")
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
 def test_notebook_runs_and_displays_its_results(path: Path) -> None:
     notebook = executed(path)
     assert displayed(notebook)
+    assert all("image/svg+xml" in each for each in displayed(notebook) if FIGURE in each)
     CHECKS[path.stem](notebook)
+
+
+@pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
+def test_notebook_begins_with_a_question_and_ends_with_the_answer(path: Path) -> None:
+    first, *_, last = nbformat.read(path, as_version=4).cells  # type: ignore[no-untyped-call]
+    assert re.match(r"# .*\?\n", first.source)
+    assert re.match("## (The a|A)nswer\n", last.source)
