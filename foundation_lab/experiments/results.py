@@ -243,7 +243,10 @@ class Results:
     def view(self, *metrics: str, client: str | None = None) -> View:
         """Return which change helped, with a row for each setting; `save` writes it as a page.
 
-        Runs that kept events also show their course over time and their success at the end.
+        Runs that kept events also show their course over time and their success at the end, in the
+        last tenth of the run. Each value has its range over the seeds. "Better" and "worse" are the
+        significant differences of `summary`. A latency is only called "lower" or "higher" if more
+        than a tenth of the requests of the faster setting failed.
 
         Args:
             *metrics: By default success and p99, or the results of a function.

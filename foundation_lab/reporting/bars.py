@@ -35,6 +35,13 @@ def breakers(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     """Return the states of the circuit breakers over time, with one row per breaker.
 
     Of more than 30 breakers, those with the most state changes are shown.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import charts
+        >>> figure = charts.breakers(lab.run("first_run", until=1))
+        >>> [trace.name for trace in figure.data]
+        ['closed']
     """
     title = "States of circuit breakers"
     spans = breaker_spans(recording).filter(pl.col("duration") > 0)

@@ -9,6 +9,7 @@ chart, the figure shows a message. Rules for the charts of recordings:
 - Rates and percentiles are computed per window. The default width is 1, 2 or 5 times a power of
   ten, such that there are 48 to 120 windows; `width` sets another one, in seconds.
 - A trace has at most 2 000 points and a figure 20 000; the subtitle says what was left out.
+- In a notebook, a figure includes a picture for exported pages; ``figure.svg()`` returns it.
 - Faults are bands behind the panels, alerts are marks on their upper edge.
 
 Import this module only where needed: plotly takes half a second to import.

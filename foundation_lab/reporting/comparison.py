@@ -40,6 +40,8 @@ def comparison(
     The upper panel shows successful requests per second, the lower one the 99th percentile of
     their latency. The time axis and the faults are those of the first run.
 
+    For variants and sweeps, `Results.view` also says which change helped.
+
     Args:
         recordings: The runs by their names in the figure.
         client: Only requests of this client; by default those of all clients.
@@ -49,6 +51,13 @@ def comparison(
     Raises:
         UnknownName: A run has no such client.
         ValueError: There are no runs or too many, or `width` gives no windows or too many.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import charts
+        >>> runs = {f"seed {n}": lab.run("first_run", until=1, seed=n) for n in (1, 2)}
+        >>> [trace.name for trace in charts.comparison(runs).data if trace.showlegend]
+        ['seed 1', 'seed 2']
     """
     if not 1 <= len(recordings) <= MAX_RUNS:
         message = f"{len(recordings)} recordings; give 1 to {MAX_RUNS}"

@@ -77,6 +77,15 @@ def export(
             part of an export, or another process is writing it.
         OSError: The folder cannot be written; `DiskFull` if the disk is full.
         MissingExtra: ``xlsx`` requires the extra ``excel``, which is not installed.
+
+    Examples:
+        >>> from tempfile import TemporaryDirectory
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import export
+        >>> with TemporaryDirectory() as folder:
+        ...     written = export(lab.run("first_run", until=1), f"{folder}/tables", "csv")
+        ...     (written / "events.csv").is_file()
+        True
     """
     if format not in FORMATS:
         raise ValueError(f"format={format!r} is unknown; choose one of {', '.join(FORMATS)}")

@@ -66,6 +66,13 @@ def latency(
     Raises:
         UnknownName: There is no such client or outcome.
         ValueError: `width` gives no windows or too many, or the recording has no wall-clock start.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import charts
+        >>> figure = charts.latency(lab.run("first_run", until=1))
+        >>> [trace.name for trace in figure.data]
+        ['p50', 'p95', 'p99']
     """
     title = "Latency of requests" if client is None else f"Latency of requests: {label(client)}"
     if outcome is not None and outcome not in OUTCOMES:
@@ -111,7 +118,15 @@ def throughput(
     width: float | str | None = None,
     wall_clock: bool | None = None,
 ) -> Chart:
-    """Return finished requests per second over time, stacked by outcome; see `latency`."""
+    """Return finished requests per second over time, stacked by outcome; see `latency`.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import charts
+        >>> figure = charts.throughput(lab.run("first_run", until=1))
+        >>> [trace.name for trace in figure.data]
+        ['ok']
+    """
     title = "Finished requests" if client is None else f"Finished requests: {label(client)}"
     finished = finished_by(recording, client)
     if finished.is_empty():
@@ -142,6 +157,13 @@ def pools(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
 
     For pools with waiting owners, a second panel shows their number. Of more than 4 pools, those
     with the most checkouts are shown.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import charts
+        >>> figure = charts.pools(lab.run("first_run", until=1))
+        >>> [trace.name for trace in figure.data]
+        ['in use', 'capacity']
     """
     title = "Connections in use"
     active, waiting = active_connections(recording), waiting_owners(recording)

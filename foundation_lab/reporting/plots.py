@@ -69,6 +69,13 @@ def plot(
     Raises:
         ValueError: A column is unknown or must be given, or the series of a trend is missing.
         TypeError: `result` is neither a frame nor a result that has a figure.
+
+    Examples:
+        >>> from foundation_lab import analytics, lab
+        >>> from foundation_lab.reporting import charts
+        >>> calls = lab.run("first_run", until=1).calls
+        >>> charts.plot(analytics.percentiles(calls, by="service")).layout.title.text
+        'Percentiles'
     """
     if isinstance(result, (Investigation, QuantileDifference, Trend)):
         figure = _of_numbers(result, series, column, time)

@@ -64,6 +64,20 @@ def write_report(
 ) -> Path:
     """Write a report on a complete, partial or empty recording.
 
+    The answer comes first. Besides changes and failures, it states requests that hang, failed
+    sessions of agents, services that are down, missed objectives and alerts. Without any of these
+    it begins with "Nothing unusual"; with "No period stands out" if faults were injected, and with
+    "Too few requests" if a change could not have been found.
+
+    Key figures, objectives, `views.playback`, `views.explore`, the distribution of latencies,
+    charts and tables follow. The page is readable without JavaScript. Charts show their values
+    under the pointer or with the arrow keys; dragging, ``+`` and ``-`` zoom.
+
+    For simulations above 500,000 events, the period, the cause and the calls between services come
+    from an even sample of requests with about 250,000 events, and the report says so. Counts,
+    latencies and the slowest requests are exact. `analytics.investigate` and the views of a
+    notebook always use all calls.
+
     The file is replaced atomically. Only an earlier report is overwritten, no other file.
 
     Args:
@@ -85,6 +99,15 @@ def write_report(
         FileExistsError: The file exists and is not a report, or another process is writing it.
         OSError: The file cannot be written; `DiskFull` if the disk is full.
         ValueError: `wall_clock` is set and the recording has no wall-clock start.
+
+    Examples:
+        >>> from tempfile import TemporaryDirectory
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import write_report
+        >>> with TemporaryDirectory() as folder:
+        ...     page = write_report(lab.run("first_run", until=1), f"{folder}/report.html")
+        ...     "What happened" in page.read_text(encoding="utf-8")
+        True
     """
     target = expanded(path)
     if target.is_dir():

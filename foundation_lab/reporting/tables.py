@@ -33,7 +33,15 @@ class Table(NamedTuple):
 
 
 def tables(summary: Summary) -> tuple[Table, ...]:
-    """Return the tables of a summary in the order of a report, without empty ones."""
+    """Return the tables of a summary in the order of a report, without empty ones.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import summarise, tables
+        >>> first, *_ = tables(summarise(lab.run("shop", until=1)))
+        >>> first.title, [row[0] for row in first.rows[:2]]
+        ('Requests by client', ['buyers', 'visitors'])
+    """
     total = (summary.requests,) if len(summary.clients) > 1 else ()
     entries: dict[str, tuple[Any, ...]] = {
         "objectives": summary.objectives,

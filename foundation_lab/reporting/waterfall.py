@@ -32,6 +32,13 @@ def waterfall(recording: Recording, correlation_id: str | None = None) -> Figure
 
     Raises:
         ValueError: There is no call with this correlation id.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import charts
+        >>> figure = charts.waterfall(lab.run("first_run", until=1))
+        >>> [trace.name for trace in figure.data]
+        ['ok', 'ok']
     """
     title = "Calls of a request"
     if recording.calls.is_empty():

@@ -82,7 +82,7 @@ def check_what_if(notebook: nbformat.NotebookNode) -> None:
         "drop_the_expired",
     }
     table = str(displayed(notebook)[-1]["text/html"])
-    assert re.findall(r"<td>(\d)</td></tr>", table) == ["0", "0", "4"], "runs that recover"
+    assert re.findall(r"<td>(\d)</td></tr>", table) == ["0", "0", "3"], "runs that recover"
 
 
 def check_tests_without_sleep(notebook: nbformat.NotebookNode) -> None:

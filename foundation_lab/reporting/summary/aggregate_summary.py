@@ -95,6 +95,12 @@ def summarise_aggregates(aggregates: Aggregates) -> AggregateSummary:
 
     The structs and units are like those of `foundation_lab.reporting.summarise`. Counts, means and
     extremes are exact; quantiles have an error of at most 0.8 %.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import summarise_aggregates
+        >>> summarise_aggregates(lab.aggregate("first_run", until=1)).requests.started
+        57
     """
     frames = _Frames(aggregates.occurrences(), aggregates.labels(), aggregates.frame())
     total, by_client = requests_of(aggregates)

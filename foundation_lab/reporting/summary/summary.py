@@ -166,6 +166,13 @@ def summarise(recording: Recording) -> Summary:
 
     It consists of frozen msgspec structs, which ``msgspec.json.encode`` converts to JSON. Times and
     durations are in seconds, fractions between 0 and 1, and unknown values ``None``.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import summarise
+        >>> summary = summarise(lab.run("first_run", until=1))
+        >>> summary.requests.started, summary.breakers[0].name
+        (57, 'payments')
     """
     tally = Tally(recording)
     kinds: dict[str, Any] = {

@@ -36,7 +36,9 @@ _SHADES: Final = (0.22, 0.4, 0.6, 0.8, 1)
 def explore(recording: Recording, requests: int = EXAMPLES) -> View:
     """Return latencies and failures over time, and the slowest requests of a selected period.
 
-    A request unfolds to its calls, its critical path and the events that led to its end.
+    Drag to select a period; the line below the figure selects the same calls in Python. A request
+    unfolds to its calls, its critical path and, in simulations, the events that led to its end.
+    The first row is the slowest request of any selection, while later rows may skip some.
 
     Args:
         recording: A recording, simulated or imported.
@@ -46,6 +48,12 @@ def explore(recording: Recording, requests: int = EXAMPLES) -> View:
     Raises:
         TypeError: `recording` is not a recording.
         ValueError: `requests` is not a positive whole number.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import views
+        >>> views.explore(lab.run("slow_payments", until=2), requests=10)  # a notebook draws it
+        Requests of slow_payments
     """
     require_recording(recording)
     if not isinstance(requests, Integral) or requests < 1:

@@ -47,6 +47,11 @@ _KEYS: Final = (
 def playback(recording: Recording, at: Moment | None = None) -> View:
     """Return the services over time: busy workers, queues, failed calls and faults.
 
+    Each service shows its rate, too, and the service that it mostly waits for. The map has the 12
+    most affected services, the list below it 32. Imported traces state no workers or queues, so
+    they show calls in progress. Most calls are recorded when they end, so queues can be too short
+    near the end of a recording.
+
     Args:
         recording: A recording, simulated or imported.
         at: The time to show first: seconds, ``"5m"`` or ``"12:05"``. By default it is the worst
@@ -55,6 +60,12 @@ def playback(recording: Recording, at: Moment | None = None) -> View:
     Raises:
         TypeError: `recording` is not a recording.
         ValueError: `at` is no time of the recording.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import views
+        >>> views.playback(lab.run("slow_payments", until=2), at=1)  # a notebook draws it
+        Services of slow_payments over time
     """
     require_recording(recording)
     if at is None:

@@ -32,6 +32,13 @@ class View:
         body: Its HTML, which is also valid XML and can be read without the script.
         height: The height of its picture in pixels.
         data: What the script needs.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.reporting import views
+        >>> view = views.playback(lab.run("first_run", until=1))
+        >>> view.page()[:15], view.svg()[:4]
+        ('<!DOCTYPE html>', '<svg')
     """
 
     title: str
