@@ -98,7 +98,7 @@ def measure(rounds: int, size: int) -> list[Row]:
     seconds = compare_times(candidates, rounds=rounds, size=size, agree=agree)
     assert recording is not None
     took, _ = timed(lambda: backtest(recording, RULES[:1]))
-    scale = size / 3600
+    scale = size / 1200
     return [
         Row(
             what="ten rules in a running simulation, for each event",
@@ -144,4 +144,4 @@ def month(scale: float) -> float:
 
 
 if __name__ == "__main__":
-    program.run(__doc__, measure, rounds=3, size=3600)
+    program.run(__doc__, measure, rounds=3, size=1200)

@@ -21,9 +21,9 @@ from queues import draws
 from recorded_queue import EVENTS, SEED, _native_source, _Voice
 from row import Row
 from timing import Candidate, compare_times, same
-from waits import NATIVE, NO_NATIVE, slots
 
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.slots import Slots
 from foundation_lab.testing import refute_event
 
 if TYPE_CHECKING:
@@ -41,7 +41,7 @@ def model(events: int) -> Simulation:
     """Return the queue, ready to run."""
     sim = Simulation(SEED)
     drawn = draws(max(1, events // EVENTS), 1)
-    sim.process(_native_source(sim, slots(sim, 1), _Voice(sim), drawn))
+    sim.process(_native_source(sim, Slots(sim, 1), _Voice(sim), drawn))
     return sim
 
 
@@ -72,8 +72,6 @@ def measure(rounds: int, size: int) -> list[Row]:
         "a value in any event of the bank": asserted("bank", customer=-1),
         "a predicate on every sixth event": asserted(bank.Paid, customer=lambda n: n < 0),
     }
-    if not NATIVE:
-        return [Row(what=name, unit="ratio", ours=None, note=NO_NATIVE) for name in what]
 
     def agree(found: dict[str, Facts]) -> None:
         for name, facts in found.items():
@@ -100,4 +98,4 @@ def measure(rounds: int, size: int) -> list[Row]:
 
 
 if __name__ == "__main__":
-    program.run(__doc__, measure, rounds=5, size=1_000_000)
+    program.run(__doc__, measure, rounds=5, size=300_000)

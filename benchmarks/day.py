@@ -214,4 +214,4 @@ def _check(what: str, times: list[float], expected: list[float]) -> None:
 
 
 if __name__ == "__main__":
-    program.run(__doc__, measure, rounds=5, size=200_000)
+    program.run(__doc__, measure, rounds=5, size=100_000)

@@ -208,4 +208,4 @@ def growth(loop: str, events: int) -> tuple[int, int]:
 
 
 if __name__ == "__main__":
-    program.run(__doc__, measure, rounds=5, size=1_200_000)
+    program.run(__doc__, measure, rounds=3, size=1_200_000)

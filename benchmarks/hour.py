@@ -144,4 +144,4 @@ def _facts_by_hand(shop: by_hand.Shop) -> dict[str, Any]:
 
 
 if __name__ == "__main__":
-    program.run(__doc__, measure, rounds=5, size=3600)
+    program.run(__doc__, measure, rounds=3, size=3600)

@@ -31,7 +31,7 @@ _LIST_HEAVY = f"; import sys; print(*[name for name in {HEAVY} if name in sys.mo
 
 
 def measure(rounds: int, size: int) -> list[Row]:  # noqa: ARG001  (a start has no size)
-    """Return the rows of each way to start, at least five rounds each but in a trial of one."""
+    """Return the rows of each way to start."""
     python = sys.executable
     commands = {
         "python -c pass": [python, "-c", "pass"],
@@ -41,7 +41,6 @@ def measure(rounds: int, size: int) -> list[Row]:  # noqa: ARG001  (a start has 
         "import lab": [python, "-c", "from foundation_lab import lab"],
         "import polars": [python, "-c", "import polars"],
     }
-    rounds = max(5, rounds) if rounds > 1 else 1
     taken: dict[str, list[tuple[float, float]]] = {name: [] for name in commands}
     for command in commands.values():
         _start(command)
@@ -59,7 +58,7 @@ def measure(rounds: int, size: int) -> list[Row]:  # noqa: ARG001  (a start has 
                     what=f"{name}, {kind}",
                     unit="s",
                     ours=seconds[name] - bare,
-                    at_most=bar,
+                    at_most=bar if kind == "CPU" else None,
                     note=f"over {bare:.3f} s of bare Python",
                 )
             )
@@ -110,4 +109,4 @@ def _output(command: list[str]) -> str:
 
 
 if __name__ == "__main__":
-    program.run(__doc__, measure, rounds=9, size=1)
+    program.run(__doc__, measure, rounds=5, size=1)

@@ -29,7 +29,6 @@ import program
 import queues
 import recorded_queue
 from row import Row
-from waits import NATIVE
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -68,13 +67,12 @@ def jobs() -> dict[str, tuple[Job, Job | None]]:
             lambda: hour.simulate(SECONDS, TROUBLES),
             lambda: by_hand.Shop(hour.SEED, TROUBLES).run(SECONDS),
         ),
-    }
-    if NATIVE:
-        found["p1_native"] = (both(queues.ours_natively), both(queues.plain_simpy))
-        found["p2_native"] = (
+        "p1_native": (both(queues.ours_natively), both(queues.plain_simpy)),
+        "p2_native": (
             lambda: recorded_queue.natively(drawn[1]),
             lambda: bookkeeping.with_tuples(drawn[1]),
-        )
+        ),
+    }
     return dict(sorted(found.items()))
 
 

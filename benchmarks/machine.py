@@ -14,13 +14,18 @@ PACKAGES = ("foundation-lab", "simpy", "polars", "pandas", "numpy", "msgspec")
 
 
 def machine() -> str:
-    """Return one line: processor, Python, packages, core, date."""
+    """Return one line: processor, memory, Python, packages, core, date."""
     packages = ", ".join(f"{name} {version(name)}" for name in PACKAGES)
     return (
-        f"{_processor()}, {os.cpu_count()} cores; Python {platform.python_version()} "
+        f"{_processor()}, {os.cpu_count()} cores, {_gigabytes():.0f} GB; "
+        f"Python {platform.python_version()} "
         f"({platform.python_implementation()}, {platform.system()}); {packages}; "
         f"{DESCRIPTION}; {datetime.now(UTC):%Y-%m-%d}"
     )
+
+
+def _gigabytes() -> float:
+    return os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
 
 
 def _processor() -> str:

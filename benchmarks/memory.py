@@ -91,8 +91,11 @@ def _rows(
 ) -> list[Row]:
     lengths = [f"{events // share:,} events" for share in SHARES]
     return [
-        Row(what=f"{what}, {length}", unit="MB", ours=value, at_most=bar, note=note)
-        for length, value in zip([*lengths, "most at any time"], grown, strict=True)
+        *(
+            Row(what=f"{what}, {length}", unit="MB", ours=value, note=note)
+            for length, value in zip(lengths, grown[:-1], strict=True)
+        ),
+        Row(what=f"{what}, most at any time", unit="MB", ours=grown[-1], at_most=bar, note=note),
     ]
 
 

@@ -71,4 +71,4 @@ def measure(rounds: int, size: int) -> list[Row]:
 
 
 if __name__ == "__main__":
-    program.run(__doc__, measure, rounds=3, size=3600)
+    program.run(__doc__, measure, rounds=3, size=1200)

@@ -22,10 +22,8 @@ import program
 import simpy
 from row import Row
 from timing import Candidate, compare_times, same
-from waits import NATIVE, NO_NATIVE, Resource, slots
 
-from foundation_lab.simulation import waits_in_queue
-from foundation_lab.simulation.engine import Simulation
+from foundation_lab import Resource, Simulation, Slots, waits_in_queue
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator, Iterable, Iterator
@@ -124,7 +122,7 @@ def ours_as_in_simpy(servers: int, drawn: Draws) -> list[float]:
 def ours_natively(servers: int, drawn: Draws) -> list[float]:
     """Return the waits of the native model."""
     sim = Simulation(SEED)
-    return written_natively(sim, slots(sim, servers), drawn)
+    return written_natively(sim, Slots(sim, servers), drawn)
 
 
 # -- measuring ---------------------------------------------------------------------------------
@@ -172,9 +170,11 @@ def _rows(
     *,
     bars: bool,
 ) -> list[Row]:
-    models = {"SimPy": plain_simpy, "SimPy's spelling": ours_as_in_simpy}
-    if NATIVE:
-        models["native waits"] = ours_natively
+    models = {
+        "SimPy": plain_simpy,
+        "SimPy's spelling": ours_as_in_simpy,
+        "native waits": ours_natively,
+    }
     candidates = {
         name: Candidate(partial(_run, model, servers, drawn)) for name, model in models.items()
     }
@@ -183,11 +183,11 @@ def _rows(
         Row(
             what=f"{what}, {name}",
             unit="s",
-            ours=seconds.get(name),
+            ours=seconds[name],
             theirs=seconds["SimPy"],
             beside="SimPy",
             at_least=bar if bars else None,
-            note=f"{size:,} customers" if name in seconds else NO_NATIVE,
+            note=f"{size:,} customers",
         )
         for name, bar in (("SimPy's spelling", SPELLING_BAR), ("native waits", NATIVE_BAR))
     ]
@@ -208,4 +208,4 @@ def _agree(what: str, waits: dict[str, list[float]]) -> None:
 
 
 if __name__ == "__main__":
-    program.run(__doc__, measure, rounds=5, size=100_000)
+    program.run(__doc__, measure, rounds=5, size=40_000)

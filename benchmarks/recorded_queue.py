@@ -21,9 +21,8 @@ from bookkeeping import COLUMNS, FEE, bare, with_dictionaries, with_tuples
 from queues import draws
 from row import Row
 from timing import Candidate, compare_times, same
-from waits import NATIVE, NO_NATIVE, Resource, slots
 
-from foundation_lab.simulation.engine import Simulation
+from foundation_lab import Resource, Simulation, Slots
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterable
@@ -45,7 +44,7 @@ BARE_BAR, PANDAS_BAR = 4.0, 3.0
 def natively(drawn: Draws) -> Simulation:
     """Run the queue with native waits, and return the simulation."""
     sim = Simulation(SEED)
-    sim.process(_native_source(sim, slots(sim, 1), _Voice(sim), drawn))
+    sim.process(_native_source(sim, Slots(sim, 1), _Voice(sim), drawn))
     sim.run()
     return sim
 
@@ -185,40 +184,35 @@ def measure(rounds: int, size: int) -> list[Row]:
         "SimPy, dicts, pandas": Candidate(_pandas_job, _pandas_facts),
         "SimPy, tuples, polars": Candidate(_polars_job, _polars_facts),
         "SimPy's spelling": Candidate(_spelled_job, _recording_facts),
+        "native waits": Candidate(_native_job, _recording_facts),
+        "no frames": Candidate(_without_frames, lambda sim: _recording_facts(_recorded(sim))),
     }
-    if NATIVE:
-        candidates["native waits"] = Candidate(_native_job, _recording_facts)
-        candidates["no frames"] = Candidate(
-            _without_frames, lambda sim: _recording_facts(_recorded(sim))
-        )
     seconds = compare_times(candidates, rounds=rounds, size=size, agree=_agree)
     bars = {"bare SimPy": BARE_BAR, "SimPy, dicts, pandas": PANDAS_BAR}
     rows = [
         Row(
             what="M/M/1 recorded, native waits, without the frames",
             unit="s",
-            ours=seconds.get("no frames"),
+            ours=seconds["no frames"],
             theirs=seconds["bare SimPy"],
             beside="bare SimPy",
             at_least=BARE_BAR,
             note=f"{EVENTS * size:,} events",
         )
     ]
-    for spelling in ("native waits", "SimPy's spelling"):
-        for other in ("bare SimPy", "SimPy, dicts, pandas", "SimPy, tuples, polars"):
-            measured = spelling in seconds
-            rows.append(
-                Row(
-                    what=f"M/M/1 recorded, {spelling}",
-                    unit="s",
-                    ours=seconds.get(spelling),
-                    theirs=seconds[other],
-                    beside=other,
-                    at_least=bars.get(other) if spelling == "native waits" else None,
-                    note=f"{EVENTS * size:,} events" if measured else NO_NATIVE,
-                )
-            )
-    return rows
+    return rows + [
+        Row(
+            what=f"M/M/1 recorded, {spelling}",
+            unit="s",
+            ours=seconds[spelling],
+            theirs=seconds[other],
+            beside=other,
+            at_least=bars.get(other) if spelling == "native waits" else None,
+            note=f"{EVENTS * size:,} events",
+        )
+        for spelling in ("native waits", "SimPy's spelling")
+        for other in ("bare SimPy", "SimPy, dicts, pandas", "SimPy, tuples, polars")
+    ]
 
 
 def _agree(facts: dict[str, Facts]) -> None:
@@ -232,4 +226,4 @@ def _agree(facts: dict[str, Facts]) -> None:
 
 
 if __name__ == "__main__":
-    program.run(__doc__, measure, rounds=5, size=100_000)
+    program.run(__doc__, measure, rounds=5, size=40_000)

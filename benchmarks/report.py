@@ -11,6 +11,7 @@ import argparse
 import json
 import subprocess
 import sys
+import time
 from pathlib import Path
 from typing import Any
 
@@ -35,10 +36,11 @@ PROGRAMS = (
 )
 
 HEAD = """\
-Written by `make bench`. `Ours` is this package and `theirs` what stands in brackets beside it;
-`ratio` is theirs / ours: above 1, less is needed here. Times are CPU times unless a row says
-otherwise: the median of several rounds in one process, both sides in turn, after a warm-up. Before
-a time counts, both sides must have come to the same results, number by number.
+`make bench` writes this page. It lists the measurements that have a bar.
+`python benchmarks/NAME.py` prints all those of a program, and its docstring states the method.
+
+Times are CPU times: the median of several rounds, both sides in turn. Both sides must compute the
+same results. `ratio` is theirs / ours, so above 1 this package needs less.
 """
 
 
@@ -53,48 +55,45 @@ def main() -> None:
     unknown = [name for name in given.programs if name not in PROGRAMS]
     if unknown:
         parser.error(f"there is no benchmark {unknown[0]!r}; there are {', '.join(PROGRAMS)}")
-    sections, everything = [], []
+    with_bar, failed = {}, []
     for name in given.programs or PROGRAMS:
-        about, rows = _run(name, given.rounds, given.scale)
-        title, text = _parts(about)
+        began = time.perf_counter()
+        measured = _run(name, given.rounds, given.scale)
+        if measured is None:
+            failed.append(name)
+            continue
+        title, rows = measured
+        title += f" ({time.perf_counter() - began:.0f} s)"
         print("\n".join([title, *(f"  {line}" for line in as_lines(rows))]), flush=True)
-        sections.append("\n".join([f"## {title}", "", text, "", *as_markdown(rows), ""]))
-        everything += rows
-    met = _summary(everything)
+        with_bar[f"[{name}]({name}.py)"] = [row for row in rows if row.has_bar]
+    met = _summary([row for rows in with_bar.values() for row in rows])
     print(met)
     output = given.output or (None if given.programs else HERE / "results.md")
     if output is not None:
-        lines = ["# Benchmarks", "", HEAD, machine(), "", met, "", *sections]
+        lines = ["# Benchmarks", "", HEAD, machine(), "", met, "", *as_markdown(with_bar), ""]
         output.write_text("\n".join(lines), encoding="utf-8")
         print(output)
+    if failed:
+        raise SystemExit(f"these programs failed, and are left out: {', '.join(failed)}")
 
 
-def _run(name: str, rounds: int | None, scale: float) -> tuple[str, list[Row]]:
-    """Run one program; return its docstring and its rows."""
+def _run(name: str, rounds: int | None, scale: float) -> tuple[str, list[Row]] | None:
+    """Run one program; return its title and its rows, or ``None`` if it fails."""
     arguments = [] if rounds is None else [str(rounds)]
     command = [sys.executable, str(HERE / f"{name}.py"), *arguments, f"--scale={scale}", "--json"]
     done = subprocess.run(  # noqa: S603  (a program of this folder)
         command, stdout=subprocess.PIPE, text=True, check=False
     )
     if done.returncode:
-        message = f"{name}: {done.stdout}\nended with exit code {done.returncode}"
-        raise SystemExit(message)
+        return None
     document: dict[str, Any] = json.loads(done.stdout)
-    return document["about"], [Row(**row) for row in document["rows"]]
-
-
-def _parts(about: str) -> tuple[str, str]:
-    """Return the title of a docstring and its text, without the command at its end."""
-    title, _, text = about.strip().partition("\n\n")
-    paragraphs = [each for each in text.split("\n\n") if not each.startswith("    ")]
-    return title.rstrip("."), "\n\n".join(paragraphs).strip()
+    title = document["about"].partition("\n")[0].rstrip(".")
+    return title, [Row(**row) for row in document["rows"]]
 
 
 def _summary(rows: list[Row]) -> str:
-    with_bar = [row for row in rows if row.at_least is not None or row.at_most is not None]
-    met = sum(row.met is True for row in with_bar)
-    open_ = sum(row.met is None for row in with_bar)
-    return f"{met} of {len(with_bar)} bars are met; {open_} could not be measured."
+    met, unknown = (sum(row.met is verdict for row in rows) for verdict in (True, None))
+    return f"{met} of {len(rows)} bars are met; {unknown} could not be measured."
 
 
 if __name__ == "__main__":

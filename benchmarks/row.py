@@ -12,7 +12,7 @@ class Row:
     Attributes:
         what: What was measured.
         unit: In which unit.
-        ours: The value here; ``None`` when this version cannot do it.
+        ours: The value here; ``None`` if it cannot be measured.
         theirs: The value of what it is compared with.
         beside: What that is.
         at_least: The bar for the ratio theirs / ours: how many times less it takes here.
@@ -35,6 +35,11 @@ class Row:
         if self.ours is None or self.theirs is None or self.ours <= 0:
             return None
         return self.theirs / self.ours
+
+    @property
+    def has_bar(self) -> bool:
+        """Whether the measurement has a target."""
+        return self.at_least is not None or self.at_most is not None
 
     @property
     def met(self) -> bool | None:
@@ -96,7 +101,9 @@ def as_lines(rows: list[Row]) -> list[str]:
     ]
 
 
-def as_markdown(rows: list[Row]) -> list[str]:
-    """Return rows as the lines of a Markdown table."""
-    table = [HEADINGS, ("---",) * len(HEADINGS), *(row.cells for row in rows)]
-    return ["| " + " | ".join(cells) + " |" for cells in table]
+def as_markdown(groups: dict[str, list[Row]]) -> list[str]:
+    """Return the lines of one Markdown table; the first row of each group has its name."""
+    table = [("program", *HEADINGS), ("---",) * (1 + len(HEADINGS))]
+    for name, rows in groups.items():
+        table += [("" if place else name, *row.cells) for place, row in enumerate(rows)]
+    return ["|" + "|".join(cells) + "|" for cells in table]

@@ -99,4 +99,4 @@ def measure(rounds: int, size: int) -> list[Row]:
 
 
 if __name__ == "__main__":
-    program.run(__doc__, measure, rounds=5, size=40_000)
+    program.run(__doc__, measure, rounds=3, size=40_000)

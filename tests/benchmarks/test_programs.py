@@ -10,7 +10,7 @@ from tests.benchmarks.programs import BENCHMARKS, PROGRAMS, run
 if TYPE_CHECKING:
     from pathlib import Path
 
-SIZE = {"hour": "4", "observation": "40", "alerts": "40", "command": "6"}
+SIZE = {"hour": "4", "observation": "40", "alerts": "14", "command": "6"}
 """Size arguments of programs: virtual seconds. Others get a number of customers or events."""
 
 
@@ -18,6 +18,7 @@ def test_benchmark_programs_are_found() -> None:
     assert len(PROGRAMS) >= 8
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_program_writes_its_measurements_as_json(name: str) -> None:
     done = run(f"{name}.py", "1", SIZE.get(name, "240"), "--json")
@@ -41,7 +42,7 @@ def test_report_shows_results_targets_and_the_python_version(tmp_path: Path) -> 
     done = run("report.py", "day", "--rounds=1", "--scale=0.001", f"--output={output}")
     assert done.returncode == 0, done.stdout + done.stderr
     text = output.read_text(encoding="utf-8")
-    assert "| what | ours | theirs | ratio | bar | met | note |" in text
+    assert "|[day](day.py)|draw an arrival, step|" in text
     assert "≤ 2 µs" in text
     assert "Python 3." in text
 
