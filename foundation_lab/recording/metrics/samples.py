@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.aggregates.sketch import Sketch
     from foundation_lab.recording.metrics.grouping import Ints, Labels
-    from foundation_lab.recording.metrics.tracks import Exposed, Track
+    from foundation_lab.recording.metrics.tracks import Block, Exposed, Track
     from foundation_lab.telemetry.event import Field
     from foundation_lab.telemetry.metrics.metric import Metric
 
@@ -111,7 +111,7 @@ class Samples(ABC):
         self._update()
         exposed = next(iter(track.exposed.values()))
         rows = sorted(_rows(track, exposed, metric.selected), key=lambda row: _order(row[1]))
-        begin, block = exposed.levels.between(*self._ticks(start, end))
+        begin, block = _between(track, exposed, *self._ticks(start, end))
         cells = block[[row for row, _, _ in rows]].T
         ticks, places = np.nonzero(~np.isnan(cells))
         columns = {"time": pl.Series((begin + ticks) * self.every, dtype=pl.Float64)}
@@ -133,7 +133,7 @@ class Samples(ABC):
             return []
         self._update()
         exposed = track.exposed[name]
-        begin, block = exposed.levels.between(*self._ticks(start, end))
+        begin, block = _between(track, exposed, *self._ticks(start, end))
         times = _floats(np.arange(begin, begin + block.shape[1]) * self.every)
         found = []
         for row, labels, part in _rows(track, exposed, {}):
@@ -164,7 +164,7 @@ class Samples(ABC):
             rows = np.array([row for row, _, _ in found])
             labels = tuple(_texts(track, exposed, own, part) for _, own, part in found)
             known = self._known[name] = _Known(track, len(track.series), exposed, rows, labels)
-        _, block = known.exposed.levels.between(self.last, self.last + 1)
+        _, block = _between(known.track, known.exposed, self.last, self.last + 1)
         values = block[known.rows, 0]
         if np.isnan(values).any():
             return None
@@ -266,6 +266,14 @@ class Samples(ABC):
 def _all_names(others: Mapping[str, Sequence[Field]]) -> list[str]:
     events = (*catalogue, *others)
     return [metric.name for event in events for metric in default_metrics(event, others.get(event))]
+
+
+def _between(track: Track[Any], exposed: Exposed, begin: int, end: int) -> tuple[int, Block]:
+    """Return `Levels.between`, with rows of NaN for the series that began after the last tick."""
+    first, block = exposed.levels.between(begin, end)
+    if (missing := len(track.series) * exposed.rows - len(block)) > 0:
+        block = np.vstack([block, np.full((missing, block.shape[1]), np.nan)])
+    return first, block
 
 
 def _rows(

@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING, Any
 import polars as pl
 import pytest
 
-from foundation_lab import Simulation
+from foundation_lab import Counter, Simulation
 from foundation_lab.errors import MissingExtra, UnknownName
 from foundation_lab.telemetry import Record
 from tests.telemetry.metrics.models import SEED, shop
@@ -170,3 +170,16 @@ def test_figures_of_the_interpreter_name_their_extra(monkeypatch: pytest.MonkeyP
     service: TelemetryService = Simulation(SEED).observe()
     with pytest.raises(MissingExtra, match=r"foundation-lab\[process\]"):
         service.observe_runtime()
+
+
+def test_series_that_began_after_the_last_sample_has_no_samples_yet() -> None:
+    sim, sales = Simulation(SEED), Counter("sales_total", "shop.sold", by=["till"])
+    service = sim.observe(sales, every=10)
+    for time, till in (1, "a"), (11, "b"):
+        sim.call_at(time, lambda till=till: sim.telemetry.emit("shop.sold", None, {"till": till}))
+    sim.run(until=5)
+    assert service.series(sales).is_empty()
+    assert sim.recording.series(sales, every=10).is_empty()
+    sim.run(until=15)
+    assert service.series(sales).rows() == [(10.0, "a", 1.0)]
+    assert [each.labels for each in service.select("sales_total", 0, 15)] == [{"till": "a"}]
