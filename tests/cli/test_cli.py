@@ -10,9 +10,10 @@ import subprocess
 import sys
 from contextlib import chdir, redirect_stderr, redirect_stdout
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 from unittest import mock
 
+import polars as pl
 import pytest
 
 from foundation_lab import __version__, lab
@@ -24,12 +25,13 @@ from foundation_lab.telemetry import catalogue
 from tests.scenario.shop import SHOP, shop
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
 ROOT = Path(__file__).parents[2]
 COMMANDS = sorted(
     command.name or getattr(command.callback, "__name__", "") for command in app.registered_commands
 )
+NO_SPACE = "No space left on device (os error 28)"
 HEAVY = {"httpx", "jinja2", "numpy", "pandas", "plotly", "polars", "pyarrow", "scipy", "simpy"}
 
 
@@ -142,7 +144,9 @@ def test_wrong_usage_exits_with_2_and_refers_to_help(
 
 
 @pytest.mark.parametrize(
-    "arguments", [("--help",), ("events", "--json"), ("schema",)], ids=" ".join
+    "arguments",
+    [("--help",), ("events", "--json"), pytest.param(("schema",), marks=pytest.mark.slow)],
+    ids=" ".join,
 )
 def test_light_commands_import_no_heavy_modules(arguments: tuple[str, ...], tmp_path: Path) -> None:
     program = "import atexit, sys\natexit.register(lambda: print(*sys.modules, file=sys.stderr))\n"
@@ -241,16 +245,14 @@ def test_write_error_is_reported_in_one_message(path: Path, tmp_path: Path) -> N
 def test_run_is_saved_elsewhere_if_its_folder_was_created_meanwhile(
     path: Path, tmp_path: Path
 ) -> None:
-    program = (
-        "import pathlib\n"
-        "from foundation_lab import lab\n"
-        "run = lab.run\n"
-        "def slow(*given, **options):\n"
-        "    pathlib.Path('r').mkdir()\n"
-        "    return run(*given, **options)\n"
-        "lab.run = slow\n"
-    )
-    done = process("run", path, "--until", 1, "-q", "--out", "r", folder=tmp_path, prepared=program)
+    run = lab.run
+
+    def slow(*given: Any, **options: Any) -> Recording:
+        Path("r").mkdir()
+        return run(*given, **options)
+
+    with mock.patch.object(lab, "run", slow):
+        done = command_line("run", path, "--until", 1, "-q", "--out", "r", folder=tmp_path)
     assert done.returncode == 0
     assert done.stderr == "note: r was created by another program meanwhile; the run is in r-2\n"
     assert (tmp_path / "r-2" / "report.html").is_file()
@@ -262,17 +264,18 @@ def test_full_disk_is_reported_and_the_summary_printed(
     full: str, path: Path, tmp_path: Path
 ) -> None:
     (tmp_path / "temporary").mkdir()
-    program = (
-        "import polars, tempfile\n"
-        "tempfile.tempdir = 'temporary'\n"
-        "sink = polars.LazyFrame.sink_parquet\n"
-        "def full(frame, path, **options):\n"
-        f"    if {full == 'all'} or 'temporary' not in path.parts:\n"
-        "        raise polars.exceptions.ComputeError('No space left on device (os error 28)')\n"
-        "    return sink(frame, path, **options)\n"
-        "polars.LazyFrame.sink_parquet = full\n"
-    )
-    done = process("run", path, "--until", 1, "--out", "r", folder=tmp_path, prepared=program)
+    sink = pl.LazyFrame.sink_parquet
+
+    def write(frame: pl.LazyFrame, file: Path, **options: Any) -> None:
+        if full == "all" or "temporary" not in file.parts:
+            raise pl.exceptions.ComputeError(NO_SPACE)
+        sink(frame, file, **options)
+
+    with (
+        mock.patch("tempfile.tempdir", "temporary"),
+        mock.patch("polars.LazyFrame.sink_parquet", write),
+    ):
+        done = command_line("run", path, "--until", 1, "--out", "r", folder=tmp_path)
     assert done.returncode == 2
     assert "Throughput and latency" in done.stdout
     message = done.stderr.splitlines()[-1]
@@ -287,19 +290,17 @@ def test_full_disk_is_reported_and_the_summary_printed(
 
 
 def test_full_disk_during_a_run_ends_it_and_keeps_its_rows(path: Path, tmp_path: Path) -> None:
-    program = (
-        "import polars\n"
-        "def full(frame, path):\n"
-        "    raise polars.exceptions.ComputeError('No space left on device (os error 28)')\n"
-        "polars.DataFrame.write_parquet = full\n"
-    )
     options = ("run", path, "--row-limit", 500, "-q", "--no-report", "--out", "r")
-    done = process(*options, folder=tmp_path, prepared=program)
+    with mock.patch(
+        "polars.DataFrame.write_parquet", side_effect=pl.exceptions.ComputeError(NO_SPACE)
+    ):
+        done = command_line(*options, folder=tmp_path)
     assert done.returncode == 2
     assert re.match(r"error: the simulation failed at .*: the disk of /.* is full", done.stderr)
     assert len(Recording.load(tmp_path / "r")) >= 500
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("function", "kept", "told"),
     [
@@ -382,12 +383,12 @@ def test_missed_objective_exits_with_1_and_keeps_the_recording(path: Path, tmp_p
 
 
 def test_failing_model_exits_with_3_and_keeps_the_recording(path: Path, tmp_path: Path) -> None:
-    program = (
-        "from foundation_lab.services import Backend\n"
-        "def broken(self):\n    yield self.sim.timeout(0.5)\n    return 1 / 0\n"
-        "Backend.request = broken\n"
-    )
-    done = process("run", path, "--out", "r", "--json", folder=tmp_path, prepared=program)
+    def broken(_backend: object) -> Iterator[float]:
+        yield 0.5
+        yield 1 / 0
+
+    with mock.patch("foundation_lab.services.Backend.request", broken):
+        done = command_line("run", path, "--out", "r", "--json", folder=tmp_path)
     assert done.returncode == 3
     assert "Traceback" not in done.stderr
     assert re.match(r"error: the simulation failed at t=0\.\d+ s: ZeroDivisionError", done.stderr)
@@ -507,6 +508,7 @@ def test_missed_objective_of_a_run_with_aggregates_exits_with_1(path: Path, tmp_
     assert "missed" in done.stdout
 
 
+@pytest.mark.slow
 def test_failed_or_interrupted_run_saves_its_aggregates(path: Path, tmp_path: Path) -> None:
     program = (
         "import os, signal\n"
@@ -544,17 +546,19 @@ def test_compare_shows_the_baseline_and_every_variant(varied: Path, tmp_path: Pa
     runs = json.loads(done.stdout)["runs"]
     assert list(runs) == ["as it is", "more", "less", "baseline"]
     assert runs["less"][0]["latency"]["p50"] > runs["more"][0]["latency"]["p50"]
-    table = command_line("compare", varied, "--until", 5, "--variant", "more", folder=tmp_path)
+    table = command_line(
+        "compare", varied, "--until", 5, "--variant", "more", "--workers", 0, folder=tmp_path
+    )
     assert "baseline" in table.stdout
     assert "more" in table.stdout
     assert "less" not in table.stdout
 
 
 def test_compare_needs_events_only_for_its_figure(varied: Path, tmp_path: Path) -> None:
-    command = ("compare", varied, "--until", 5, "--set", "keep=aggregates")
+    command = ("compare", varied, "--until", 5, "--workers", 0, "--set", "keep=aggregates")
     counted = command_line(*command, "--json", folder=tmp_path)
     assert counted.returncode == 0, counted.stderr
-    kept = command_line("compare", varied, "--until", 5, "--json", folder=tmp_path)
+    kept = command_line("compare", varied, "--until", 5, "--workers", 0, "--json", folder=tmp_path)
     numbers = [
         {name: [client["ok"] for client in run] for name, run in json.loads(text)["runs"].items()}
         for text in (counted.stdout, kept.stdout)
@@ -568,7 +572,7 @@ def test_compare_needs_events_only_for_its_figure(varied: Path, tmp_path: Path) 
 def test_compare_writes_a_figure_and_requires_force_to_replace_it(
     varied: Path, tmp_path: Path
 ) -> None:
-    command = ("compare", varied, "--until", 5, "--out", "figure.html")
+    command = ("compare", varied, "--until", 1, "--workers", 0, "--out", "figure.html")
     done = command_line(*command, folder=tmp_path)
     assert done.returncode == 0
     assert done.stdout.rstrip().endswith("figure  figure.html")
@@ -887,7 +891,14 @@ def test_alerts_requires_a_rule_file_if_the_recording_has_none(path: Path, tmp_p
 
 
 @pytest.mark.parametrize(
-    "arguments", [("replay",), ("events",), ("events", "--json"), ("schema",)], ids=" ".join
+    "arguments",
+    [
+        ("replay",),
+        ("events",),
+        ("events", "--json"),
+        pytest.param(("schema",), marks=pytest.mark.slow),
+    ],
+    ids=" ".join,
 )
 def test_closed_pipe_is_not_an_error(
     arguments: tuple[str, ...], saved: Path, tmp_path: Path

@@ -7,6 +7,7 @@ import pytest
 from tests.cli.test_cli import command_line, refused
 
 
+@pytest.mark.slow
 def test_scenario_and_test_run_and_the_last_line_says_what_is_next(tmp_path):
     done = command_line("new", "my projects/null", folder=tmp_path)
     assert done.stdout.endswith("jupyter lab 'my projects/null/null.ipynb'\n")

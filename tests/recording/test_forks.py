@@ -72,6 +72,7 @@ def test_frames_raise_in_a_forked_process_without_polars_threads(tmp_path: Path)
         assert "mp_context=multiprocessing.get_context('spawn')" in message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("method", "prepared"), [("spawn", "rows(3)"), ("fork", "events(3)")])
 def test_frames_can_be_read_where_polars_has_its_threads(
     method: str, prepared: str, tmp_path: Path
