@@ -1,16 +1,6 @@
 """Run a scenario once or many times, reproduce a recorded run, and replay its events.
 
-```python
-from foundation_lab import lab
-
-recording = lab.run("first_run")
-lab.reproduce(recording).identical            # run the same scenario again and compare
-lab.replay(recording, rules=[...]).alerts     # feed the recorded events to handlers and alert rules
-lab.aggregate("first_run")                    # for long runs: aggregates without a recording
-lab.run(lab.learn(recording))                 # a scenario learned from traces
-lab.sweep("retry_storm", variants=True)       # settings × seeds, with intervals; see also `find`
-```
-
+`sweep`, `find` and `sensitivity` run a scenario with many settings and seeds.
 Functions import the scenario modules on first use because their models are slow to load.
 """
 
@@ -153,6 +143,11 @@ def run(
             scenario that is not a file.
         EventsNotKept: The scenario keeps aggregates only; run it with `aggregate`.
         SimulationFailed: The model raised an exception; it carries the recording so far.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> lab.run("first_run", until="1s").counts["foundation.request.finished"]
+        54
     """
     from foundation_lab.scenario.run import simulated
     from foundation_lab.scenario.volume import refuse_excessive_load
@@ -196,6 +191,11 @@ def aggregate(
     Memory use does not grow with the length of the run. The simulation and its aggregates are the
     same as in `run`, whatever the scenario says about what to keep. Arguments and errors are those
     of `run`, except that `SimulationFailed` carries the `aggregates` so far.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> lab.aggregate("first_run", until=1).counts["foundation.request.finished"]
+        54
     """
     from foundation_lab.scenario.run import simulated
     from foundation_lab.scenario.volume import refuse_excessive_load
@@ -310,6 +310,11 @@ def finish(
             the exception carries the recording so far.
         EventsNotKept: The simulation keeps aggregates only; run it yourself and read
             `sim.aggregates`.
+
+    Examples:
+        >>> from foundation_lab import Simulation, lab
+        >>> lab.finish(Simulation(), "2m").facts.until
+        120.0
     """
     from foundation_lab.simulation.completion import complete
 
@@ -339,6 +344,12 @@ def learn(
         InvalidRecording: The recording has no calls.
         InvalidFile: The file holds no telemetry.
         ValueError: `form` or `sample_rate` is invalid.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> model = lab.learn(lab.run("first_run", until=1))
+        >>> lab.run(model).facts.status
+        'complete'
     """
     from foundation_lab.learning.model import Model
 
@@ -355,6 +366,11 @@ def reproduce(recording: Recording) -> Reproduction:
     Raises:
         InvalidRecording: The recording holds no scenario, because its model was written in Python
             or it was imported from files, or a scenario that this version cannot use.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> lab.reproduce(lab.run("first_run", until=1)).identical
+        True
     """
     from foundation_lab.scenario.run import repeated
 
@@ -387,6 +403,13 @@ def replay(
         UnknownName: A pattern cannot match any event.
         ValueError: Two rules have the same name.
         Exception: Any exception that a handler raises.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> recording, seen = lab.run("first_run", until=1), []
+        >>> _ = lab.replay(recording, handlers={"mine": ("request.finished", seen.append)})
+        >>> len(seen), seen[0]["outcome"]
+        (54, 'ok')
     """
     from foundation_lab.scenario import notifications
     from foundation_lab.scenario.alert_rules import recorded_rules, sample_interval

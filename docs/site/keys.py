@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, get_args, get_origin
 from pydantic_core import PydanticUndefined
 
 from foundation_lab.scenario.distributions import Duration
+from foundation_lab.scenario.objectives import ObjectiveSpec
 from foundation_lab.scenario.services import KINDS
 from foundation_lab.scenario.services.backend import AnyDiscipline, StepSpec, WarmUpSpec
 from foundation_lab.scenario.services.health import WatchSpec
@@ -59,6 +60,7 @@ PARTS: dict[str, list[type[Section]]] = {
     "scaling policy": [ScalingPolicySpec],
     "child": [ChildSpec],
     "watch": [WatchSpec],
+    "objective": [ObjectiveSpec],
 }
 """Parts of a scenario file that have a table, with their models."""
 
@@ -99,9 +101,10 @@ def rows(model: type[Section]) -> Iterator[list[str]]:
     schema = schema["$defs"][model.__name__] if "$ref" in schema else schema
     keys = [key for key in model.model_fields if key != "kind"]
     for key in keys:
-        field, about = model.model_fields[key], schema["properties"][key]
+        field = model.model_fields[key]
+        about = schema["properties"][written := field.alias or key]
         without = "**required**" if field.is_required() else default(field)
-        yield [f"`{key}`", value(about), without, about["description"].replace("|", "\\|")]
+        yield [f"`{written}`", value(about), without, about["description"].replace("|", "\\|")]
     if not keys:
         yield ["—", "", "", first_line(model)]
 

@@ -51,6 +51,16 @@ class Recording:
         digest: The digest, if it is known already.
         versions: The package versions that the run used; the installed ones by default.
         keep_alive: An object that must exist as long as the parts are read.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> recording = lab.run("first_run", until=1)
+        >>> recording.events.height == len(recording)
+        True
+        >>> recording.frame("request.finished", ["client", "outcome"]).row(0)
+        ('shop', 'ok')
+        >>> sum(batch.height for batch in recording.batches("request.finished", ["duration"]))
+        54
     """
 
     def __init__(
@@ -227,7 +237,7 @@ class Recording:
 
         They are those that `Simulation.observe` collects during the run; see `Samples.frame`.
 
-        Example:
+        Examples:
             >>> from foundation_lab import lab
             >>> lab.run("first_run", until=40).series("request_finished_total").columns
             ['time', 'client', 'outcome', 'error', 'value']

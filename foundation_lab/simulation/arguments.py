@@ -186,7 +186,7 @@ def renamed(**names: str) -> Callable[[type[T]], type[T]]:
     Args:
         **names: The current name of an argument, by its older name.
 
-    Example:
+    Examples:
         >>> @renamed(line="discipline")
         ... class Server:
         ...     def __init__(self, *, discipline: str = "fifo") -> None:

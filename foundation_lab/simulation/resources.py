@@ -104,11 +104,23 @@ _REPLACEABLE = frozenset({"release", "_do_put", "_do_get", "_trigger_put", "_tri
 class Resource(resource.Resource):
     """A limited number of slots and a queue of requests.
 
-    Subclasses, and instances with replaced methods, follow SimPy's implementation step by step.
+    Subclasses, and instances with replaced methods, follow SimPy's implementation step by step. As
+    in SimPy, a request outside of a ``with`` block stays in the queue after an interrupt.
 
     Args:
         env: The simulation.
         capacity: Number of slots.
+
+    Examples:
+        >>> from foundation_lab import Resource, Simulation
+        >>> counter = Resource(env := Simulation(), 1)
+        >>> def customer():
+        ...     with counter.request() as request:
+        ...         yield request
+        ...         yield env.timeout(3)
+        >>> _ = env.run(env.process(customer()) & env.process(customer()))
+        >>> env.now
+        6.0
     """
 
     _env: Environment
@@ -184,7 +196,15 @@ class Resource(resource.Resource):
 
 
 class PriorityResource(Resource, resource.PriorityResource):
-    """A resource that serves requests with a smaller priority first."""
+    """A resource that serves requests with a smaller priority first.
+
+    Examples:
+        >>> from foundation_lab import PriorityResource, Simulation
+        >>> desk = PriorityResource(Simulation(), 1)
+        >>> served, usual, urgent = (desk.request(priority) for priority in (5, 5, 1))
+        >>> desk.queue == [urgent, usual]
+        True
+    """
 
     def request(self, priority: int = 0, preempt: bool = True) -> PriorityRequest:  # noqa: FBT001, FBT002  (SimPy's)
         """Request a slot, and return the event of the grant."""
@@ -192,7 +212,19 @@ class PriorityResource(Resource, resource.PriorityResource):
 
 
 class PreemptiveResource(PriorityResource, resource.PreemptiveResource):
-    """A resource that takes slots away from users with a larger priority."""
+    """A resource that takes slots away from users with a larger priority.
+
+    Examples:
+        >>> from foundation_lab import PreemptiveResource, Simulation
+        >>> machine = PreemptiveResource(sim := Simulation(), 1)
+        >>> def job(priority):
+        ...     yield machine.request(priority)
+        ...     yield 10
+        >>> _ = sim.process(job(5)), sim.process(job(1))
+        >>> sim.run()  # doctest: +ELLIPSIS
+        Traceback (most recent call last):
+        simpy.exceptions.Interrupt: ...Preempted...
+    """
 
 
 class StorePut(store.StorePut, Event):
@@ -213,6 +245,13 @@ class Store(store.Store):
     Args:
         env: The simulation.
         capacity: Maximum number of items.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Store
+        >>> shelf = Store(sim := Simulation())
+        >>> _ = shelf.put("pear"), shelf.put("apple")
+        >>> sim.run(shelf.get())
+        'pear'
     """
 
     def put(self, item: Any) -> StorePut:  # type: ignore[override]
@@ -225,11 +264,27 @@ class Store(store.Store):
 
 
 class PriorityStore(Store, store.PriorityStore):
-    """A store that returns its smallest item first; see `simpy.PriorityItem`."""
+    """A store that returns its smallest item first; see `simpy.PriorityItem`.
+
+    Examples:
+        >>> from foundation_lab import PriorityStore, Simulation
+        >>> jobs = PriorityStore(sim := Simulation())
+        >>> _ = jobs.put((2, "backup")), jobs.put((1, "page"))
+        >>> sim.run(jobs.get())
+        (1, 'page')
+    """
 
 
 class FilterStore(Store, store.FilterStore):
-    """A store whose items can be requested by a filter."""
+    """A store whose items can be requested by a filter.
+
+    Examples:
+        >>> from foundation_lab import FilterStore, Simulation
+        >>> disks = FilterStore(sim := Simulation())
+        >>> _ = disks.put(100), disks.put(500)
+        >>> sim.run(disks.get(lambda size: size > 200))
+        500
+    """
 
     def get(self, filter: Callable[[Any], bool] = lambda _item: True) -> FilterStoreGet:  # noqa: A002  (SimPy's)
         """Return an event that happens once an item passes the filter; its value is the item."""
@@ -251,6 +306,12 @@ class Container(container.Container):
         env: The simulation.
         capacity: Maximum amount.
         init: Initial amount.
+
+    Examples:
+        >>> from foundation_lab import Container, Simulation
+        >>> tank = Container(Simulation(), capacity=100, init=40)
+        >>> tank.get(30).triggered, tank.get(30).triggered, tank.level
+        (True, False, 10)
     """
 
     def put(self, amount: float) -> ContainerPut:  # type: ignore[override]

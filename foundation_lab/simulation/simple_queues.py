@@ -38,7 +38,8 @@ def waits_in_queue(
         ValueError: A time is negative, infinite or not a number, the lengths differ, or `servers`
             is not a whole number from 1.
 
-    Example:
+    Examples:
+        >>> from foundation_lab import waits_in_queue
         >>> waits_in_queue(gaps=[0, 1, 1], services=[3, 3, 3])
         [0.0, 2.0, 4.0]
         >>> waits_in_queue(gaps=[0, 1, 1], services=[3, 3, 3], servers=2)

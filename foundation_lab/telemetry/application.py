@@ -1,14 +1,5 @@
 """Emit events from application code, which has no reference to a simulation.
 
-```python
-from foundation_lab import telemetry
-
-
-def pay(order):
-    ...
-    telemetry.emit("shop.order.paid", amount=order.total, customer=order.customer)
-```
-
 The running simulation receives the event. Without one, `emit` returns at once.
 """
 
@@ -53,6 +44,15 @@ def emit(
 
     Raises:
         UnknownName: The name looks like a misspelt event name of this package.
+
+    Examples:
+        >>> from foundation_lab import Simulation, telemetry
+        >>> async def pay():
+        ...     telemetry.emit("shop.order.paid", amount=9.5, customer="ann")
+        >>> sim = Simulation()
+        >>> sim.run_async(pay())
+        >>> sim.recording.frame("shop.order.paid", ["amount", "customer"]).rows()
+        [(9.5, 'ann')]
     """
     if not _receivers:
         return NO_SIMULATION
@@ -80,6 +80,16 @@ class LogEvents(logging.Handler):
 
     Its labels are `logger`, `level`, `message` and, for a logged exception, its type as `error`.
     Add it to a logger: ``logging.getLogger("shop").addHandler(LogEvents())``.
+
+    Examples:
+        >>> import logging
+        >>> from foundation_lab import Simulation, telemetry
+        >>> sim, log = Simulation(), logging.Logger("shop")
+        >>> log.addHandler(telemetry.LogEvents())
+        >>> _ = sim.call_in(5, lambda: log.warning("low stock"))
+        >>> sim.run()
+        >>> sim.recording.frame("log.record", ["time", "message"]).rows()
+        [(5.0, 'low stock')]
     """
 
     def emit(self, record: logging.LogRecord) -> None:

@@ -1,18 +1,7 @@
 """Event classes and their catalogue.
 
 An event class is frozen and has a dotted name. The first line of its docstring is its description.
-Each field is marked as a *measurement* (a number with a unit) or as *metadata* (a label):
-
-```python
-class OrderPlaced(Event, frozen=True):
-    \"\"\"A customer placed an order.\"\"\"
-
-    event_name: ClassVar[str] = "shop.order.placed"
-
-    service_id: Label
-    amount: Annotated[float, Measurement("EUR")]
-```
-
+Each field is marked as a *measurement* (a number with a unit) or as *metadata* (a label).
 Defining a class adds it to the catalogue.
 """
 
@@ -108,6 +97,17 @@ class Event(msgspec.Struct, frozen=True, gc=False):
 
     The bus adds the sequence number, time, node, process, correlation id and cause; see
     `foundation_lab.telemetry.record.Record`.
+
+    Examples:
+        >>> from typing import Annotated, ClassVar
+        >>> from foundation_lab import Event, Measurement, Simulation
+        >>> class Sold(Event, frozen=True):
+        ...     event_name: ClassVar[str] = "kiosk.ticket.sold"
+        ...     price: Annotated[float, Measurement("EUR")]
+        >>> sim = Simulation()
+        >>> _ = sim.telemetry.emit(Sold(2.5))
+        >>> sim.recording.frame(Sold)["price"].to_list()
+        [2.5]
     """
 
     event_name: ClassVar[str] = ""
@@ -190,6 +190,11 @@ def fields_of(cls: type[Event]) -> tuple[Field, ...]:
 
     Raises:
         TypeError: A field is not marked as a measurement or as metadata.
+
+    Examples:
+        >>> from foundation_lab.telemetry import events, fields_of
+        >>> [(field.name, field.unit) for field in fields_of(events.timeout.Started)]
+        [('service_id', None), ('timeout', 's')]
     """
     hints = get_type_hints(cls, include_extras=True)
     return tuple(

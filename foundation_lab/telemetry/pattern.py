@@ -55,6 +55,11 @@ def resolve(name: EventName) -> str:
 
     Raises:
         UnknownName: The event does not exist; the message lists the nearest names.
+
+    Examples:
+        >>> from foundation_lab.telemetry import resolve
+        >>> resolve("retry.backoff"), resolve("shop.order.paid")
+        ('foundation.retry.backoff', 'shop.order.paid')
     """
     text = dotted(name)
     known = catalogue.get(text)
@@ -71,6 +76,11 @@ def matcher(pattern: EventName) -> Callable[[str], bool]:
 
     Raises:
         UnknownName: The pattern cannot match any event; the message lists the nearest names.
+
+    Examples:
+        >>> from foundation_lab.telemetry import matcher
+        >>> matcher("retry")("foundation.retry.backoff")
+        True
     """
     if isinstance(pattern, type):
         return dotted(pattern).__eq__

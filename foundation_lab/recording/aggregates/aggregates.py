@@ -63,7 +63,7 @@ class Aggregates:
         versions: The package versions that the run used; the installed ones by default.
         successful: The durations of successful requests by client.
 
-    Example:
+    Examples:
         >>> from foundation_lab import Simulation
         >>> sim = Simulation(seed=1, keep="aggregates")
         >>> for amount in (1.0, 2.0, 6.0):

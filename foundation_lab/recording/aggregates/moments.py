@@ -90,7 +90,7 @@ class Moments:
 
         NaN with infinite values, ``None`` for fewer than two values.
 
-        Example:
+        Examples:
             >>> Moments.of(np.array([1.0, 2.0, 3.0])).std
             1.0
         """

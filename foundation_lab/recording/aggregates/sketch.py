@@ -85,7 +85,7 @@ class Sketch:
         Returns:
             The quantile of the rounded values; NaN for an empty series.
 
-        Example:
+        Examples:
             >>> Sketch.of(np.array([1.0, 2.0, 3.0, 4.0])).quantile(0.5)
             2.5
         """

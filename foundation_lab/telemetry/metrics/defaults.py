@@ -37,7 +37,7 @@ def default_metrics(event: str, fields: Sequence[Field] | None = None) -> Iterat
         event: The full name of the event.
         fields: The fields of an event without a class.
 
-    Example:
+    Examples:
         >>> [str(metric) for metric in default_metrics("foundation.request.finished")]
         ['request_finished_total', 'request_finished_duration_seconds', 'request_finished_duration_seconds']
     """  # noqa: E501  (a list is one line)

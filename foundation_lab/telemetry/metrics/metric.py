@@ -162,7 +162,7 @@ class Metric(Operand):
         Raises:
             UnknownName: The metric has no such label.
 
-        Example:
+        Examples:
             >>> requests = Counter("requests_total", "request.finished", by=["client", "outcome"])
             >>> str(requests(outcome="error"))
             'requests_total{outcome="error"}'
@@ -222,7 +222,7 @@ class Counter(Metric):
 
     Args: see `Metric`. Without `value`, events are counted.
 
-    Example:
+    Examples:
         >>> Counter("requests_total", "request.finished", by=["client", "outcom"])
         Traceback (most recent call last):
         foundation_lab.errors.UnknownName: unknown field of foundation.request.finished 'outcom'; did you mean 'outcome'?
@@ -236,7 +236,7 @@ class Gauge(Metric):
 
     Args: see `Metric`.
 
-    Example:
+    Examples:
         >>> Gauge("active_connections", "connection.pool_health", by=["pool_id"])
         Traceback (most recent call last):
         ValueError: gauge 'active_connections' needs value=, a measurement of foundation.connection.pool_health: active, idle, waiting
@@ -255,6 +255,12 @@ class Histogram(Metric):
         buckets: The upper bounds in ascending order, without infinity. The default suits seconds
             from 5 ms to 10 s, and for other units amounts from 1 to 5000. For all others see
             `Metric`.
+
+    Examples:
+        >>> from foundation_lab import Histogram, lab
+        >>> latency = Histogram("latency", "request.finished", value="duration", buckets=[0.1])
+        >>> lab.run("first_run", until=1.5).series(latency, every=1).rows()[-2:]
+        [(1.0, '0.1', 53.0), (1.0, '+Inf', 54.0)]
     """
 
     _: KW_ONLY
@@ -272,7 +278,7 @@ class Histogram(Metric):
 
         It is interpolated between the bounds of `buckets`, as in Prometheus.
 
-        Example:
+        Examples:
             >>> latency = Histogram("latency_seconds", "request.finished", value="duration")
             >>> print(latency.quantile(0.99, "5m") > 1)
             histogram_quantile(0.99, sum by (le) (rate(latency_seconds_bucket[5m]))) > 1
@@ -303,6 +309,13 @@ class Summary(Metric):
     Args:
         quantiles: From 0 to 1; each is a series of its own.
         window: The length of that time in seconds. For all others see `Metric`.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> from foundation_lab.telemetry.metrics import Summary
+        >>> median = Summary("wait", "request.finished", value="duration", quantiles=[0.5])
+        >>> lab.run("first_run", until=1.5).series(median, every=1)["value"].round(3).item()
+        0.012
     """
 
     _: KW_ONLY

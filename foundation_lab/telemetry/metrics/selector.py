@@ -83,7 +83,7 @@ def selector(name: str, labels: Mapping[str, str | tuple[str, str]] | None = Non
         ValueError: An operator is none of ``=``, ``!=``, ``=~`` and ``!~``, or a regular expression
             is invalid.
 
-    Example:
+    Examples:
         >>> print(selector("requests_total", {"outcome": ("!=", "ok")}).increase("5m").sum() > 10)
         sum(increase(requests_total{outcome!="ok"}[5m])) > 10
     """
