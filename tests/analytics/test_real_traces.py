@@ -8,6 +8,8 @@ import pytest
 
 from foundation_lab import analytics, formats
 from foundation_lab.analytics.investigation import service_blame
+from foundation_lab.analytics.investigation.findings import Finding, findings_of
+from foundation_lab.analytics.investigation.worst_period import Period
 from foundation_lab.reporting import charts
 
 NOON = datetime(2026, 3, 2, 12, tzinfo=UTC).timestamp()
@@ -78,6 +80,23 @@ def test_two_equal_causes_are_weak_evidence_with_a_runner_up():
     assert (found.service, found.runner_up, found.evidence) == ("stock", "tax", "weak")
     assert "The runner-up is tax" in repr(found)
     assert charts.plot(found).layout.title.text == "Changed at 12:05:00, cause unclear"
+
+
+def test_slower_service_comes_before_a_change_of_shape():
+    slow, short = {"stock": 0.03, "tax": 0.03}, {"cart calls": ["db"]}
+    found = analytics.investigate(shop({range(200, 280): slow, range(420, 480): short}))
+    assert found.service in slow
+    assert found.periods["service"][1:].to_list() == ["cart"]
+
+
+def test_finding_returns_if_the_one_that_displaced_it_is_displaced():
+    periods = [Period(start, start + 15, (), 0, is_cluster=True) for start in (0, 10, 20)]
+
+    def explain(period):
+        cost = 1.0 + period.start
+        return Finding(period, pl.DataFrame({"service": "a", "cost": cost, "ambiguous": cost}))
+
+    assert [each.period.start for each in findings_of([], periods, explain)] == [20, 0]
 
 
 def test_period_begins_with_the_first_requests_that_its_cause_affected():

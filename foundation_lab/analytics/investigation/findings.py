@@ -49,18 +49,26 @@ class Finding(NamedTuple):
         return None if self.service is None else "strong" if self.is_clear else "weak"
 
     @property
-    def is_clear(self) -> bool:
-        """Whether one service stands out without evidence that can have other causes."""
-        first, second, *_ = *self.services["cost"], 0.0, 0.0
-        measured = first - self.services["ambiguous"].head(1).sum()
-        return bool(
-            measured > max(_LEAD * second, _DOUBLED if self.period.is_cluster else LEAST_COST)
-        )
+    def measured(self) -> float:
+        """The part of `cost` that comes from times and errors and has no other explanation."""
+        return self.cost - float(self.services["ambiguous"].head(1).sum())
 
     @property
-    def priority(self) -> tuple[bool, bool, float]:
-        """Clear findings come first, and among them those in which all requests were worse."""
-        return self.is_clear, self.is_clear and not self.period.is_cluster, self.cost
+    def is_clear(self) -> bool:
+        """Whether one service stands out without evidence that can have other causes."""
+        _, second, *_ = *self.services["cost"], 0.0, 0.0
+        least = _DOUBLED if self.period.is_cluster else LEAST_COST
+        return bool(self.measured > max(_LEAD * second, least))
+
+    @property
+    def priority(self) -> tuple[bool, bool, bool, float]:
+        """Clear findings come first, and among them those in which all requests were worse.
+
+        Then come those that rest on times or errors, since the shape of traces also changes with
+        the mix of requests.
+        """
+        is_measured = self.measured > max(self.cost / 2, LEAST_COST)
+        return self.is_clear, self.is_clear and not self.period.is_cluster, is_measured, self.cost
 
     def displaces(self, other: Finding) -> bool:
         """Return whether this finding is reported instead of one that overlaps it."""
@@ -88,10 +96,11 @@ def findings_of(
     """Return the findings, the worst first, without overlaps.
 
     A cluster displaces a period in which all requests were worse only if that has no clear cause,
-    and the cluster has one, or a service with a higher cost.
+    and the cluster has a higher `Finding.priority`.
     """
     found = [_from_onset(explain(period), clusters, explain) for period in general[:_MOST_PERIODS]]
     tried: list[Period] = []
+    displaced: list[Finding] = []
     for period in clusters:
         if len(tried) == _MOST_PERIODS or any(map(period.resembles, tried)):
             continue
@@ -101,9 +110,11 @@ def findings_of(
         tried.append(period)
         new = explain(period)
         if new.cost > LEAST_COST and all(new.displaces(each) for each in rivals):
-            found = [each for each in found if not each.period.overlaps(period)]
-            ahead = [each.priority >= new.priority for each in found]
-            found.insert([*ahead, False].index(False), new)
+            displaced += rivals
+            found = _inserted(new, [each for each in found if not each.period.overlaps(period)])
+    for old in sorted(displaced, key=lambda each: each.priority, reverse=True):
+        if not any(each.period.overlaps(old.period) for each in found):  # its rival is gone, too
+            found = _inserted(old, found)
     return found[:_MOST_PERIODS]
 
 
@@ -118,6 +129,12 @@ def finding_at(time: float, periods: list[Period], explain: Callable[[Period], F
     parts = [whole._replace(start=start, end=end) for start, end in bounds]
     runs = [list(run) for _, run in groupby(parts, key=lambda part: explain(part).service)]
     return explain(min((run[0]._replace(end=run[-1].end) for run in runs), key=distance))
+
+
+def _inserted(new: Finding, found: list[Finding]) -> list[Finding]:
+    """Return findings with a new one before the first that has a lower priority."""
+    place = [*(each.priority >= new.priority for each in found), False].index(False)
+    return [*found[:place], new, *found[place:]]
 
 
 def _from_onset(

@@ -64,6 +64,21 @@ def investigate(
     it works on the telemetry of other tools, too. Of several periods, the worst one is described.
     In telemetry without enclosing calls, the service is one that became worse itself.
 
+    A period is one in which requests as a whole were worse than in the best quarter of the time, or
+    in which unusual calls of one service cluster. Ruling out a change takes 300 requests to one
+    service, or 30 each inside and outside a given period.
+
+    | observation | is charged to |
+    |---|---|
+    | longer self time, own errors | the service, or a callee that fails or occupies its workers |
+    | longer time between client's and server's span | the callee, or a caller slow to all |
+    | a client's span fails without a server's span | the only usual callee, else the caller |
+    | an endpoint skips usual calls | its service; less to the last callee and the first skipped |
+    | an endpoint makes new calls, or many more | its service, with a low weight |
+
+    A service's own errors do not include those that it passes on. A pool is named only if no
+    service behind it is worse.
+
     Args:
         recording: A recording, simulated or imported.
         at: Explain the change at this time instead of the worst one: seconds, ``"5m"``, or with a
@@ -78,11 +93,11 @@ def investigate(
         ValueError: A time cannot be read or is outside the recording, `end` is not after `start`,
             or `at` is given with one of them.
 
-    Example:
-        >>> from foundation_lab import lab
-        >>> found = investigate(lab.run("breaker_flapping", until=120))
-        >>> found.service
-        'search'
+    Examples:
+        >>> from foundation_lab import analytics, lab
+        >>> found = analytics.investigate(lab.run("breaker_flapping", until=120))
+        >>> found.status, found.service, found.evidence
+        ('changed', 'search', 'strong')
     """
     clock, requests = recording.clock, requests_of(recording.calls)
     asked = _asked(clock, at, start, end)

@@ -60,11 +60,11 @@ class Investigation:
             it; null for fewer than 3). The calls of a pool are the checkouts that had to wait.
         events: Faults, deployments, alerts, stops and restarts from shortly before the change to
             its end: `time`, `event`, `subject` and `detail`.
-        periods: All periods in which requests were worse than usual, the worst first: `start`,
-            `end`, `service` and `evidence`. The other attributes concern the first one.
+        periods: Up to ten periods in which requests were worse than usual, the worst first:
+            `start`, `end`, `service` and `evidence`. The other attributes concern the first one.
         status: ``changed``, ``unchanged``, or ``too few`` requests to judge.
-        evidence: ``strong`` if the times or errors of `service` stand out from all others, else
-            ``weak``; ``None`` without a service.
+        evidence: ``strong`` if the times or errors of `service` weigh more than twice as much as
+            any other service, else ``weak``; ``None`` without a service.
         normal: The periods that the change was compared with, as starts and ends in seconds.
         during: The requests of the period; all requests if there is none.
         before: The requests of the `normal` periods.
