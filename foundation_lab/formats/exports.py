@@ -43,6 +43,15 @@ def write_otlp(recording: Recording, path: str | Path, *, force: bool = False) -
     Raises:
         FileExistsError: The file exists and `force` is not set, or it is no export.
         OSError: The file cannot be written.
+
+    Examples:
+        >>> from tempfile import TemporaryDirectory
+        >>> from foundation_lab import formats, lab
+        >>> recording = lab.run("breaker_flapping", until=1)
+        >>> with TemporaryDirectory() as folder:
+        ...     path = formats.write_otlp(recording, f"{folder}/traces.jsonl")
+        ...     len(formats.read(path).calls) == len(recording.calls) > 0
+        True
     """
     return _write(otlp_lines, recording, path, force=force)
 
@@ -52,6 +61,15 @@ def write_chrome(recording: Recording, path: str | Path, *, force: bool = False)
 
     Each client is a process whose tracks hold one request at a time. Arguments, result and errors
     are those of `write_otlp`.
+
+    Examples:
+        >>> from tempfile import TemporaryDirectory
+        >>> from foundation_lab import formats, lab
+        >>> recording = lab.run("breaker_flapping", until=1)
+        >>> with TemporaryDirectory() as folder:
+        ...     path = formats.write_chrome(recording, f"{folder}/trace.json")
+        ...     len(formats.read(path).calls) == len(recording.calls) > 0
+        True
     """
     return _write(chrome_lines, recording, path, force=force)
 

@@ -41,12 +41,29 @@ def read(
     time_unit: TimeUnit | None = None,
     time_zone: str | None = None,
 ) -> Recording:
-    """Return the telemetry in one or more files of the same period as one recording.
+    r"""Return the telemetry in one or more files of the same period as one recording.
 
-    The format is recognised by the content: access logs, JSON lines, traces of OpenTelemetry,
-    Tempo, Jaeger and Zipkin, results of load tests, metrics of OpenTelemetry and Prometheus, tables
-    of calls or metrics, and what `write_otlp` and `write_chrome` wrote. Files may be compressed.
-    The keyword arguments are those of `read_calls`.
+    The format is recognised by the content. A file may be compressed, and may have several JSON
+    documents with text above them. The keyword arguments are those of `read_calls`, which also
+    describes logs and tables; `read_series` describes tables of metrics.
+
+    **Spans** become calls with their `service.name`, their name as `operation`, their `kind`, and
+    their trace as `correlation_id`; `client` is the service of the outermost span. That span is an
+    event `request.finished`, which rules and reports evaluate; the others are `call.finished`. As
+    in Jaeger, `FOLLOWS_FROM` names the parent if no `CHILD_OF` does.
+
+    | outcome | HTTP | gRPC |
+    |---|---|---|
+    | `timeout` | 408, 504 | `DEADLINE_EXCEEDED` |
+    | `rejected` | 429, 503 | `RESOURCE_EXHAUSTED`, `UNAVAILABLE` |
+    | `cancelled` | 499 | `CANCELLED` |
+    | `error` | others from 400 on | others except `OK` |
+
+    A span whose status is unset stays `ok` for other mistakes of the client, such as 404 and
+    `NOT_FOUND`. A load test's own verdict, such as JMeter's `success`, comes before the status.
+
+    **Metrics** become events `metric.sample` with `metric`, `labels` and `value`; `alias` is the
+    name in Prometheus (see `ImportedSeries`). Exponential and native histograms are left out.
 
     Returns:
         A recording that begins with the first event; `facts.start` is its wall-clock time, and
@@ -56,6 +73,26 @@ def read(
         InvalidFile: A file has another format or nothing that can be read, or a value of a table is
             ambiguous.
         OSError: A file cannot be opened.
+
+    Examples:
+        >>> from pathlib import Path
+        >>> from tempfile import TemporaryDirectory
+        >>> from foundation_lab import formats
+        >>> with TemporaryDirectory() as folder:
+        ...     log = Path(folder, "shop.log")
+        ...     _ = log.write_text(
+        ...         '::1 - - [02/Mar/2026:12:00:01 +0000] "GET /cart HTTP/1.1" 200 612 0.250\n'
+        ...         '::1 - - [02/Mar/2026:12:00:09 +0000] "POST /pay HTTP/1.1" 504 0 5.000\n'
+        ...     )
+        ...     recording = formats.read(log)
+        >>> print(recording)  # doctest: +ELLIPSIS
+        <Recording 'shop': 2 events ...>
+        2 calls of 1 service, 2026-03-02 12:00:00 to 12:00:09 UTC
+        services: shop (2)
+        failed: 1 of 2 (50 %): timeout (1)
+        durations: median 2.62 s, longest 5.00 s
+        ...shop.log: access log in common or combined format; columns: time=time (the end),
+        duration=field_8 (s), operation=request, outcome=status
     """
     parsing = ParseOptions(encoding, decimal, date_order, time_unit, time_zone)
     return _read([path, *more], Options(parsing, unit=unit, unknown_outcome=unknown_outcome))
@@ -88,8 +125,22 @@ def read_calls(
     """Return the calls in a table, a log or a dataframe as a recording.
 
     Each row is a call. The arguments from `start` to `parent` are headings, or keys of JSON such
-    as ``request.uri``. Columns that are not given are found if they have a usual heading;
-    ``"none"`` says that there is no such column.
+    as ``request.uri``. Columns that are not given are found if they have a usual heading, whatever
+    its case and separators; ``"none"`` says that there is no such column. Times are read to the
+    microsecond. Rows of a table without a time or a duration are left out, with a warning.
+
+    In **access logs**, the operation is method and path, such as ``GET /cart``. A request without a
+    duration counts for rates and failures; its `duration` is null. W3C's `time-taken` is in seconds
+    if it has decimals or comes from CloudFront, else in milliseconds. In the common and combined
+    format, the duration is an appended field; ``start="time"`` or ``time="time"`` overrides the
+    last column of this table:
+
+    | field | read as | the logged time is |
+    |---|---|---|
+    | `0.250`, `rt=0.250` | seconds; of several, the largest | the end, as in nginx |
+    | `250ms` | its unit | the start, as in Traefik |
+    | a whole number | refused without `unit` | the start, as in Apache |
+    | several whole numbers | no duration, until `duration="field_11"` chooses | the start |
 
     Args:
         path: The file, which may be compressed, or a dataframe of polars or pandas.
@@ -101,19 +152,22 @@ def read_calls(
         kind: The kind of service; by default ``client``, as for requests of a workload.
         client: Whose request it was.
         operation: What was called, such as a path.
-        outcome: An HTTP status, or a word such as ``ok``, ``failed`` or ``timeout``.
+        outcome: An HTTP status, or a word such as ``ok``, ``failed`` or ``timeout``. Without
+            outcomes and errors, all calls are ``ok``.
         error: The type of the error, if any.
         attempt: The number of the attempt.
         correlation_id: The request or trace that the call belongs to. Calls with the same one
-            enclose each other by their times, unless `id` and `parent` are given.
+            enclose each other by their times, unless `id` and `parent` are given. Clocks of
+            services may differ by 1 s, if 10 requests of at most 12 calls show the same shift; the
+            times stay as logged.
         id: The id of the call.
         parent: The id of the call that made this one.
         unit: The unit of durations (``s``, ``ms``, ``us``, ``ns``), if neither the heading nor the
             values name it.
         unknown_outcome: The outcome of calls whose status has no known meaning, such as ``000``;
             ``skip`` leaves them out, and ``refuse`` refuses the file. By default they count as
-            errors, with a warning.
-        encoding: As in `foundation_lab.tables.parse_options`, like the arguments below.
+            errors, with a warning; a table in which no status is known is refused.
+        encoding: As in `tables.ParseOptions`, like the arguments below.
         decimal: ``point`` or ``comma``.
         date_order: ``dmy``, ``mdy`` or ``ymd``.
         time_unit: The unit of numeric times.
@@ -123,6 +177,14 @@ def read_calls(
         InvalidFile: A column does not exist, or a value is ambiguous; the message names the line.
         ValueError: An argument has none of its possible values.
         OSError: The file cannot be opened.
+
+    Examples:
+        >>> import polars as pl
+        >>> from foundation_lab import formats
+        >>> rows = pl.DataFrame({"at": [1, 9], "took": [250, 5000], "status": [200, 504]})
+        >>> calls = formats.read_calls(rows, time="at", duration="took", unit="ms").calls
+        >>> calls.select("start", "duration", "outcome").rows()
+        [(0.75, 0.25, 'ok'), (4.0, 5.0, 'timeout')]
     """
     headings = {
         "start": start,
@@ -157,9 +219,21 @@ def read_series(
 ) -> Recording:
     """Return the metrics in tables or dataframes as a recording, whatever their headings are.
 
-    Each column of numbers is a metric, and each column of text a label. `time` is the heading of
-    the times, by default a usual one or the first. `name` is that of the metric in a column
-    ``value``, by default the name of the file. Other arguments and errors are as in `read_calls`.
+    Each column of numbers is a metric, and each column of text a label. ``Requests/s`` becomes
+    ``Requests_s``, ``95%`` becomes ``p95``, and ``up{job="shop"}`` keeps its labels. Columns with
+    one heading get the label ``column``. Cells such as ``12 ms`` become seconds, and ``1.1 GiB``
+    bytes.
+
+    `time` is the heading of the times, by default a usual one or the first. A column ``value`` is
+    named by a column ``metric`` or ``series``, else by `name` or the file. Other arguments and
+    errors are as in `read_calls`.
+
+    Examples:
+        >>> import polars as pl
+        >>> from foundation_lab import formats
+        >>> rows = pl.DataFrame({"time": [0, 60], "95%": ["120 ms", "1.5 s"]})
+        >>> formats.read_series(rows).frame("metric.sample", ["time", "metric", "value"]).rows()
+        [(0.0, 'p95', 0.12), (60.0, 'p95', 1.5)]
     """
     parsing = ParseOptions(encoding, decimal, date_order, time_unit, time_zone)
     given = {} if time is None else {"time": time}

@@ -142,7 +142,7 @@ def _read_text(path: Path, head: bytes, options: Options, contents: Contents) ->
     is_table = len(known) > 1 and (json is None or layout.offset < json.start())
     if lines.head(100).str.contains(FIELDS).any():
         read_w3c(path, options, contents)
-    elif re.search(r'(?m)^"?Label"?[,;].*\n"?\d{4}[-/]\d', text[:100_000]):
+    elif re.search(r'(?:^|[\r\n])"?Label"?[,;\t][^\r\n]*\s+"?(?:\d+[-/.]){2}\d', text[:100_000]):
         # CloudWatch writes ids and periods above the headings, and the times below "Label".
         table = read_table(path, ["Label"], options.parsing)
         read_metric_table(table, replace(options, headings={"time": "Label"}), contents)

@@ -25,14 +25,26 @@ _STALE: float = struct.unpack(">d", bytes.fromhex("7ff0000000000002"))[0]
 class ImportedSeries:
     """The metrics of an imported recording; a `SeriesSource`.
 
-    ```python
-    series = formats.ImportedSeries(formats.read("metrics.jsonl"))
-    series.names
-    list(series.select("http_requests_total", 0, 3600))
-    ```
+    OpenTelemetry's metrics have the names that Prometheus gives them by default. There is no
+    `target_info`, and a point flagged as having no value makes its series stale.
+
+    | OpenTelemetry | in rules |
+    |---|---|
+    | counter `http.sent` in `By` | `http_sent_bytes_total`, also `http_sent` |
+    | histogram `db.wait` in `s` | `db_wait_seconds_bucket`, `_sum`, `_count`; also without unit |
+    | attribute `http.route` | label `http_route` |
+    | `service.namespace` and `service.name` | labels `job` and `service` |
+    | `service.instance.id` | label `instance` |
 
     Args:
         recording: A recording that `formats.read` returned, also after it was saved and loaded.
+
+    Examples:
+        >>> import polars as pl
+        >>> from foundation_lab import formats
+        >>> recording = formats.read_series(pl.DataFrame({"time": [0, 60], "depth": [3, 8]}))
+        >>> [each.values for each in formats.ImportedSeries(recording).select("depth", 0, 60)]
+        [[3.0, 8.0]]
     """
 
     def __init__(self, recording: Recording) -> None:
@@ -50,8 +62,7 @@ class ImportedSeries:
         """Yield the series of a metric, with their samples in ``start <= time <= end``.
 
         Args:
-            name: The metric. OpenTelemetry's counter ``http.sent`` in bytes is also found by the
-                name that Prometheus gives it, ``http_sent_bytes_total``, and as ``http_sent``.
+            name: The metric, or its name in Prometheus.
             start: Seconds since the beginning of the recording.
             end: Seconds since the beginning of the recording.
         """

@@ -59,7 +59,7 @@ def read_table(
         message = f"{path}: not a readable table ({reason}); export it again"
         raise InvalidFile(message) from error
     if table.frame.is_empty():
-        message = f"{path}: the table has no rows; give one arrival or interval at least"
+        message = f"{path}: the table has no rows; export it again with at least one"
         raise InvalidFile(message)
     return table
 

@@ -51,6 +51,7 @@ def read(tmp_path):
         (json.dumps({"results": {"A": unnamed("A", [7, 7]), "B": unnamed("B", [0.5, 2])}}), "B"),
         (json.dumps(unnamed("A", [0.5, 2], displayNameFromDS="errors")), "errors"),
         (f"Id,m1,m2\nLabel,CPU,CPU\n{A},7,0.5\n{B},7,2", 'CPU{column="3"}'),
+        ("Id\tm1\nLabel\tLoad\n21.3.2026 12:00\t0,5\n21.3.2026 12:01\t2", "Load"),
         (f"Report,CDN\n\nDistributionID,TimeBucket,Requests\nE,{A},0.5\nE,{B},2", "Requests"),
         (f"Time,free\n{A},512 MiB\n{B},2 GiB", "free / 2^30"),
         (f"Time,rate\n{A},500 req/s\n{B},2.00K req/s", "rate / 1000"),
