@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.expectation_block import Expectation
     from foundation_lab.testing.monitors import Monitor
-    from foundation_lab.testing.properties import Verdict
+    from foundation_lab.testing.property_machines import Verdict
 
 
 @contextmanager

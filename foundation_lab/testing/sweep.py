@@ -10,7 +10,7 @@ from foundation_lab.testing.monitors import explained
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from foundation_lab.testing.properties import Verdict
+    from foundation_lab.testing.property_machines import Verdict
 
 SHOWN = 3
 """Maximum number of seeds that a message lists for a property."""

@@ -28,7 +28,7 @@ from tests.testing.world import Ping, says
 
 if TYPE_CHECKING:
     from foundation_lab.testing.monitors import Judgement
-    from foundation_lab.testing.properties import Property, Verdict
+    from foundation_lab.testing.property_machines import Property, Verdict
 
 
 def run(*properties: Property, said: list[tuple[float, str]], until: float | None = None) -> Any:
