@@ -104,7 +104,7 @@ def _finding(
         test=place.module.qualified(node),
         kind=place.site.kind,
         call=shorten(code, 160, placeholder="…"),
-        via=via and f"{via.name} ({via.module.path}:{via.function.lineno})",
+        via=f"{via.name} ({via.module.path}:{via.function.lineno})" if via else None,
         seconds=_finite(each.exact),
         at_least=rounded(each.low),
         times=None if _finite(times.exact) is None else int(times.low),

@@ -102,7 +102,7 @@ class Folding(NamedTuple):
     def length(self, node: ast.AST) -> float | None:
         """Return the number of elements of an iterable, or ``None`` if it is unknown."""
         match node:
-            case ast.Constant(value=str() | bytes() as items) | ast.Dict(keys=items):  # type: ignore[misc]
+            case ast.Constant(value=str() | bytes() as items) | ast.Dict(keys=items):
                 return None if None in list(items) else len(items)
             case ast.Call(func=ast.Name(id="range"), args=[_, *_]):
                 ends = [self.fold(each).exact for each in node.args]

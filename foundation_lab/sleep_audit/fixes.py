@@ -128,7 +128,6 @@ def _is_alone(place: Place) -> bool:
     listed = [argument(m, 0, "argnames") or m for m in marks if last_name(m.func) == "parametrize"]
     known = {"self", *(name for each in listed for name in re.findall(r"\w+", ast.unparse(each)))}
     owner = module.class_around(test)
-    functions = [*module.all(ast.FunctionDef), *module.all(ast.AsyncFunctionDef)]
     return not (
         {each.arg for each in parameters(test)} - known
         or test.args.vararg
@@ -140,7 +139,7 @@ def _is_alone(place: Place) -> bool:
             for name in module.names[scope]
         )
         or any(last_name(each) in _STARTING for each in ast.walk(test))
-        or any(fixture_option(each, "autouse", default=False) for each in functions)
+        or any(fixture_option(each, "autouse", default=False) for each in module.functions())
     )
 
 

@@ -54,6 +54,10 @@ class Module:
         """Return the nodes of a class, in the order of the file."""
         return self._nodes[kind]
 
+    def functions(self) -> list[Function]:
+        """Return all named functions."""
+        return [*self.all(ast.FunctionDef), *self.all(ast.AsyncFunctionDef)]
+
     def above(self, node: ast.AST) -> Iterator[ast.AST]:
         """Yield the ancestors of a node, the innermost first."""
         while node in self.parents:

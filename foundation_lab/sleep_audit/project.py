@@ -13,7 +13,7 @@ from foundation_lab.sleep_audit.finding import Problem
 from foundation_lab.sleep_audit.module import Module, is_self, last_name
 
 if TYPE_CHECKING:
-    from collections.abc import Container, Iterable
+    from collections.abc import Container, Iterator
 
     from foundation_lab.sleep_audit.module import Binding
 
@@ -76,7 +76,7 @@ class Project:
         if path not in self._modules:
             tree, name = self.parse(path), self._names[path]
             package = name if path.endswith("__init__.py") else name.rpartition(".")[0]
-            self._modules[path] = tree and Module(path, package, self.texts[path], tree)
+            self._modules[path] = Module(path, package, self.texts[path], tree) if tree else None
         return self._modules[path]
 
     def is_test_code(self, path: str) -> bool:
@@ -104,10 +104,10 @@ class Project:
                 return made and f"{made}()"
             case ast.Name() | ast.Attribute() | ast.Call():
                 targets = reversed(self.definitions(module, node, depth))
-                found = (
+                found: Iterator[Target] = (
                     self.origin(*t, depth + 3) if isinstance(t, Defined) else t for t in targets
                 )
-                return next(filter(None, found), None)
+                return next((each for each in found if each), None)
             case ast.arg() if node in module.defaults:
                 return self.origin(module, module.defaults[node], depth + 1)
         return None if isinstance(node, ast.expr) else Defined(module, node)
@@ -122,14 +122,14 @@ class Project:
         return self._members(owner, last_name(node), depth)
 
     def _bound(
-        self, module: Module, name: str, found: Iterable[Binding], depth: int
+        self, module: Module, name: str, found: list[Binding], depth: int
     ) -> list[Target]:
         targets: list[Target] = []
         for each in found or [f"{star}.{name}" for star in module.stars]:
             if isinstance(each, str):
                 targets += self._imported(each, depth + 1)
             else:
-                targets.append(each and Defined(module, each))
+                targets.append(Defined(module, each) if each else None)
         # Any name may come from a star import of unaudited code: definitions count first.
         return targets if found else sorted(targets, key=lambda each: isinstance(each, Defined))
 

@@ -99,7 +99,7 @@ def _new_wrappers(
     project: Project, places: list[Place], wrappers: dict[ast.AST, Wrapper]
 ) -> dict[ast.AST, Wrapper]:
     """Add the functions around sleeps to `wrappers`, and return those that are new."""
-    fresh = {}
+    fresh: dict[ast.AST, Wrapper] = {}
     for place in places:
         module, site, function, _ = place
         if not isinstance(function, Function) or module.is_test(function) or site.kind == "passed":
@@ -136,7 +136,7 @@ def _uses(
         )
         if is_step and not fixture_name(wrapper.function):
             yield Place(module, Site(call, "wrapper"), module.scope[call], wrapper)
-    for function in (*module.all(ast.FunctionDef), *module.all(ast.AsyncFunctionDef)):
+    for function in module.functions():
         if fixtures and (module.is_test(function) or fixture_name(function)):
             for name, request in _requests(function):
                 used = fixtures.get(name)
