@@ -3,7 +3,7 @@ BIN ?= $(if $(wildcard .venv/bin/python),.venv/bin/,)
 
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types contracts sleeps test coverage \
-        coverage-report floors latest bench gallery notebooks schema constraints clean
+        coverage-report floors latest bench docs gallery notebooks schema constraints clean
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -42,12 +42,12 @@ contracts:  ## the architecture: who may import whom
 sleeps:  ## no test sleeps: the auditor finds none
 	$(BIN)foundation-lab audit-sleeps tests --max 0
 
-test:  ## the tests
+test:  ## the tests, without those marked slow
 	$(BIN)pytest -n auto
 
-coverage:  ## the tests in pure Python, with branch coverage and its gate
+coverage:  ## all tests in pure Python, with branch coverage and its gate
 	rm -f .coverage .coverage.*
-	FOUNDATION_LAB_PURE=1 $(BIN)coverage run -m pytest -n auto
+	FOUNDATION_LAB_PURE=1 $(BIN)coverage run -m pytest -n auto -m 'slow or not slow'
 	@$(MAKE) --no-print-directory coverage-report
 
 coverage-report:
@@ -62,6 +62,10 @@ latest:  ## the same with the newest versions, on another Python: make latest PY
 
 bench: core  ## the benchmarks: writes benchmarks/results.md
 	$(BIN)python benchmarks/report.py
+
+docs:  ## build the manual as a site; warnings are errors
+	$(BIN)python -m docs.site
+	@echo 'To read it: python3 -m http.server --bind 127.0.0.1 --directory build/docs/site'
 
 gallery:  ## draw the figures of the gallery and of docs/analytics.md (needs chromium)
 	$(BIN)python docs/gallery/draw.py

@@ -1,3 +1,4 @@
+import os
 import shutil
 import signal
 from collections.abc import Iterator
@@ -57,14 +58,24 @@ def ctrl_c_is_heard() -> Iterator[None]:
     signal.signal(signal.SIGINT, before)
 
 
+def runs_default_tests(config: pytest.Config) -> bool:
+    return not (config.option.file_or_dir or config.option.keyword or config.option.markexpr)
+
+
 def pytest_configure(config: pytest.Config) -> None:
-    sizes.quick = "not slow" in config.getoption("markexpr")
+    by_default = runs_default_tests(config) and not os.environ.get("CI")
+    sizes.quick = by_default or config.option.markexpr.startswith("not slow")
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    if shutil.which("chromium"):
-        return
-    no_browser = pytest.mark.skip(reason="no chromium here: apt-get install -y chromium")
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    reasons = {
+        "browser": not shutil.which("chromium") and "no chromium here: apt-get install -y chromium",
+        "download": not os.environ.get("CI") and "downloads packages: set CI=true to run it",
+    }
     for item in items:
-        if item.get_closest_marker("browser"):
-            item.add_marker(no_browser)
+        for marker, reason in reasons.items():
+            if reason and item.get_closest_marker(marker):
+                item.add_marker(pytest.mark.skip(reason=reason))
+    if runs_default_tests(config):
+        config.hook.pytest_deselected(items=[i for i in items if i.get_closest_marker("slow")])
+        items[:] = [item for item in items if not item.get_closest_marker("slow")]

@@ -1,11 +1,11 @@
-"""The size of property tests: smaller in runs that leave out the slow tests."""
+"""The size of property tests: smaller in runs that leave out the slow tests, except in CI."""
 
 from __future__ import annotations
 
 from hypothesis import settings
 
 quick = False
-"""Whether this run leaves out the slow tests; `conftest.py` sets it before tests are collected."""
+"""Whether the smaller size applies; `conftest.py` sets it before tests are collected."""
 
 
 def examples(number: int) -> settings:

@@ -21,6 +21,7 @@ PAGES = {page: page.read_text(encoding="utf-8") for page in sorted(DOCS.rglob("*
 BLOCKS = [
     pytest.param(block, id=f"{page.parent.stem}-{page.stem}-{number}")
     for page, text in PAGES.items()
+    if page.parent.name != "start"
     for number, block in enumerate(re.findall(r"```python\n(.*?)```", text, re.DOTALL), 1)
 ]
 SCENARIOS = [

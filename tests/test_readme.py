@@ -1,6 +1,4 @@
 import re
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -27,19 +25,6 @@ def test_readme_model_example_runs() -> None:
     assert getattr(sim, "recorder").rows > 10_000  # noqa: B009  (`sim` is an object to mypy)
 
 
-def test_readme_test_example_passes(tmp_path: Path) -> None:
-    (tmp_path / "test_readme_example.py").write_text(PYTHON[2], encoding="utf-8")
-    plugin = [] if is_installed() else ["-p", "foundation_lab.testing.plugin"]
-    run = subprocess.run(
-        [sys.executable, "-m", "pytest", "-q", *plugin, str(tmp_path)],
-        cwd=tmp_path,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    assert "1 passed" in run.stdout, run.stdout + run.stderr
-
-
 @pytest.mark.parametrize("command", sorted(set(COMMANDS)))
 def test_readme_command_exists(command: str) -> None:
     from typer.main import get_command
@@ -47,9 +32,3 @@ def test_readme_command_exists(command: str) -> None:
     from foundation_lab.cli import app
 
     assert command in getattr(get_command(app), "commands", {})
-
-
-def is_installed() -> bool:
-    from importlib.metadata import entry_points
-
-    return any(entry.name == "foundation_lab" for entry in entry_points(group="pytest11"))

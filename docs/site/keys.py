@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Any, get_args, get_origin
 from pydantic_core import PydanticUndefined
 
 from foundation_lab.scenario.distributions import Duration
+from foundation_lab.scenario.faults import LastingSection
+from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.objectives import ObjectiveSpec
 from foundation_lab.scenario.services import KINDS
 from foundation_lab.scenario.services.backend import AnyDiscipline, StepSpec, WarmUpSpec
@@ -22,6 +24,7 @@ from foundation_lab.scenario.services.load_balancer import (
 from foundation_lab.scenario.services.policies import AnyBackoff, AnyJitter, AnyWindow, BudgetSpec
 from foundation_lab.scenario.services.steps import Alternative, EndpointStep, RecordedSpec
 from foundation_lab.scenario.services.supervisor import ChildSpec
+from foundation_lab.scenario.workloads import OpenSpec, WorkloadSpec
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -41,6 +44,10 @@ def members(union: Any) -> list[type[Section]]:
 
 
 PARTS: dict[str, list[type[Section]]] = {
+    "scenario": [Scenario],
+    "workload": members(WorkloadSpec),
+    "arrival": members(OpenSpec.model_fields["arrivals"].annotation),
+    "schedule": members(LastingSection.model_fields["when"].annotation),
     "duration": members(Duration),
     "backoff": members(AnyBackoff),
     "discipline": members(AnyDiscipline),
@@ -74,25 +81,30 @@ TAGS = {
 }
 """The `kind` in scenario files, in Markdown, by the class name of its model."""
 
-ANCHORS = {
-    "child": "children",
-    "outliers": "outliers",
-    "scaling policy": "scaling-policies",
-    "scaling rules": "scaling-rules",
-    "watch": "watches",
+LINKS = {
+    "arrival": "scenarios_workloads.md#arrivals",
+    "child": "scenarios.md#children",
+    "outliers": "scenarios.md#outliers",
+    "scaling policy": "scenarios.md#scaling-policies",
+    "scaling rules": "scenarios.md#scaling-rules",
+    "watch": "scenarios.md#watches",
+    "workload": "scenarios_workloads.md",
 }
-"""Anchors of parts whose anchor is not the name of the part with an s."""
+"""Links to the parts that have no heading in scenarios.md with their name and an s."""
 
 
 def table(name: str) -> str:
     """Return the Markdown table of a kind of service or of a part."""
     models = PARTS[name] if name in PARTS else [KINDS[name]]
-    kinds = all("kind" in model.model_fields for model in models) and name in PARTS
-    head = [*(["kind"] if kinds else []), "key", "value", "default", "meaning"]
-    lines = [head, ["---"] * len(head)]
+    head = "| key | value | default | meaning |\n| --- | --- | --- | --- |\n"
+    tables = []
     for model in models:
-        lines += [[*([TAGS[model.__name__]] if kinds else []), *row] for row in rows(model)]
-    return "".join(f"| {' | '.join(line)} |\n" for line in lines)
+        title = (
+            f"**kind: {TAGS[model.__name__]}.** {first_line(model)}\n\n" if len(models) > 1 else ""
+        )
+        lines = "".join(f"| {' | '.join(row)} |\n" for row in rows(model))
+        tables.append(title + (head + lines if lines else ""))
+    return "\n".join(tables)
 
 
 def rows(model: type[Section]) -> Iterator[list[str]]:
@@ -104,9 +116,8 @@ def rows(model: type[Section]) -> Iterator[list[str]]:
         field = model.model_fields[key]
         about = schema["properties"][written := field.alias or key]
         without = "**required**" if field.is_required() else default(field)
-        yield [f"`{written}`", value(about), without, about["description"].replace("|", "\\|")]
-    if not keys:
-        yield ["—", "", "", first_line(model)]
+        meaning = " ".join(about["description"].split())
+        yield [f"`{written}`", value(about), without, meaning]
 
 
 def first_line(model: type[Section]) -> str:
@@ -145,8 +156,8 @@ def value(about: dict[str, Any]) -> str:  # noqa: PLR0911  (one for each type)
         return " or ".join(dict.fromkeys(words))
     part = _part(about)
     if part:
-        anchor = ANCHORS.get(part, f"{part.replace(' ', '-')}s")
-        return f"[{part}](#{anchor})" if part in PARTS else part
+        link = LINKS.get(part, f"scenarios.md#{part.replace(' ', '-')}s")
+        return f"[{part}]({link})" if part in PARTS else part
     if "enum" in about:
         return "[error](#errors)" if "ServiceError" in about["enum"] else _words(about["enum"])
     if about["type"] == "array":
@@ -166,7 +177,8 @@ def _part(about: dict[str, Any]) -> str:
         return ""
     if names in NAMED:
         return NAMED[names]
-    return " or ".join(TAGS[ref.rpartition("/")[2]] for ref in refs)
+    is_short = names <= TAGS.keys() and len(names) < len(KINDS)
+    return " or ".join(TAGS[ref.rpartition("/")[2]] for ref in refs) if is_short else "mapping"
 
 
 def _words(words: list[str]) -> str:

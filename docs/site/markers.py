@@ -29,7 +29,8 @@ def expanded(page: str) -> str:
 
 def example(name: str) -> str:
     """Return the examples of a docstring as Markdown; `name` is a path below the package."""
-    section = EXAMPLE.search(f"{inspect.getdoc(resolve_name(f'foundation_lab:{name}'))}\n")
+    owner, _, attribute = f"foundation_lab.{name}".rpartition(".")
+    section = EXAMPLE.search(f"{inspect.getdoc(getattr(resolve_name(owner), attribute))}\n")
     if section is None:
         raise LookupError(f"the docstring of {name} has no section 'Examples:'")
     paragraphs = dedent(section[1]).strip().split("\n\n")
@@ -58,6 +59,11 @@ def events(family: str) -> str:
         ]
         lines.append(f"| `{_name(cls)}` | {meaning} | {', '.join(fields)} |")
     return "\n".join(lines) + "\n"
+
+
+def as_text(text: str) -> str:
+    """Return plain text as Markdown for the cell of a table."""
+    return re.sub(r"[\[\]*|]", r"\\\g<0>", text).replace("<", "&lt;")
 
 
 def _name(cls: type[Event]) -> str:

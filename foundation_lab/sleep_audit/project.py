@@ -121,9 +121,7 @@ class Project:
         owner = Defined(module, around) if around else self.origin(module, base, depth + 1)
         return self._members(owner, last_name(node), depth)
 
-    def _bound(
-        self, module: Module, name: str, found: list[Binding], depth: int
-    ) -> list[Target]:
+    def _bound(self, module: Module, name: str, found: list[Binding], depth: int) -> list[Target]:
         targets: list[Target] = []
         for each in found or [f"{star}.{name}" for star in module.stars]:
             if isinstance(each, str):

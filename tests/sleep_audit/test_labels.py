@@ -20,7 +20,7 @@ from foundation_lab.sleep_audit import Purpose, audit_text
 if TYPE_CHECKING:
     from foundation_lab.sleep_audit import Finding
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.download]
 
 PATIENCE = 90.0
 """Timeout of the download in real seconds."""

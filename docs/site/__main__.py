@@ -1,0 +1,99 @@
+"""Build the manual as a site: ``python -m docs.site [FOLDER]``, by default in build/docs.
+
+The pages are copied to FOLDER/pages with their markers replaced and public names linked, the
+reference is added, and Zensical writes FOLDER/site. Any warning fails the build.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import re
+import shutil
+import subprocess
+import sys
+from collections import Counter
+from pathlib import Path
+
+from ruamel.yaml import YAML
+
+from docs.site import markers, reference
+
+ROOT = Path(__file__).parents[2]
+CODE_OR_LINK = re.compile(
+    r"^ *```.*?^ *```|^#[^\n]*|\[(?P<text>[^\]]*)\]\((?P<target>[^)\s]+)\)|`(?P<name>[^`\n]+)`",
+    re.DOTALL | re.MULTILINE,
+)
+
+
+def main(folder: Path) -> int:
+    """Build the site in a folder, and return the exit code."""
+    stage(folder)
+    command = [sys.executable, "-m", "zensical", "build", "--strict", "--clean"]
+    done = subprocess.run(command, cwd=folder, check=False, stderr=subprocess.PIPE, text=True)
+    sys.stderr.write(done.stderr)
+    return done.returncode or int("griffe:" in done.stderr)  # --strict ignores those on docstrings
+
+
+def stage(folder: Path) -> None:
+    """Write the pages and the configuration that Zensical reads."""
+    target = folder / "pages"
+    shutil.rmtree(target, ignore_errors=True)
+    names = reference.public_names()
+    links = _links(names)
+    pages = dict(reference.pages(names))
+    files = {ROOT / "docs/site/site.css"}
+    for page in [*ROOT.glob("*.md"), ROOT / "benchmarks/results.md", *ROOT.glob("docs/**/*.md")]:
+        text = markers.expanded(page.read_text(encoding="utf-8"))
+        pages[_path_in_site(page)] = _linked(text, page, links, files)
+    contents = {path: text.encode() for path, text in pages.items()}
+    contents |= {_path_in_site(file): file.read_bytes() for file in files if file.suffix != ".md"}
+    for path, content in contents.items():
+        (target / path).parent.mkdir(parents=True, exist_ok=True)
+        (target / path).write_bytes(content)
+    yaml = YAML(typ="safe")
+    settings = yaml.load(ROOT / "docs/site/site.yml")
+    settings["plugins"][-1]["mkdocstrings"]["handlers"]["python"]["paths"] = [str(ROOT)]
+    sections = {title: entries for each in settings["nav"] for title, entries in each.items()}
+    packages = [f"reference/{package}/index.md" for package in reference.PACKAGES]
+    sections["Reference"].append({"Python": packages})
+    sections["Explanation"].append(
+        {"Services": sorted(p for p in pages if p.startswith("services/"))}
+    )
+    yaml.dump(settings, folder / "mkdocs.yml")
+
+
+def _path_in_site(file: Path) -> str:
+    path = file.relative_to(ROOT).as_posix()
+    if path == "README.md":
+        return "index.md"
+    return path.removeprefix("docs/") if path.startswith("docs/") else f"project/{path}"
+
+
+def _links(names: list[reference.Name]) -> dict[str, str]:
+    """Return the pages by the names that can mean nothing else: `Retry`, `lab.run`, `wait_for`."""
+    counts = Counter(each.name for each in names)
+    links = {f"{each.package.rpartition('.')[2]}.{each.name}": each.page for each in names}
+    distinct = [each for each in names if counts[each.name] == 1 and re.search("[A-Z_]", each.name)]
+    return links | {each.name: each.page for each in distinct}
+
+
+def _linked(text: str, page: Path, links: dict[str, str], files: set[Path]) -> str:
+    """Return a page with links for the site; add the files that it links to `files`."""
+    here = posixpath.dirname(_path_in_site(page)) or "."
+    unused = dict(links)
+
+    def replace(found: re.Match[str]) -> str:
+        if found["target"] and not re.match("https?:|#", found["target"]):
+            path, mark, anchor = found["target"].partition("#")
+            files.add(file := (page.parent / path).resolve())
+            return (
+                f"[{found['text']}]({posixpath.relpath(_path_in_site(file), here)}{mark}{anchor})"
+            )
+        target = unused.pop((found["name"] or "").partition("(")[0], None)  # its first mention
+        return f"[{found[0]}]({posixpath.relpath(target, here)})" if target else found[0]
+
+    return CODE_OR_LINK.sub(replace, text)
+
+
+if __name__ == "__main__":
+    sys.exit(main(Path(sys.argv[1]) if sys.argv[1:] else ROOT / "build/docs"))

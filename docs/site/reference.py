@@ -1,0 +1,153 @@
+"""The generated pages: public names, events and commands."""
+
+from __future__ import annotations
+
+import inspect
+from importlib import import_module
+from pkgutil import resolve_name
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import typer
+
+import foundation_lab
+from docs.site import markers
+from foundation_lab.cli import app
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+PACKAGES = [
+    "lab", "simulation", "recording", "services", "services.async_operation",
+    "services.breaker_presets", "services.pool_presets", "workloads", "distributions", "faults",
+    "agents", "agents.protocols", "telemetry", "telemetry.metrics", "formats", "analytics",
+    "alerting", "alerting.slo", "reporting", "reporting.views", "reporting.charts", "learning",
+    "experiments", "testing", "sleep_audit", "errors",
+]  # fmt: skip
+RESULTS = [
+    "experiments.results:Results",
+    "learning.model:Model",
+    "reporting.sequence_diagram:sequence_diagram",
+    "reporting.sequence_diagram:mermaid",
+    "scenario.load:load_scenario",
+]
+"""Names that users meet although no package exports them."""
+
+
+class Name(NamedTuple):
+    """A public class or function, and the package under which the reference lists it."""
+
+    package: str
+    name: str
+    value: Any
+
+    @property
+    def page(self) -> str:
+        """The path of its page; `Pipeline` and `pipeline` differ on every file system."""
+        suffix = "" if inspect.isclass(self.value) else "-function"
+        return f"reference/{self.package}/{self.name}{suffix}.md"
+
+    @property
+    def definition(self) -> str:
+        """The dotted name in the module that defines it."""
+        return f"{self.value.__module__}.{self.value.__name__}"
+
+
+def public_names() -> list[Name]:
+    """Return each public class and function once, under the first package that exports it."""
+    found: dict[object, Name] = {}
+    others = [getattr(foundation_lab, name) for name in foundation_lab.__all__]
+    others += [resolve_name(f"foundation_lab.{name}") for name in RESULTS]
+    for package in PACKAGES:
+        module = _module(package)
+        for name in getattr(module, "__all__", None) or dir(module):
+            value = getattr(module, name)
+            is_exported = package == "lab" or hasattr(module, "__all__")
+            is_own = is_exported or inspect.getmodule(value) is module
+            if _is_documented(value) and is_own and not name.startswith("_"):
+                found.setdefault(value, Name(package, name, value))
+    for value in filter(_is_documented, others):
+        package = value.__module__.split(".")[1]
+        found.setdefault(
+            value, Name(package if package in PACKAGES else "lab", value.__name__, value)
+        )
+    return sorted(
+        found.values(), key=lambda each: (PACKAGES.index(each.package), each.name.lower())
+    )
+
+
+def pages(names: list[Name]) -> Iterator[tuple[str, str]]:
+    """Yield the path and the Markdown of each page of the reference."""
+    for package in PACKAGES:
+        own = [each for each in names if each.package == package]
+        rows = [f"| [`{e.name}`]({e.page.rpartition('/')[2]}) | {_summary(e.value)} |" for e in own]
+        about = _directive(_module(package).__name__, members=False)
+        table = "\n".join(["| name | summary |", "|---|---|", *rows])
+        yield f"reference/{package}/index.md", f"# {package}\n\n{about}\n{table}\n"
+    for each in names:
+        is_top_level = getattr(foundation_lab, each.name, None) is each.value
+        homes = ["foundation_lab"] * is_top_level + [
+            _module(each.package).__name__,
+            each.value.__module__,
+        ]
+        home = next(h for h in homes if getattr(import_module(h), each.name, None) is each.value)
+        source = f"```python\nfrom {home} import {each.name}\n```"
+        yield each.page, f"# {each.name}\n\n{source}\n\n{_directive(each.definition)}"
+    sections = [f"## {family}\n\n{markers.events(family)}" for family in sorted(markers.families())]
+    yield "reference/events.md", "\n".join([_EVENTS, *sections])
+    yield "reference/commands.md", "\n".join(_commands())
+
+
+def _module(package: str) -> Any:
+    return resolve_name(f"foundation_lab.{package}")
+
+
+def _is_documented(value: Any) -> bool:
+    is_ours = str(getattr(value, "__module__", "")).startswith("foundation_lab.")
+    return is_ours and callable(value) and hasattr(value, "__qualname__")
+
+
+def _summary(value: object) -> str:
+    return " ".join((inspect.getdoc(value) or "").partition("\n\n")[0].split())
+
+
+def _directive(path: str, *, members: bool = True) -> str:
+    return f"::: {path}\n" + ("" if members else "    options: {members: false}\n")
+
+
+def _commands() -> Iterator[str]:
+    yield f"# Commands\n\n{_COMMANDS}"
+    group: Any = typer.main.get_command(app)
+    for name, command in group.commands.items():
+        yield f"## {name}\n\n{inspect.cleandoc(command.help or '')}\n"
+        examples = [
+            line.strip() for line in (command.epilog or "").splitlines() if "foundation-lab" in line
+        ]
+        yield "\n".join(["```sh", *examples, "```\n"]) if examples else ""
+        yield "| argument | meaning |\n|---|---|"
+        for each in command.params:
+            if not getattr(each, "hidden", False):
+                is_option = each.opts[0].startswith("-")
+                written = " ".join(
+                    [*each.opts * is_option, each.metavar or ("" if is_option else each.name)]
+                )
+                meaning = " ".join((each.help or "").replace("\\[", "[").split())
+                yield f"| `{written.strip()}` | {markers.as_text(meaning)} |"
+        yield ""
+
+
+_EVENTS = """# Events
+
+Recordings store each name with the prefix `foundation.`; filters accept it with or without. Fields
+with a unit are measurements, the others are metadata. `foundation-lab events` prints the same list.
+"""
+_COMMANDS = """Data goes to stdout, messages to stderr; `--json` prints one JSON document. In place
+of a recording's folder, the name of a scenario means its newest recording in `runs/`.
+
+| exit code | meaning |
+|---|---|
+| 0 | success |
+| 1 | an objective was not met, or a comparison failed |
+| 2 | wrong usage or an unusable file |
+| 3 | the simulation failed |
+| 130 | interrupted; the recording so far is saved |
+"""

@@ -1,0 +1,87 @@
+# The settings of Zensical. __main__.py adds the pages of services and of the Python reference.
+site_name: foundation_lab
+docs_dir: pages
+extra_css: [site/site.css]
+extra: {generator: false}
+nav:
+  - Start:
+      - index.md
+      - start/outage.md
+      - start/test_without_sleep.md
+      - start/alert_rule.md
+      - start/installation.md
+      - glossary.md
+  - Recipes:
+      - gallery.md
+      - alerting.md
+      - agents.md
+      - telemetry_files.md
+      - learning.md
+      - experiments.md
+      - replay.md
+      - cluster.md
+      - Tests:
+          - testing/README.md
+          - testing/pytest.md
+          - testing/assertions.md
+          - testing/waits.md
+          - testing/properties.md
+          - testing/sleeps.md
+  - Explanation:
+      - systems.md
+      - workloads.md
+      - faults.md
+      - objectives.md
+      - analytics.md
+      - views.md
+      - metrics.md
+      - notifications.md
+      - testing/virtual_time.md
+      - testing/asyncio.md
+      - simpy.md
+      - speed.md
+  - Reference:
+      - scenarios.md
+      - scenarios_workloads.md
+      - scenarios_faults.md
+      - tables.md
+      - promql.md
+      - output.md
+      - reference/commands.md
+      - reference/events.md
+  - Project:
+      - project/CHANGELOG.md
+      - project/benchmarks/results.md
+      - project/ARCHITECTURE.md
+      - project/CONTRIBUTING.md
+theme:
+  font: false  # nothing is loaded from other sites
+  features: [content.code.copy, navigation.footer, navigation.tabs, search.highlight]
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      toggle: {icon: lucide/sun, name: Switch to dark mode}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      toggle: {icon: lucide/moon, name: Switch to light mode}
+markdown_extensions:
+  - admonition
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc: {permalink: true, toc_depth: 3}
+plugins:
+  - search
+  - mkdocstrings:
+      handlers:
+        python:
+          options:
+            docstring_options: {warn_missing_types: false, warn_unknown_params: false}
+            docstring_section_style: list
+            filters: ["!^_"]
+            inherited_members: true
+            members_order: source
+            merge_init_into_class: true
+            separate_signature: true
+            show_bases: false
+            show_root_toc_entry: false
+            show_source: false

@@ -1,0 +1,68 @@
+"""The tutorials work as written, and the site builds."""
+
+import inspect
+import re
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from ruamel.yaml import YAML
+
+import foundation_lab
+from docs.site import reference
+from docs.site.__main__ import stage
+from tests.cli.test_cli import command_line
+
+ROOT = Path(__file__).parents[1]
+
+
+def blocks(tutorial, language):
+    text = (ROOT / "docs" / "start" / f"{tutorial}.md").read_text(encoding="utf-8")
+    return re.findall(rf"```{language}\n(.*?)```", text, re.DOTALL)
+
+
+@pytest.mark.slow
+def test_outage_tutorial_finds_the_database_and_a_better_setting():
+    *steps, comparison = "".join(blocks("outage", "python")).rpartition("\n[")
+    names = {}
+    exec(steps[0], names)
+    before, after = eval(f"[{comparison}", names)
+    assert before < after
+
+
+def test_tests_of_the_tutorial_pass(tmp_path):
+    (tmp_path / "test_client.py").write_text("\n\n".join(blocks("test_without_sleep", "python")))
+    command = [sys.executable, "-m", "pytest", "-q", "test_client.py"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert "2 passed" in done.stdout, done.stdout
+
+
+@pytest.mark.slow
+def test_commands_of_the_alert_tutorial_run(tmp_path):
+    (tmp_path / "rules.yaml").write_text(blocks("alert_rule", "yaml")[0])
+    for line in blocks("alert_rule", "sh"):
+        done = command_line(*shlex.split(line)[1:], folder=tmp_path)
+        assert done.returncode == 0, done.stderr
+    assert "HighErrorRatio" in done.stdout
+
+
+def test_reference_has_every_public_class_and_function():
+    listed = [each.value for each in reference.public_names()]
+    values = [getattr(foundation_lab, name) for name in foundation_lab.__all__]
+    assert [each for each in values if callable(each) and each not in listed] == []
+
+
+def test_most_public_names_have_an_example():
+    values = [getattr(foundation_lab, name) for name in foundation_lab.__all__]
+    assert (
+        sum(">>> " in (each.__doc__ or "") for each in values if not inspect.ismodule(each)) >= 150
+    )
+
+
+def test_every_page_is_in_the_navigation(tmp_path):
+    stage(tmp_path)
+    navigation = str(YAML(typ="safe").load(tmp_path / "mkdocs.yml")["nav"])
+    pages = [page.relative_to(ROOT / "docs").as_posix() for page in ROOT.glob("docs/**/*.md")]
+    assert [page for page in pages if f"'{page}'" not in navigation] == []
