@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+import math
+from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
@@ -10,6 +11,9 @@ from foundation_lab.analytics.floats import magnitude
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.floats import Numbers
+
+INDEPENDENT: Final = 1.5
+"""Independent values have estimated correlation times up to this by chance."""
 
 
 def autocorrelations(values: Numbers) -> Numbers:
@@ -29,6 +33,7 @@ def autocorrelations(values: Numbers) -> Numbers:
     return np.where(is_constant, 0.0, sums / np.where(is_constant, 1.0, squares))
 
 
+_LONG = 1000
 _ROUNDING = 1e-12  # share of the largest value within which all values count as equal
 
 
@@ -42,13 +47,39 @@ def correlation_time(values: Numbers) -> float:
     """
     if len(values) < 4:
         return 1.0
-    return max(summed(autocorrelations(values / magnitude(values))), 1 / len(values))
+    values = values / magnitude(values)
+    known = _first_autocorrelations(values) if len(values) > _LONG else None
+    return max(summed(autocorrelations(values) if known is None else known), 1 / len(values))
+
+
+def _first_autocorrelations(values: Numbers) -> Numbers | None:
+    """Return the autocorrelations that `summed` needs, unless a Fourier transform is faster."""
+    if np.ptp(values) <= 2 * _ROUNDING:
+        return None
+    centred, sums = values - values.mean(), []
+    for lag in range(0, min(math.isqrt(len(values)), 200), 2):
+        sums += [centred[each:] @ centred[: len(values) - each] for each in (lag, lag + 1)]
+        if sums[-2] + sums[-1] <= 0:
+            return np.asarray(np.array(sums) / sums[0])
+        if lag == 16 and sums[-1] > 0.8 * sums[0]:
+            break
+    return None
 
 
 def neighbour_correlation(deviations: Numbers) -> float:
     """Return the autocorrelation at lag 1 of deviations from a mean; 0 if all are 0."""
     deviations = deviations / magnitude(deviations)
     return float(deviations[1:] @ deviations[:-1]) / (float(deviations @ deviations) or 1.0)
+
+
+def likeness_within(residuals: Numbers, parts: int) -> float:
+    """Return the autocorrelation at lag 1 of the deviations of several parts from their means.
+
+    Subtracting the mean of each part lowers a correlation r by about (1 + 3 r) / length, which is
+    added again.
+    """
+    bias = min(parts / len(residuals), 0.2)
+    return min((neighbour_correlation(residuals) + bias) / (1 - 3 * bias), 1 - 1 / len(residuals))
 
 
 def summed(known: Numbers) -> float:

@@ -14,7 +14,12 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.floats import magnitude
 from foundation_lab.analytics.frames import Frame, Timed
-from foundation_lab.analytics.segmentation import noise, significant_changes, without_spikes
+from foundation_lab.analytics.segmentation import (
+    explained,
+    noise,
+    significant_changes,
+    without_spikes,
+)
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.floats import Numbers
@@ -46,7 +51,9 @@ def change_points(
 
     Spikes of fewer than `least` values are cut off before the search. A change is kept only if it
     is significant for the distribution and the autocorrelation of the values around it, so that
-    skewed values, rare events and slow fluctuations give few false changes. `trend` finds a drift.
+    skewed values, rare events and slow fluctuations give few false changes. If a series is too
+    short for its autocorrelation (`steady_state` tells), only sudden steps and steady rises are
+    found: a queue grows and shrinks by chance. `trend` finds a drift.
 
     Args:
         frame: Rows in any order, such as the result of `tumbling`; of polars or pandas. Null and
@@ -107,9 +114,6 @@ def _interval(part: Numbers, change: int, least: int) -> tuple[int, int]:
     """Return the first and the last place that are hardly less likely than the best one."""
     count = len(part)
     places = np.arange(min(least, change), max(count - least, change) + 1)
-    part = part / magnitude(part)
-    sums = np.cumsum(part - part.mean())
-    before = sums[places - 1]
-    explained = before**2 / places + (sums[-1] - before) ** 2 / (count - places)
-    likely = places[explained >= explained.max() - _LIKELIHOOD * noise(part) ** 2]
+    gains = explained(part, places)
+    likely = places[gains >= gains.max() - _LIKELIHOOD * noise(part / magnitude(part)) ** 2]
     return int(min(likely[0], change)), int(max(likely[-1], change))

@@ -181,7 +181,7 @@ def difference_interval(
 def _welch_radius(before: Numbers, after: Numbers, confidence: float, *, is_series: bool) -> float:
     from scipy.special import stdtrit  # noqa: PLC0415 - scipy is slow to import
 
-    sides = [mean_error(values, is_series=is_series) for values in (before, after)]
+    sides = [mean_error(v, correlation_time(v) if is_series else 1.0) for v in (before, after)]
     total = math.hypot(*(error for error, _ in sides))
     if total == 0:
         return 0.0
@@ -195,15 +195,17 @@ def _margins(
     """Return the distances from a quantile to the lower and the upper end of its interval."""
     from scipy.special import betainc, ndtri  # noqa: PLC0415 - scipy is slow to import
 
-    if is_series and (ends := clustered_interval(values, q, confidence)):
+    ordered = np.sort(values)
+    if is_series and (ends := clustered_interval(values, ordered, q, confidence)):
         middle = statistic(values, q)
         return middle - ends[0], ends[1] - middle
-    ordered = np.sort(values)
     count = len(values)
     rank = min(max(round(q * count + 0.5), 1), count)
-    weights = np.diff(betainc(rank, count - rank + 1, np.arange(count + 1) / count))
+    reach = 10 * math.isqrt(min(rank, count - rank + 1)) + 50  # beyond it, weights are negligible
+    places = np.arange(max(rank - reach, 0), min(rank + reach, count) + 1)
+    weights = np.diff(betainc(rank, count - rank + 1, places / count))
     counts = weights > _NEGLIGIBLE
-    near, weights = ordered[counts] - ordered[rank - 1], weights[counts]
+    near, weights = ordered[places[:-1][counts]] - ordered[rank - 1], weights[counts]
     unit = magnitude(near)
     variance = float(weights @ ((near - weights @ near) / unit) ** 2)
     if is_series:

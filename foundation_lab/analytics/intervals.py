@@ -7,23 +7,22 @@ from typing import Final
 
 import numpy as np
 
-from foundation_lab.analytics.autocorrelation import correlation_time
+from foundation_lab.analytics.autocorrelation import INDEPENDENT, correlation_time
 from foundation_lab.analytics.floats import Numbers, magnitude
 
 _FEW_CLUSTERS: Final = 30
+_UNDERSTATED: Final = 10  # a series worth so many values shows half of its correlation time
 _WIDER: Final = 3  # factor from one share of the values to the next one that is examined
-_INDEPENDENT: Final = 1.5  # estimated correlation times up to this occur by chance
 
 
-def mean_error(values: Numbers, *, is_series: bool) -> tuple[float, float]:
+def mean_error(values: Numbers, alike: float = 1.0) -> tuple[float, float]:
     """Return the standard error of the mean of 2 values or more, and its degrees of freedom.
 
     For independent values, they are those of Student's interval. A series with the correlation time
-    c is treated like batches of 2 c - 1 values, the span of lags from which c is estimated: this
-    gives the degrees of freedom, and corrects the variance for the estimated mean.
+    c (`alike`) is treated like batches of 2 c - 1 values, the span of lags from which c is
+    estimated: this gives the degrees of freedom, and corrects the variance for the estimated mean.
     """
-    unit, count = magnitude(values), len(values)
-    alike = max(correlation_time(values), 1.0) if is_series else 1.0
+    unit, count, alike = magnitude(values), len(values), max(alike, 1.0)
     batches = max(count / (2 * alike - 1), 2.0)
     variance = float((values / unit).var()) * batches / (batches - 1)
     return unit * math.sqrt(variance * alike / count), batches - 1
@@ -32,23 +31,41 @@ def mean_error(values: Numbers, *, is_series: bool) -> tuple[float, float]:
 def mean_interval(values: Numbers, confidence: float) -> tuple[float, float]:
     """Return the confidence interval of the mean of a series of 2 values or more.
 
-    A short run of skewed values usually lacks the rare large ones. The end on their side is moved
-    outwards by the Cornish-Fisher term for the skewness of Student's statistic.
+    A short run understates its correlation time, and usually lacks the rare large values. The end
+    on their side is moved outwards by the Cornish-Fisher term for the skewness of Student's
+    statistic. Long waits also last longer, so their mean is up to 4 times as skewed as the mean of
+    as many independent values.
     """
     from scipy.special import stdtrit  # noqa: PLC0415 - scipy is slow to import
 
-    mean = float(values.mean())
-    error, degrees = mean_error(values, is_series=True)
+    mean, alike = float(values.mean()), max(correlation_time(values), 1.0)
+    error, degrees = mean_error(values, alike * (1 + _UNDERSTATED * (alike - 1) / len(values)))
     if error == 0:
         return mean, mean
     score = float(stdtrit(degrees, (1 + confidence) / 2))
-    deviations = (values - mean) / error
-    skewness = float((deviations**3).mean() / (deviations**2).mean() ** 1.5)
-    shift = skewness / math.sqrt(degrees + 1) * (2 * score**2 + 1) / 6
+    shift = _skewness(values) * (4 - 3 / alike) / math.sqrt(degrees + 1) * (2 * score**2 + 1) / 6
     return mean - (score - min(shift, 0)) * error, mean + (score + max(shift, 0)) * error
 
 
-def clustered_interval(values: Numbers, q: float, confidence: float) -> tuple[float, float] | None:
+def is_too_short(values: Numbers) -> bool:
+    """Return whether a series is autocorrelated, and worth too few values for a normal mean.
+
+    The mean is about normal from 28 + 25 skewness² independent values on (Cochran's rule).
+    """
+    alike = correlation_time(values)
+    return alike > 2 and len(values) / alike < 28 + 25 * _skewness(values) ** 2
+
+
+def _skewness(values: Numbers) -> float:
+    deviations = values - values.mean()
+    deviations = deviations / magnitude(deviations)
+    squares = deviations**2
+    return float((squares * deviations).mean() / (squares.mean() ** 1.5 or 1.0))
+
+
+def clustered_interval(
+    values: Numbers, ordered: Numbers, q: float, confidence: float
+) -> tuple[float, float] | None:
     """Return the confidence interval of a quantile if the values beyond it come in clusters.
 
     The slowest 1 % of 5000 requests may all have waited in one long queue, and are then worth one
@@ -58,6 +75,7 @@ def clustered_interval(values: Numbers, q: float, confidence: float) -> tuple[fl
 
     Args:
         values: Finite values in time order.
+        ordered: The same values, sorted.
         q: The quantile.
         confidence: Confidence level of the interval.
 
@@ -67,11 +85,11 @@ def clustered_interval(values: Numbers, q: float, confidence: float) -> tuple[fl
     from scipy.special import betaincinv  # noqa: PLC0415 - scipy is slow to import
 
     if q < 0.5:
-        mirrored = clustered_interval(-values, 1 - q, confidence)
+        mirrored = clustered_interval(-values, -ordered[::-1], 1 - q, confidence)
         return None if mirrored is None else (-mirrored[1], -mirrored[0])
     share = max(1 - q, 1 / len(values))
-    sizes = _cluster_sizes(values, share)
-    if max(sizes) <= _INDEPENDENT:
+    sizes = _cluster_sizes(values, ordered, share)
+    if max(sizes) <= INDEPENDENT:
         return None
     worth, outside = len(values) / max(sizes), (1 - confidence) / 2
     beyond = max(worth * share, 0.3)
@@ -79,15 +97,21 @@ def clustered_interval(values: Numbers, q: float, confidence: float) -> tuple[fl
     # Large clusters that the run has missed would raise the quantile: they count less for `low`.
     seen = len(values) / min(max(sizes), 3 * sizes[0])
     most = float(betaincinv(seen * share + 1, max(seen * (1 - share), 1.0), 1 - outside))
-    low, middle, high = np.quantile(values, [1 - most, q, 1 - least])
+    low, middle, high = (_quantile(ordered, each) for each in (1 - most, q, 1 - least))
     if least * worth < 1:
         wide = min(max(10 / worth, _WIDER * share), 1.0)
-        scale = (middle - np.quantile(values, 1 - wide)) / math.log(wide / share)
+        scale = (middle - _quantile(ordered, 1 - wide)) / math.log(wide / share)
         high = max(high, middle + scale * math.log(share / least))
-    return float(low), float(high)
+    return low, high
 
 
-def _cluster_sizes(values: Numbers, share: float) -> list[float]:
+def _quantile(ordered: Numbers, q: float) -> float:
+    below, part = divmod(q * (len(ordered) - 1), 1)
+    near = ordered[int(below) : int(below) + 2]
+    return float(near[0] + part * (near[-1] - near[0]))
+
+
+def _cluster_sizes(values: Numbers, ordered: Numbers, share: float) -> list[float]:
     """Return the correlation time of the indicator that a value is among the largest `share`.
 
     An estimate from few clusters is too low, because no cluster can have more values than there are
@@ -95,8 +119,8 @@ def _cluster_sizes(values: Numbers, share: float) -> list[float]:
     """
     sizes = []
     while True:
-        limit = np.quantile(values, 1 - share)
-        is_beyond = values > limit if values.max() > limit else values == limit
+        limit = _quantile(ordered, 1 - share)
+        is_beyond = values > limit if ordered[-1] > limit else values == limit
         sizes.append(max(correlation_time(is_beyond.astype(np.float64)), 1.0))
         if share >= 0.5 or share * len(values) >= _FEW_CLUSTERS * max(sizes):
             return sizes

@@ -128,19 +128,18 @@ def _widened(
     found: pl.DataFrame, series: pl.Series, q: Sequence[float], confidence: float
 ) -> pl.DataFrame:
     """Return the result with wider intervals for the groups whose values come in clusters."""
-    for name, each in zip(quantile_names(q), q, strict=True):
-        ends = found.select(f"{name}_low", f"{name}_high")
-        low, high = (end.to_numpy().copy() for end in ends)
-        for row in np.flatnonzero(found["count"] >= _SHORTEST_SERIES):
-            values = series[int(row)].to_numpy()
-            values = values[np.isfinite(values)]
-            if len(values) > 1 and (wide := clustered_interval(values, each, confidence)):
-                low[row], high[row] = np.minimum(low[row], wide[0]), np.maximum(high[row], wide[1])
-        found = found.with_columns(
-            pl.Series(column, end, nan_to_null=True)
-            for column, end in zip(ends.columns, (low, high), strict=True)
-        )
-    return found
+    names = [f"{name}_{end}" for name in quantile_names(q) for end in ("low", "high")]
+    ends = found.select(names).to_numpy().copy()
+    for row in np.flatnonzero(found["count"] >= _SHORTEST_SERIES):
+        values = series[int(row)].to_numpy()
+        values = values[np.isfinite(values)]
+        ordered = np.sort(values)
+        for each, own in zip(q, ends[row].reshape(-1, 2), strict=True):
+            if len(values) > 1 and (wide := clustered_interval(values, ordered, each, confidence)):
+                own[:] = np.minimum(own[0], wide[0]), np.maximum(own[1], wide[1])
+    return found.with_columns(
+        pl.Series(name, end, nan_to_null=True) for name, end in zip(names, ends.T, strict=True)
+    )
 
 
 VALUE: Final = "__value"

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
-from foundation_lab.analytics.autocorrelation import neighbour_correlation
+from foundation_lab.analytics.autocorrelation import likeness_within
+from foundation_lab.analytics.change_significance import Split
 from foundation_lab.analytics.floats import Numbers, magnitude
-from foundation_lab.analytics.permutations import evidence, is_about_normal
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -24,7 +24,7 @@ _SIDE: Final = 4  # values on each side of a jump
 _CERTAIN: Final = 10  # deviations of the noise from which a jump is a change in any series
 _BY_CHANCE: Final = 1.5  # standard errors up to which an autocorrelation is ignored
 _CONFIRMED: Final = 0.75  # share of the threshold that a change needs after it has been proposed
-_MARGIN: Final = 5  # factor by which short autocorrelated parts may understate their variance
+_BLOCK: Final = 16  # the most ends of parts that the search examines at once
 _PRECISION: Final = 1e-5  # share of the deviation of a series that its running sums can resolve
 
 
@@ -60,26 +60,43 @@ def significant_changes(
         threshold: The penalty of a change, in variances of the noise.
     """
     changes = _proposed(levels, least, threshold)
-    is_certain = _jumps(levels) > _CERTAIN * noise(levels)
+    if not changes:
+        return []
+    jumps, certain = _jumps(levels), _CERTAIN * noise(levels)
     fluctuates = _likeness(levels, changes) > _BY_CHANCE / math.sqrt(len(values))
     fluctuates = fluctuates and not _drifts(levels)
     likeness = 0.0
 
     def score(begin: int, change: int, end: int) -> float:
-        if is_certain[change]:
-            return math.inf
         # A permutation test needs the same limits for all values, whatever their neighbours are.
         limited = values[begin:end].clip(levels[begin:end].min(), levels[begin:end].max())
-        return _score(limited, change - begin, likeness)
+        split = Split(limited, change - begin, _CONFIRMED * threshold)
+        if jumps[change] > certain and (not fluctuates or split.keeps(jumps[change])):
+            return math.inf
+        return split.if_alike(likeness) if fluctuates else split.if_independent()
 
     while changes:
         if fluctuates:  # each false change hides a part of the autocorrelation
             likeness = max(likeness, _likeness(levels, changes))
-        kept = _kept([0, *changes, len(values)], score, _CONFIRMED * threshold)
+        kept = _kept([0, *changes, len(values)], score)
         if kept == changes:
             break
         changes = kept
+    if fluctuates:  # among the short parts of the search, a real change may have been the weakest
+        for begin, end in pairwise([0, *changes, len(values)]):
+            if end - begin >= 2 * least:
+                places = np.arange(least, end - begin - least + 1)
+                change = begin + int(places[explained(levels[begin:end], places).argmax()])
+                changes += [change] if score(begin, change, end) >= 1 else []
+        changes = _kept([0, *sorted(changes), len(values)], score)
     return changes
+
+
+def explained(values: Numbers, places: Numbers) -> Numbers:
+    """Return by how much a change at each place lowers the squares, in units of `magnitude`."""
+    values = values / magnitude(values)
+    before = np.cumsum(values - values.mean())[places - 1]
+    return np.asarray(before**2 * (1 / places + 1 / (len(values) - places)))
 
 
 def noise(values: Numbers) -> float:
@@ -91,27 +108,26 @@ def noise(values: Numbers) -> float:
 
 def best_division(values: Numbers, least: int, penalty: float) -> list[int]:
     """Return the changes with the least sum of squared deviations and penalties (PELT)."""
-    count = len(values)
-    values = values - (values.mean() if count else 0)
-    sums = np.concatenate([[0.0], np.cumsum(values)])
-    squares = np.concatenate([[0.0], np.cumsum(values**2)])
-    best = np.full(count + 1, np.inf)
-    best[0] = -penalty
+    count, block = len(values), min(least, _BLOCK)
+    sums = np.append(0.0, np.cumsum(values - (values.mean() if count else 0)))
+    best = np.full(count + 1, np.inf)  # without the squares of the values, which all have
+    best[0] = 0.0
     previous = np.zeros(count + 1, dtype=np.int64)
-    candidates = np.array([0])
-    beaten = np.full(count + 1, count)  # the first change that is better than each candidate
-    for end in range(least, count + 1):
-        part = sums[end] - sums[candidates]
-        costs = best[candidates] + squares[end] - squares[candidates] - part**2 / (end - candidates)
-        choice = int(np.argmin(costs))
-        best[end] = costs[choice] + penalty
-        previous[end] = candidates[choice]
-        worse = candidates[costs > best[end]]
-        beaten[worse] = np.minimum(beaten[worse], end)
-        begin = end - least + 1
-        candidates = candidates[beaten[candidates] > begin]
-        if begin >= least:
-            candidates = np.append(candidates, begin)
+    is_too_short = np.triu(np.full((block, block), np.inf), 1)
+
+    def costs(begins: Numbers, ends: Numbers | int) -> Numbers:
+        return np.asarray(best[begins] - (sums[ends] - sums[begins]) ** 2 / (ends - begins))
+
+    # The parts that end in one block begin before it, so a block is computed at once.
+    begins = np.arange(0)
+    for number, first in enumerate(range(least, count + 1, block)):
+        ends = np.arange(first, min(first + block, count + 1))
+        if number % 4 == 0:  # the pruning of PELT
+            begins = begins[costs(begins, first - least) <= best[first - least]]
+        begins = np.concatenate([begins, ends - least])
+        found = costs(begins, ends[:, None])
+        found[:, -len(ends) :] += is_too_short[: len(ends), : len(ends)]
+        best[ends], previous[ends] = found.min(1) + penalty, begins[found.argmin(1)]
     changes = []
     end = int(previous[count]) if count >= least else 0
     while end > 0:
@@ -155,18 +171,10 @@ def _proposed(values: Numbers, least: int, threshold: float, above: float = math
 
 
 def _likeness(values: Numbers, changes: list[int]) -> float:
-    """Return the correlation of neighbouring values within the parts.
-
-    Subtracting the mean of each part lowers a correlation r by about (1 + 3 r) / length, which is
-    added again.
-    """
+    """Return the correlation of neighbouring values within the parts."""
     parts = [part / magnitude(part) for part in np.split(values, changes)]
     parts = [(part - part.mean()) / part.std() for part in parts if np.ptp(part) > 1e-14]
-    if not parts:
-        return 0.0
-    residuals = np.concatenate(parts)
-    bias = min(len(parts) / len(residuals), 0.2)
-    return min((neighbour_correlation(residuals) + bias) / (1 - 3 * bias), 0.95)
+    return likeness_within(np.concatenate(parts), len(parts)) if parts else 0.0
 
 
 def _drifts(values: Numbers) -> bool:
@@ -179,39 +187,12 @@ def _drifts(values: Numbers) -> bool:
     return bool(far > 2.8 * near)
 
 
-def _kept(
-    bounds: list[int], score: Callable[[int, int, int], float], threshold: float
-) -> list[int]:
-    """Return the inner bounds that remain if the weakest is removed until all are significant."""
+def _kept(bounds: list[int], score: Callable[[int, int, int], float]) -> list[int]:
+    """Return the inner bounds that remain if the weakest is removed until all scores reach 1."""
     scores = [score(*bounds[number : number + 3]) for number in range(len(bounds) - 2)]
-    while scores and min(scores) < threshold:
+    while scores and min(scores) < 1:
         weakest = scores.index(min(scores))
         del scores[weakest], bounds[weakest + 1]
         for number in range(max(weakest - 1, 0), min(weakest + 1, len(scores))):
             scores[number] = score(*bounds[number : number + 3])
     return bounds[1:-1]
-
-
-def _score(values: Numbers, change: int, likeness: float) -> float:
-    """Return the squared normal score of the difference between two neighbouring parts.
-
-    It is that of a permutation test of what the previous value does not predict. Short parts have
-    too few permutations to be significant, and a gradual change is well predicted; so Welch's test
-    counts, too, with a margin if its variance depends on an estimated autocorrelation.
-    """
-    values = values / magnitude(values)
-    parts = values[:change], values[change:]
-    pooled = sum(len(part) * float(part.var()) for part in parts) / (len(values) - 2)
-    variance = sum(max(float(part.var(ddof=1)), pooled) / len(part) for part in parts)
-    welch = float(parts[0].mean() - parts[1].mean()) ** 2 / max(variance, 1e-300)
-    step = (np.arange(len(values)) >= change).astype(np.float64)
-    if not likeness:
-        return max(welch, evidence(step, values))
-    likeness = max(likeness, _likeness(values, [change]))
-    welch *= (1 - likeness) / (1 + likeness) / _MARGIN
-    residuals = np.concatenate([part - part.mean() for part in parts])
-    if not is_about_normal(residuals[1:] - likeness * residuals[:-1]):
-        # Such noise jumps and stays, as the waits in a queue do: the change may be a part of it.
-        likeness = max(likeness, _likeness(values, []))
-    step, values = (each[1:] - likeness * each[:-1] for each in (step, values))
-    return max(welch, _CONFIRMED * evidence(step, values))

@@ -18,7 +18,7 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.autocorrelation import correlation_time
 from foundation_lab.analytics.floats import magnitude
 from foundation_lab.analytics.frames import Frame, Timed, finite_rows, parts
-from foundation_lab.analytics.intervals import mean_error, mean_interval
+from foundation_lab.analytics.intervals import is_too_short, mean_error, mean_interval
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -108,7 +108,7 @@ def confidence_interval(
     if len(values) < 2:
         raise ValueError(f"means holds {len(values)} numbers; an interval needs at least 2")
     mean = float(np.mean(values))
-    error, degrees = mean_error(values, is_series=False)
+    error, degrees = mean_error(values)
     half_width = float(student.ppf((1 + confidence) / 2, degrees)) * error
     return ConfidenceInterval(mean, mean - half_width, mean + half_width)
 
@@ -255,6 +255,7 @@ _SCHEMA = {
     "high": pl.Float64,
     "effective": pl.Float64,
     "needed": pl.Int64,
+    "is_too_short": pl.Boolean,
 }
 
 
@@ -287,8 +288,9 @@ def steady_state(
         One row per group with values, in order of first appearance: the columns of `by`, `time`
         (where the steady state begins), `dropped` and `count` (values before and after that),
         `mean`, `low` and `high` (its confidence interval, null for fewer than 2 values),
-        `effective` (effective sample size) and `needed` (values after the warm-up for the wanted
-        precision).
+        `effective` (effective sample size), `needed` (values after the warm-up for the wanted
+        precision) and `is_too_short`. If that is true, the run is too short for its
+        autocorrelation: the interval is less sure, and `needed` may be far too low.
 
     Raises:
         ValueError: A column is unknown or not numeric, `precision` or `confidence` is out of range,
@@ -323,13 +325,25 @@ def _judged(part: pl.DataFrame, precision: float, confidence: float) -> tuple[An
     steady = values[dropped:]
     count, mean = len(steady), float(np.mean(steady))
     low = high = needed = None
+    is_short = is_too_short(steady)
     if count > 1:
         low, high = mean_interval(steady, confidence)
+        if is_short and dropped and not _begins_outside(values, steady, float(np.ptp(steady))):
+            whole = mean_interval(values, confidence)  # the warm-up may be one more fluctuation
+            low, high = min(low, whole[0]), max(high, whole[1])
+        if is_short and values.min() >= 0:  # as for waits
+            low = max(low, 0.0)
         needed = run_length(steady, precision, confidence) if mean else None
     if needed is not None and needed >= 2**63:  # the mean is 0 except for rounding
         needed = None
     effective = effective_sample_size(steady)
-    return part["time"][dropped], dropped, count, mean, low, high, effective, needed
+    return part["time"][dropped], dropped, count, mean, low, high, effective, needed, is_short
+
+
+def _begins_outside(
+    first: NDArray[np.float64], rest: NDArray[np.float64], margin: float = 0.0
+) -> bool:
+    return not rest.min() - margin <= first[:5].mean() <= rest.max() + margin
 
 
 def _is_transient(first: NDArray[np.float64], rest: NDArray[np.float64]) -> bool:
@@ -340,7 +354,7 @@ def _is_transient(first: NDArray[np.float64], rest: NDArray[np.float64]) -> bool
     """
     from scipy.stats import rankdata  # noqa: PLC0415 - scipy takes most of a second to import
 
-    if not rest.min() <= first[:5].mean() <= rest.max():
+    if _begins_outside(first, rest):
         return True
     ranks = rankdata(np.concatenate([first, rest]))
     before, after = ranks[: len(first)], ranks[len(first) :]

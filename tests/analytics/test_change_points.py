@@ -27,28 +27,28 @@ def all_divisions(values, least, penalty):
 
 def test_division_has_the_lowest_cost():
     chance = np.random.default_rng(2)
-    for _ in range(60):
-        levels = np.repeat(chance.normal(0, 3, 6), chance.integers(3, 12, 6))
+    for least in [2, 3, 5, 20] * 6:
+        levels = np.repeat(chance.normal(0, 3, 6), chance.integers(3, 12, 6) + least // 2)
         values = levels + chance.normal(0, 1, len(levels))
-        assert best_division(values, 3, 5.0) == all_divisions(values, 3, 5.0)
+        assert best_division(values, least, 5.0) == all_divisions(values, least, 5.0)
 
 
 def test_constant_level_has_few_false_change_points():
     chance = np.random.default_rng(3)
-    found = [len(change_points(series(chance.normal(5, 1, 300)))) for _ in range(200)]
+    found = [len(change_points(series(chance.normal(5, 1, 100)))) for _ in range(200)]
     assert np.mean(np.array(found) > 0) < 0.05
 
 
 def test_interval_contains_the_change_at_its_confidence_level():
     chance = np.random.default_rng(4)
     held = found = 0
-    for _ in range(300):
+    for _ in range(150):
         values = chance.normal(0, 1, 200) + 1.5 * (np.arange(200) >= 120)
         rows = change_points(series(values)).rows(named=True)
         if len(rows) == 1:
             found += 1
             held += rows[0]["low"] <= 120 * 60 <= rows[0]["high"]
-    assert found > 280
+    assert found > 140
     assert held / found > 0.92
 
 

@@ -4,6 +4,7 @@
 """
 
 import os
+from functools import partial
 
 import numpy as np
 import polars as pl
@@ -92,8 +93,16 @@ def test_noise_rarely_has_a_change_point(kind):
     assert_rare(lambda chance: bool(changes(NOISE[kind](chance, 200))))
 
 
-def test_most_series_of_waits_have_no_change_point():
-    assert_rare(lambda chance: bool(changes(waits(chance, 200))), level=0.2)
+@pytest.mark.parametrize("count", [200, pytest.param(1000, marks=pytest.mark.slow)])
+def test_waits_of_a_busy_queue_rarely_have_a_change_point(count):
+    assert_rare(lambda chance: bool(changes(waits(chance, count))))
+
+
+@pytest.mark.parametrize(
+    "added", [60.0 * (ROWS >= 100), (ROWS - 100).clip(0)], ids=["step", "rise"]
+)
+def test_change_is_found_in_the_waits_of_a_busy_queue(added):
+    assert shares(lambda chance: bool(changes(waits(chance, 200) + added))) > 0.9
 
 
 STEPS = {
@@ -155,3 +164,18 @@ def test_interval_of_a_short_run_rarely_misses_the_mean(kind, count, level):
         return not found["low"][0] <= 0 <= found["high"][0]
 
     assert_rare(trial, level)
+
+
+def test_interval_of_a_busy_queue_holds_the_mean_wait_and_says_that_the_run_is_short():
+    def trial(chance):
+        (found,) = analytics.steady_state(frame(waits(chance, 1000))).to_dicts()
+        return not found["low"] <= 8.1 <= found["high"], not found["is_too_short"]
+
+    assert_rare(trial, level=0.08)
+
+
+@pytest.mark.parametrize("kind", [*NOISE, "queue"])
+def test_long_run_is_not_too_short(kind):
+    noise = NOISE.get(kind, partial(waits, load=0.7))
+    found = analytics.steady_state(frame(noise(np.random.default_rng(1), 50_000)))
+    assert not found["is_too_short"][0]
