@@ -6,7 +6,7 @@ that caused it is therefore known, and the other workers continue.
 
 from __future__ import annotations
 
-import os
+import pickle
 import time
 import warnings
 from collections import deque
@@ -35,8 +35,6 @@ MOST_SUBMITTED: Final = 1024
 SMALL_VOLUME: Final = 20_000
 START_SECONDS: Final = 2.0
 """By default, runs with few requests in total use this process, for at most so many seconds."""
-
-_THREADS: Final = ("POLARS_MAX_THREADS", "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS")
 
 
 @dataclass
@@ -84,8 +82,8 @@ class Pool:
     def __init__(self, workers: int | None, executor: Executor | None) -> None:
         self._workers, self._executor = workers, executor
         self._idle: list[Any] = []
-        self._running: dict[Future[Outcome], tuple[Task, Any]] = {}
-        self._done: SimpleQueue[Future[Outcome]] = SimpleQueue()
+        self._running: dict[Future[bytes], tuple[Task, Any]] = {}
+        self._done: SimpleQueue[Future[bytes]] = SimpleQueue()
         self._pipe: tuple[Any, ...] = ()
         self._seconds_here = 0.0
         self._given = executor
@@ -143,7 +141,7 @@ class Pool:
         packed = task.job.packed
         executor = self._local_worker() if self._executor is None else self._executor
         try:
-            future = _submitter(executor)(worker.run_packed, packed, task.seed)
+            future = _submitter(executor)(packed, task.seed)
         except BrokenExecutor as error:  # a worker died while it was idle
             future = Future()
             future.set_exception(error)
@@ -153,21 +151,16 @@ class Pool:
     def _local_worker(self) -> Any:
         from multiprocessing import Pipe  # noqa: PLC0415  (only workers need it)
 
-        import loky  # noqa: PLC0415
-
         if self._idle:
             return self._idle.pop()
         self._pipe = self._pipe or Pipe(duplex=False)
-        threads = {name: os.environ.get(name, "1") for name in _THREADS}
-        return loky.ProcessPoolExecutor(
-            1, initializer=worker.start, initargs=self._pipe[:1], env=threads
-        )
+        return worker.new_process(self._pipe[0])
 
-    def _collect(self, future: Future[Outcome]) -> tuple[Task, Outcome | None]:
+    def _collect(self, future: Future[bytes]) -> tuple[Task, Outcome | None]:
         """Return a finished task with its outcome, or with ``None`` if it must be repeated."""
         task, executor = self._running.pop(future)
         try:
-            outcome = future.result()
+            outcome: Outcome = pickle.loads(future.result())  # noqa: S301  (from our own worker)
         except Exception as error:  # noqa: BLE001  (each executor has exceptions of its own)
             return task, self._after(error, task, executor)
         if executor is not self._given:
@@ -186,12 +179,12 @@ class Pool:
         killed = type(error).__name__ == "KilledWorker"  # Dask has tried several times itself
         if task.tries < (2 if killed else TRIES):
             return None
-        task.lost = not (broken or killed)
+        task.lost = not (broken or killed or isinstance(error, ChildProcessError))
         return failure(error) if task.lost else Outcome(DIED)
 
 
 def _submitter(executor: Any) -> Any:
-    """Return the function that submits a call to an executor.
+    """Return the function that submits a packed function and a seed to an executor.
 
     For Dask, this is that of the client: a future of its executor never ends if the result is lost
     with a worker and then fails. A pure call would get the failure of its earlier attempt.
@@ -200,5 +193,6 @@ def _submitter(executor: Any) -> Any:
         type(executor).__name__ == "ClientExecutor"
         and {"_client", "_kwargs"} <= vars(executor).keys()
     ):
-        return partial(executor._client.submit, **executor._kwargs | {"pure": False})
-    return executor.submit
+        options = executor._kwargs | {"pure": False}
+        return partial(executor._client.submit, worker.run_in_child, **options)
+    return partial(executor.submit, worker.run_packed)

@@ -48,6 +48,8 @@ def troubled(folder, trouble, seed, slots):
         once.touch()
         if trouble == "hangs":
             threading.Event().wait()
+        if trouble == "kills its parent":
+            os.kill(os.getppid(), signal.SIGKILL)
         os.kill(os.getpid(), signal.SIGKILL)
     return queue(seed, slots)
 

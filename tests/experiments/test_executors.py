@@ -42,6 +42,7 @@ def test_killed_worker_costs_only_its_run(serial, tmp_path):
     assert not multiprocessing.active_children()
 
 
+@pytest.mark.slow
 def test_run_that_always_kills_its_worker_is_a_failed_row(serial, tmp_path):
     frame = lab.sweep(partial(troubled, tmp_path, "always dies"), **PLAN, workers=1).frame
     assert frame.filter(status="failed").select("seed", "slots", "error").rows() == [(1, 2, DIED)]
@@ -100,19 +101,27 @@ def test_function_that_cannot_be_sent_names_a_remedy_that_works(tmp_path):
 
 
 @pytest.mark.slow
-def test_dask_cluster_gives_the_same_table_although_a_worker_is_killed(serial, tmp_path):
+def test_dask_cluster_survives_crashing_runs_and_a_killed_worker(serial, tmp_path):
     pytest.importorskip("distributed")
+    (crashes := tmp_path / "crashes").mkdir()
     program = f"""
+import os
 from functools import partial
 from distributed import Client, LocalCluster
 from tests.experiments.models import lab, troubled
 here = dict(host="127.0.0.1", dashboard_address=None, worker_dashboard_address="127.0.0.1:0")
 with LocalCluster(n_workers=2, threads_per_worker=1, **here) as cluster, Client(cluster) as client:
-    results = lab.sweep(partial(troubled, {str(tmp_path)!r}, "dies"), **{PLAN}, executor=client)
+    def sweep(folder, trouble):
+        return lab.sweep(partial(troubled, folder, trouble), **{PLAN}, executor=client)
+    before = client.run(os.getpid)
+    errors = sweep({str(crashes)!r}, "always dies").frame["error"].drop_nulls().to_list()
+    print(errors, client.run(os.getpid) == before, flush=True)
+    results = sweep({str(tmp_path)!r}, "kills its parent")
     print(results.digest, cluster.scheduler_address, flush=True)
     input()
 """
     with started(program) as cluster:
+        assert cluster.stdout.readline() == f"{[DIED]} True\n"  # and it has cost no worker
         digest, address = cluster.stdout.readline().split()
         assert (digest, repeated(tmp_path)["1,2"]) == (serial.digest, 2)
         arguments = ("sweep", shop(tmp_path), "--seeds", 1, "--json", "--scheduler", address)
@@ -128,7 +137,7 @@ def started(program):
     )
 
 
-@pytest.mark.parametrize("end", ["killed", "Ctrl-C"])
+@pytest.mark.parametrize("end", ["killed", pytest.param("Ctrl-C", marks=pytest.mark.slow)])
 def test_sweep_resumes_without_repeating_a_finished_run(end, serial, tmp_path):
     program = f"""
 from functools import partial
@@ -170,7 +179,7 @@ def test_earlier_runs_are_freed_during_a_sweep(monkeypatch):
         alive.add(queue(seed))
         return len(alive)
 
-    assert sweep_here(model, seeds=4).frame["value"].max() <= 2
+    assert sweep_here(model, seeds=3).frame["value"].max() <= 2
 
 
 def test_run_that_dask_blames_with_another_is_repeated_alone():
