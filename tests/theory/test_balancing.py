@@ -23,6 +23,7 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from foundation_lab.workloads.arrivals import poisson
 from foundation_lab.workloads.workload import Workload
+from tests.theory.cases import agrees
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -36,7 +37,9 @@ UNTIL = 2100.0
 
 
 @cache
-def lengths(algorithm: str, seed: int) -> tuple[list[float], dict[int, list[float]]]:
+def lengths(
+    algorithm: str, seed: int, warm_up: float = WARM_UP, until: float = UNTIL
+) -> tuple[list[float], dict[int, list[float]]]:
     """Return the mean queue length at every second, and by k the share of queues of at least k."""
     sim = Simulation(seed=seed, keep="aggregates")
     hosts = [Backend(sim, f"h{n}", service_time=exponential(1)) for n in range(HOSTS)]
@@ -46,7 +49,7 @@ def lengths(algorithm: str, seed: int) -> tuple[list[float], dict[int, list[floa
     tails: dict[int, list[float]] = {k: [] for k in range(1, 6)}
 
     def look() -> Generator[Any, Any, None]:
-        yield WARM_UP
+        yield warm_up
         while True:
             now = [host.serving + host.waiting for host in hosts]
             means.append(sum(now) / HOSTS)
@@ -56,7 +59,7 @@ def lengths(algorithm: str, seed: int) -> tuple[list[float], dict[int, list[floa
 
     sim.process(look(), daemon=True)
     # With least_loaded, a shorter run is enough, because queues reach their steady state quickly.
-    sim.run(until=900 if algorithm == "least_loaded" else UNTIL)
+    sim.run(until=900 if algorithm == "least_loaded" else until)
     sim.check_invariants()
     return means, tails
 
@@ -67,13 +70,12 @@ def supermarket(k: int, choices: int = 2) -> float:
     return float(RHO**exponent)
 
 
-def agrees(values: list[float], theory: float) -> bool:
-    """Return whether the theoretical value is in the 99.9 % confidence interval of the mean."""
-    interval = confidence_interval(batch_means(values), confidence=0.999)
-    assert interval.high - interval.low < 0.8 * theory, "too wide to tell anything"
-    return interval.low <= theory <= interval.high
+def test_short_run_with_two_choices_agrees_with_the_supermarket_model() -> None:
+    _, tails = lengths("power_of_two", 1, warm_up=80, until=330)
+    assert all(agrees(tails[k], supermarket(k), 0.8, 10) for k in (1, 2, 3))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("k", range(1, 6))
 @pytest.mark.parametrize(
     ("algorithm", "choices", "seed"), [("random", 1, 2), ("power_of_two", 2, 1)], ids=["one", "two"]
@@ -82,16 +84,18 @@ def test_queue_length_distribution_agrees_with_the_supermarket_model(
     algorithm: str, choices: int, seed: int, k: int
 ) -> None:
     _, tails = lengths(algorithm, seed)
-    assert agrees(tails[k], supermarket(k, choices))
+    assert agrees(tails[k], supermarket(k, choices), 0.8, 20)
 
 
+@pytest.mark.slow
 def test_mean_queue_length_agrees_with_the_supermarket_model() -> None:
     two = sum(supermarket(k) for k in range(1, 60))
     assert two == pytest.approx(2.353, abs=0.001)
-    assert agrees(lengths("power_of_two", 1)[0], two)
-    assert agrees(lengths("random", 2)[0], RHO / (1 - RHO))
+    assert agrees(lengths("power_of_two", 1)[0], two, 0.8, 20)
+    assert agrees(lengths("random", 2)[0], RHO / (1 - RHO), 0.8, 20)
 
 
+@pytest.mark.slow
 def test_more_choices_give_shorter_queues() -> None:
     best, two, one = (
         confidence_interval(batch_means(lengths(algorithm, seed)[0]), confidence=0.999)
@@ -119,6 +123,7 @@ def gray(algorithm: str, factor: float = 10) -> tuple[float, float]:
     return float(done["duration"].quantile(0.99) or 0.0), slow
 
 
+@pytest.mark.slow
 def test_only_load_aware_algorithms_tolerate_a_slow_host() -> None:
     """One of five hosts is ten times slower: it can serve 40 requests per second, not its 50."""
     healthy, _ = gray("round_robin", factor=1)

@@ -13,8 +13,6 @@ import polars as pl
 import pytest
 
 from foundation_lab.analytics import (
-    batch_means,
-    confidence_interval,
     interactive_response_time,
     machine_repairman,
 )
@@ -23,6 +21,7 @@ from foundation_lab.services import Backend
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from foundation_lab.workloads.closed_loop import ClosedLoop
+from tests.theory.cases import agrees, slow_but_first
 
 if TYPE_CHECKING:
     from foundation_lab.distributions.distribution import Distribution
@@ -30,7 +29,7 @@ if TYPE_CHECKING:
 
 THINK, WARM_UP, UNTIL = 4.0, 500.0, 20_500.0
 LOOPS = {"5 users": (5, 1, 301), "12 users": (12, 1, 302), "12 users, 2 servers": (12, 2, 303)}
-loops = pytest.mark.parametrize(("users", "servers", "seed"), LOOPS.values(), ids=LOOPS)
+loops = slow_but_first("users, servers, seed", LOOPS)
 
 
 @cache
@@ -49,12 +48,6 @@ def simulated(
     return sim.recording
 
 
-def agrees(values: pl.Series, theory: float) -> bool:
-    interval = confidence_interval(batch_means(values, batches=30), confidence=0.999)
-    assert interval.high - interval.low < 0.2 * theory, "too wide to tell anything"
-    return interval.low <= theory <= interval.high
-
-
 def finished(recording: Recording) -> pl.DataFrame:
     return recording.frame(events.request.Finished).filter(pl.col("time") >= WARM_UP)
 
@@ -64,7 +57,7 @@ def test_mean_response_time_agrees_with_the_machine_repairman_model(
     users: int, servers: int, seed: int
 ) -> None:
     queue = machine_repairman(users, THINK, 1.0, servers)
-    assert agrees(finished(run(users, servers, seed))["duration"], queue.mean_time)
+    assert agrees(finished(run(users, servers, seed))["duration"], queue.mean_time, width=0.2)
 
 
 @loops
@@ -77,13 +70,15 @@ def test_throughput_agrees_with_the_machine_repairman_model(
     counts = pl.DataFrame({"span": range(1000)}).join(
         spans.alias("span").value_counts(), on="span", how="left"
     )
-    assert agrees(counts.sort("span")["count"].fill_null(0) / 20, queue.throughput)
+    assert agrees(counts.sort("span")["count"].fill_null(0) / 20, queue.throughput, width=0.2)
 
 
-@pytest.mark.parametrize(
-    ("service", "think"),
-    [(erlang(1.0, 3), exponential(2.0)), (lognormal(0.5, 1.0), erlang(6.0, 4))],
-    ids=["even services", "long tails"],
+@slow_but_first(
+    "service, think",
+    {
+        "even services": (erlang(1.0, 3), exponential(2.0)),
+        "long tails": (lognormal(0.5, 1.0), erlang(6.0, 4)),
+    },
 )
 def test_interactive_response_time_law_holds_for_other_distributions(
     service: Distribution, think: Distribution

@@ -27,7 +27,8 @@ from foundation_lab.simulation.queue_disciplines import Lifo, Priority
 from foundation_lab.telemetry import events
 from foundation_lab.workloads.arrivals import poisson
 from foundation_lab.workloads.workload import Workload
-from tests.theory.test_queues import WARM_UP, agrees
+from tests.theory.cases import agrees, slow_but_first
+from tests.theory.test_queues import WARM_UP
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -48,7 +49,7 @@ TIMES: dict[str, tuple[Distribution, float]] = {
 }
 """Service times with a mean of one second, and their squared coefficients of variation."""
 
-shapes = pytest.mark.parametrize("shape", TIMES)
+shapes = slow_but_first("shape", list(TIMES))
 
 
 @cache
@@ -112,7 +113,7 @@ def test_bounded_queue_agrees_with_the_mmck_formulas() -> None:
 # -- last in, first out --------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("shape", ["constant", "exponential"])
+@slow_but_first("shape", ["constant", "exponential"])
 def test_lifo_has_the_mean_wait_of_fifo_and_a_larger_second_moment(shape: str) -> None:
     """The second moment of the LIFO wait is 1 / (1 - rho) times that of the FIFO wait."""
     rate, squared = 0.5, TIMES[shape][1]
@@ -157,6 +158,7 @@ def test_mean_time_of_processor_sharing_is_independent_of_the_distribution(shape
     assert served["wait"].sum() == 0
 
 
+@pytest.mark.slow
 def test_processor_sharing_on_two_cores_has_the_mean_time_of_mm2() -> None:
     """With exponential service times, the number in the system is that of M/M/c."""
     served = settled(run(306, 1.5, "exponential", kind=ProcessorSharing, cores=2, until=SHORT))

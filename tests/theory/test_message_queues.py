@@ -6,14 +6,13 @@ from functools import cache
 from typing import TYPE_CHECKING, Any
 
 import polars as pl
-import pytest
 
 from foundation_lab.analytics.queueing import mmc
-from foundation_lab.analytics.steady_state import batch_means, confidence_interval
 from foundation_lab.services import Consumer, Queue
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.workloads.arrivals import poisson
 from foundation_lab.workloads.workload import Workload
+from tests.theory.cases import agrees, slow_but_first
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -23,8 +22,8 @@ if TYPE_CHECKING:
 
 WARM_UP = 1_000.0
 UNTIL = 13_000.0
-QUEUES = {"M/M/1 at 0.6": (0.6, 1, 301), "M/M/3 at 0.7": (2.1, 3, 302)}
-queues = pytest.mark.parametrize(("rate", "servers", "seed"), QUEUES.values(), ids=QUEUES)
+QUEUES = {"M/M/3 at 0.7": (2.1, 3, 302), "M/M/1 at 0.6": (0.6, 1, 301)}
+queues = slow_but_first("rate, servers, seed", QUEUES)
 
 
 @cache
@@ -50,25 +49,19 @@ def settled(recording: Recording, event: Any, column: str) -> pl.Series:
     return frame.filter(pl.col("time") - pl.col(column) >= WARM_UP)[column]
 
 
-def agrees(values: pl.Series, theory: float) -> bool:
-    interval = confidence_interval(batch_means(values, batches=30), confidence=0.999)
-    assert interval.high - interval.low < 0.6 * theory, "too wide to tell anything"
-    return interval.low <= theory <= interval.high
-
-
 @queues
 def test_mean_wait_for_a_consumer_agrees_with_mmc(rate: float, servers: int, seed: int) -> None:
     waits = settled(run(rate, servers, seed), Queue.Delivered, "wait")
-    assert agrees(waits, mmc(rate, 1.0, servers).mean_wait)
+    assert agrees(waits, mmc(rate, 1.0, servers).mean_wait, width=0.6)
 
 
 @queues
 def test_mean_age_at_acknowledgement_agrees_with_mmc(rate: float, servers: int, seed: int) -> None:
     ages = settled(run(rate, servers, seed), Queue.Acknowledged, "age")
-    assert agrees(ages, mmc(rate, 1.0, servers).mean_time)
+    assert agrees(ages, mmc(rate, 1.0, servers).mean_time, width=0.6)
 
 
 @queues
 def test_fraction_of_delayed_messages_agrees_with_mmc(rate: float, servers: int, seed: int) -> None:
     waits = settled(run(rate, servers, seed), Queue.Delivered, "wait")
-    assert agrees((waits > 0).cast(pl.Float64), mmc(rate, 1.0, servers).wait_probability)
+    assert agrees((waits > 0).cast(pl.Float64), mmc(rate, 1.0, servers).wait_probability, width=0.6)

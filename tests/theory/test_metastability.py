@@ -21,6 +21,7 @@ from foundation_lab.simulation.queue_disciplines import AdaptiveLifo, Lifo
 from foundation_lab.telemetry import events
 from foundation_lab.workloads.arrivals import poisson
 from foundation_lab.workloads.workload import Workload
+from tests.theory.cases import slow_but_first
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -63,20 +64,23 @@ def test_all_requests_succeed_without_an_outage() -> None:
     assert share_served({}, standstill=0, until=30) == 1
 
 
-def test_fifo_queue_does_not_recover_from_the_outage() -> None:
-    assert share_served({}) == 0
+@slow_but_first("standstill, until", {"short": (2.0, 24.0), "long": (10.0, 40.0)})
+def test_fifo_queue_does_not_recover_from_the_outage(standstill: float, until: float) -> None:
+    assert share_served({}, standstill=standstill, until=until) == 0
 
 
-@pytest.mark.parametrize("remedy", DISCIPLINES)
+@slow_but_first("remedy", list(DISCIPLINES))
 def test_lifo_and_load_shedding_queues_recover_from_the_outage(remedy: str) -> None:
     assert share_served(DISCIPLINES[remedy]()) > 0.95
 
 
+@pytest.mark.slow
 def test_codel_recovers_from_the_outage_within_a_minute() -> None:
     """CoDel drops requests at an increasing rate, but the rate starts low."""
     assert share_served({"discipline": CoDel()}, until=60) > 0.95
 
 
+@pytest.mark.slow
 def test_dropping_only_expired_requests_does_not_end_the_failure() -> None:
     """Requests are served so shortly before their deadline that they finish after it."""
     assert share_served({"discipline": DeadlineAware(needs=0.0)}) < 0.1

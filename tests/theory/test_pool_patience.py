@@ -12,12 +12,13 @@ from typing import TYPE_CHECKING
 import polars as pl
 import pytest
 
-from foundation_lab.analytics import batch_means, confidence_interval, mmc_d
+from foundation_lab.analytics import mmc_d
 from foundation_lab.distributions.distribution import exponential
 from foundation_lab.services import ConnectionManager
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.workloads.arrivals import poisson
 from foundation_lab.workloads.workload import Workload
+from tests.theory.cases import agrees, slow_but_first
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -30,7 +31,7 @@ POOLS = {
     "four connections at their limit": (4.0, 4, 0.5, 304),
     "three connections, overloaded": (4.5, 3, 1.0, 303),
 }
-pools = pytest.mark.parametrize(("rate", "size", "patience", "seed"), POOLS.values(), ids=POOLS)
+pools = slow_but_first("rate, size, patience, seed", POOLS)
 
 
 @cache
@@ -56,13 +57,6 @@ def checkouts(rate: float, size: int, patience: float, seed: int) -> pl.DataFram
     )
     arrived = found.with_columns(arrived=pl.col("time") - pl.col("duration")).sort("arrived")
     return arrived.filter(pl.col("arrived") >= WARM_UP)
-
-
-def agrees(values: pl.Series, theory: float) -> bool:
-    """Return whether the theoretical value is in the 99.9 % confidence interval of the mean."""
-    interval = confidence_interval(batch_means(values, batches=30), confidence=0.999)
-    assert interval.high - interval.low < 0.4 * theory, "too wide to tell anything"
-    return interval.low <= theory <= interval.high
 
 
 @pools

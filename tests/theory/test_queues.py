@@ -13,12 +13,12 @@ import polars as pl
 import pytest
 
 from foundation_lab.analytics.queueing import erlang_b, mmc
-from foundation_lab.analytics.steady_state import batch_means, confidence_interval
 from foundation_lab.distributions.distribution import erlang
 from foundation_lab.services import Backend
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.workloads.arrivals import poisson
 from foundation_lab.workloads.workload import Workload
+from tests.theory.cases import agrees, slow_but_first
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -28,7 +28,7 @@ UNTIL = 42_000.0
 """Virtual seconds; the mean service time is one second."""
 
 QUEUES = {"M/M/1 at 0.7": (0.7, 1, 101), "M/M/4 at 0.8": (3.2, 4, 104)}
-queues = pytest.mark.parametrize(("rate", "servers", "seed"), QUEUES.values(), ids=QUEUES)
+queues = slow_but_first("rate, servers, seed", QUEUES)
 
 
 @cache
@@ -60,13 +60,6 @@ def settled(recording: Recording) -> pl.DataFrame:
         arrived=pl.col("time") - pl.col("duration")
     )
     return served.filter(pl.col("arrived") >= WARM_UP).sort("arrived")
-
-
-def agrees(values: pl.Series, theory: float) -> bool:
-    """Return whether the theoretical value is in the 99.9 % confidence interval of the mean."""
-    interval = confidence_interval(batch_means(values, batches=30), confidence=0.999)
-    assert interval.high - interval.low < 0.4 * theory, "too wide to tell anything"
-    return interval.low <= theory <= interval.high
 
 
 def busy(recording: Recording, *columns: str) -> pl.Series:
@@ -136,7 +129,7 @@ def test_positive_waits_in_mm1_are_exponential() -> None:
     assert agrees(long, 0.36788)
 
 
-@pytest.mark.parametrize(("stages", "seed"), [(1, 201), (3, 202)], ids=["exponential", "Erlang-3"])
+@slow_but_first("stages, seed", {"Erlang-3": (3, 202), "exponential": (1, 201)})
 def test_loss_without_a_queue_agrees_with_erlang_b(stages: int, seed: int) -> None:
     recording = run(1.5, 3, seed, stages, 0)
     served = recording.frame(Backend.Served).select(

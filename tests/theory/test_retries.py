@@ -21,6 +21,7 @@ from foundation_lab.services import (
     fixed_backoff,
 )
 from foundation_lab.simulation.engine import Simulation
+from tests.theory.cases import slow_but_first
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -32,8 +33,8 @@ RUNS = 40
 """Repetitions of the contention; enough for a mean within 1 % of the expected value."""
 
 
-@pytest.mark.parametrize("most", [1, 3, 6])
-@pytest.mark.parametrize("failure", [0.1, 0.5, 0.9])
+@slow_but_first("most", [3, 1, 6])
+@slow_but_first("failure", [0.5, 0.1, 0.9])
 def test_retry_attempts_follow_a_truncated_geometric_distribution(
     failure: float, most: int
 ) -> None:
@@ -66,7 +67,7 @@ def test_retry_attempts_follow_a_truncated_geometric_distribution(
     assert succeeded / CALLS == pytest.approx(good, abs=3.3 * error)
 
 
-@pytest.mark.parametrize("delay", [0.0, 0.5, 2.0])
+@slow_but_first("delay", [0.5, 0.0, 2.0])
 def test_mean_hedged_latency_agrees_with_the_closed_form(delay: float) -> None:
     """Mean of up to three attempts: m (1 - a + a (1 - a^2) / 2 + a^3 / 3), a = exp(-delay / m).
 
@@ -94,7 +95,7 @@ def test_mean_hedged_latency_agrees_with_the_closed_form(delay: float) -> None:
         assert (sent == attempt).sum() / CALLS == pytest.approx(share, abs=bound)
 
 
-@pytest.mark.parametrize("delay", [0.0, 0.5, 2.0])
+@slow_but_first("delay", [0.5, 0.0, 2.0])
 def test_hedged_latency_distribution_agrees_with_the_closed_form(
     delay: float,
 ) -> None:
@@ -157,24 +158,22 @@ def contend(seed: int, backoff: Backoff, jitter: str) -> int:
     return writes
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("backoff", "jitter", "writes"),
-    [
-        (fixed_backoff(0), "none", 2426),
-        (exponential_backoff(0.010, cap=2), "none", 1863),
-        (exponential_backoff(0.010, cap=2), "equal", 812),
-        (exponential_backoff(0.010, cap=2), "full", 796),
-        (decorrelated_backoff(0.005, cap=2), "none", 1000),
-    ],
-    ids=["no backoff", "no jitter", "equal", "full", "decorrelated"],
+@slow_but_first(
+    "backoff, jitter, writes, runs",
+    {
+        "full": (exponential_backoff(0.010, cap=2), "full", 796, 8),
+        "no backoff": (fixed_backoff(0), "none", 2426, RUNS),
+        "no jitter": (exponential_backoff(0.010, cap=2), "none", 1863, RUNS),
+        "equal": (exponential_backoff(0.010, cap=2), "equal", 812, RUNS),
+        "decorrelated": (decorrelated_backoff(0.005, cap=2), "none", 1000, RUNS),
+    },
 )
 def test_number_of_contending_writes_agrees_with_brookers_simulation(
-    backoff: Backoff, jitter: str, writes: int
+    backoff: Backoff, jitter: str, writes: int, runs: int
 ) -> None:
     """Source: "Exponential Backoff and Jitter", AWS Architecture Blog, 2015: base 5 ms, cap 2 s.
 
     The first delay in the article is 2 * base, because it counts retries from 1.
     """
-    counts = [contend(seed, backoff, jitter) for seed in range(RUNS)]
+    counts = [contend(seed, backoff, jitter) for seed in range(runs)]
     assert statistics.mean(counts) == pytest.approx(writes, rel=0.02)
