@@ -47,6 +47,12 @@ def requests(calls: Frame) -> Frame:
 
     Raises:
         ValueError: A column is missing.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> calls = lab.run("first_run", until=1).calls
+        >>> set(requests(calls)["kind"])
+        {'client'}
     """
     rows, back = _calls(calls)
     rows = rows.filter(pl.col("parent").is_null(), ~IS_WAIT)
@@ -131,6 +137,12 @@ def critical_path(calls: Frame, correlation_id: str | None = None) -> Frame:
 
     Raises:
         ValueError: A column is missing, or there is no call with this correlation id.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> calls = lab.run("first_run", until=1).calls
+        >>> critical_path(calls).sort("duration")["service"][-1]
+        'db'
     """
     rows, back = _calls(calls, "correlation_id")
     _require_seconds(rows)
@@ -186,6 +198,12 @@ def incoming(calls: Frame) -> Frame:
 
     Raises:
         ValueError: A column is missing.
+
+    Examples:
+        >>> import polars as pl
+        >>> spans = {"sequence": [1, 2], "parent": [2, None], "kind": ["internal", "server"]}
+        >>> incoming(pl.DataFrame({**spans, "service": "shop"}))["kind"].to_list()
+        ['server']
     """
     rows, back = as_polars(calls)
     require_columns(rows, "calls", TREE)
@@ -214,6 +232,12 @@ def service_map(calls: Frame, pools: pl.DataFrame | None = None) -> Frame:
 
     Raises:
         ValueError: A column is missing.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> calls = lab.run("first_run", until=1).calls
+        >>> service_map(calls).filter(service="backend:db")["caller"].to_list()
+        ['retry:payments_retry']
     """
     rows, back = _calls(calls)
     names = rows.select("sequence", caller=pl.format("{}:{}", "kind", "service"))

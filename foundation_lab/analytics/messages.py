@@ -81,6 +81,12 @@ def messages(
 
     Raises:
         ValueError: No message has this agent or request.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> recording = lab.run("agents_vote", until=15)
+        >>> messages(recording, agent="ada").select("from", "to", "outcome").row(0)
+        ('coordinator', 'ada', 'handled')
     """
     sent = _frame(recording, "message_sent")
     absent = [name for name in ("size", "body") if name not in sent.columns]
@@ -198,6 +204,13 @@ def known_messages(recording: Recording, agent: str, sequence: int | str) -> pl.
 
     Raises:
         ValueError: No message has this id.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> recording = lab.run("agents_vote", until=15)
+        >>> vote = messages(recording).filter(pl.col("from") == "ada")["message_id"][0]
+        >>> known_messages(recording, "ada", vote)["kind"].to_list()
+        ['vote_request']
     """
     frame = messages(recording)
     if isinstance(sequence, str):

@@ -30,6 +30,15 @@ def model_usage(
 
     Raises:
         ValueError: The event has no such field.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.agents import ModelServer
+        >>> sim = Simulation(seed=1)
+        >>> client = ModelServer(sim, ["Yes"]).client()
+        >>> _ = sim.run_async(client.responses.create(model="small", input="Ready?"), name="ada")
+        >>> model_usage(sim.recording).select("agent_id", "calls", "failed").rows()
+        [('ada', 1, 0)]
     """
     calls = recording.frame("foundation.model.call")
     if "caller" not in calls.columns:  # an older recording

@@ -158,6 +158,12 @@ class Results:
     ) -> pl.DataFrame:
         """Return one row for each metric and setting, with intervals and paired differences.
 
+        Means have Student's t interval over the runs. Shares, whose names end in ``success`` or
+        ``share``, have that of their log odds. Flags and met have Wilson's; a failed run meets
+        nothing. Percentiles come from the merged sketches of all runs, exact to 1.6 %, with
+        Woodruff's interval widened for skewness. Differences are paired by seed: t, a jackknife for
+        percentiles, and McNemar's test for flags. ``None`` from a function is a missing value.
+
         Args:
             *metrics: By default success, mean and p99 of requests, and all results of a function.
             baseline: The setting with which the others are compared: its values or its position.
@@ -169,7 +175,6 @@ class Results:
             met_low and met_high; the lowest and highest value of a run; difference to the
             baseline, difference_low, difference_high and p_value; and significant, with Holm's
             correction over all rows. Intervals are not corrected, and are null for one run.
-            Percentiles are those of all runs together.
 
         Raises:
             UnknownName: There is no such metric.

@@ -111,11 +111,18 @@ def find(
         at_most: An upper limit, or limits by metric: ``{"p99": "200ms"}``.
         at_least: A lower limit, or limits by metric: ``{"success": 0.99}``.
         max_runs: The most runs in total; at least 40.
-        confidence: The confidence that the limits hold with the answer.
+        confidence: The confidence that the limits hold with the answer, which has 20 runs or more.
         **options: The arguments of `sweep` from `overrides` on.
 
     Raises:
         ValueError: There is no limit, or an argument is out of range; see also `sweep`.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> def wait(seed, servers):
+        ...     return 1 / servers + seed % 2 / 100
+        >>> lab.find(wait, "servers", range(1, 17), "value", at_most=0.2, workers=0)
+        servers=6 is the first value shown to keep value at most 0.2 (65 runs)
     """
     given: list[Any] = [
         limit if metric is None or limit is None else {metric: limit}

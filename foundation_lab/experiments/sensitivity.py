@@ -62,6 +62,14 @@ def sensitivity(
         ValueError: A range is not two ascending numbers; see also `sweep`.
         SimulationFailed: All runs failed.
         KeyboardInterrupt: Ctrl-C was pressed.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> def cost(seed, hosts, disks):
+        ...     return 10 * hosts + disks
+        >>> effects = lab.sensitivity(cost, {"disks": (1, 4), "hosts": (1, 4)}, workers=0)
+        >>> effects.select("setting", "effect").rows()
+        [('hosts', 30.0), ('disks', 3.0)]
     """
     bounds = {name: _range(name, ends) for name, ends in ranges.items()}
     if not bounds:

@@ -63,7 +63,7 @@ def sweep(
         seeds: The seeds, or their number, by default 20. They count up from the seed of the
             scenario, or from 0 for a function.
         precision: Adds seeds until half of each 95 % interval is at most this share of its
-            estimate, such as 0.05.
+            estimate, such as 0.05. The first look is at 20 seeds, and each step adds half as many.
         max_seeds: The number of seeds at which `precision` stops adding.
         metrics: The metrics for `precision`, and the default of summaries and plots.
         at_most: Upper limits that a run must meet beside the objectives: ``{"p99": "200ms"}``.
@@ -71,12 +71,16 @@ def sweep(
         overrides: Changes to the scenario in all runs, such as ``services.db.concurrency=8``.
         until: Replaces the scenario's horizon.
         keep: What the scenario keeps during a run: by default ``aggregates``, and ``events`` if
-            `measure` or the period of an objective needs them.
+            `measure` or the period of an objective needs them. A row has the digest of these.
         measure: A function that returns further metrics, given the recording of a run.
         workers: The number of worker processes; 0 uses this process. By default one per core, or
-            none for a very short sweep. With `executor`, the most runs that it holds at a time.
+            none for a very short sweep. With `executor`, the most runs that it holds at a time,
+            by default 1,024.
         executor: Replaces the local workers: any executor, or a client of Dask. It stays open.
-        out: A folder to which each run is written when it ends. Runs in it are not repeated.
+        out: A folder with ``runs.jsonl``, to which each run is appended when it ends, and the
+            table ``results.parquet``. A run in it is not repeated if the scenario with its tables,
+            or the function with your code and variables that it uses, and the versions of the
+            packages are the same.
         retry_failed: Whether to repeat the failed runs in `out`.
         progress: Whether to show a bar in terminals and notebooks; or a function that is called
             after each run with the numbers of finished and planned runs, without resumed ones.
@@ -86,6 +90,17 @@ def sweep(
         TypeError: The function does not accept a setting, or cannot be sent to a worker.
         ValueError: An argument is out of range, or names an unknown metric.
         FileExistsError: Another experiment is using `out`.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> vary = {"services.db.concurrency": [1, 4]}
+        >>> results = lab.sweep("first_run", vary, seeds=5, until=2)
+        >>> len(results.frame)  # a row for each setting and seed
+        10
+        >>> results.summary("mean")["significant"].to_list()  # differs from the baseline?
+        [None, True]
+        >>> figure = results.plot("p99")
+        >>> recording = results.recording(0)  # repeats the run of a row with all events
     """
     experiment = Experiment(
         model,

@@ -1,6 +1,6 @@
 """Intervals, searches and effects against closed forms and scipy.
 
-``FULL_STATISTICS=1 pytest -s`` repeats the experiments as often as for docs/experiments.md.
+``FULL_STATISTICS=1 pytest -s -m ""`` repeats the experiments as often as for docs/experiments.md.
 """
 
 import math
@@ -25,15 +25,16 @@ sensitivity = partial(lab.sensitivity, workers=0, progress=False)
 
 
 @pytest.mark.timeout(600)
-def test_intervals_cover_the_mean_and_p99_of_the_wait_in_mm1():
+@pytest.mark.parametrize("count", [20, pytest.param(1000 if FULL else 100, marks=pytest.mark.slow)])
+def test_intervals_cover_the_mean_and_p99_of_the_wait_in_mm1(count):
     truth, covered = np.array([0.8 / 0.2, math.log(0.8 / 0.01) / 0.2]), []
-    for first in range(0, 20 * (1000 if FULL else 100), 20):
+    for first in range(0, 20 * count, 20):
         results = sweep_here(lambda seed: waits(seed, 10_500)[500:], seeds=range(first, first + 20))
         low, high = results.summary("value", "p99").select("low", "high").to_numpy().T
         covered.append((low <= truth) & (truth <= high))
     shares = np.mean(covered, axis=0)
     sys.stdout.write(f"mean and p99 covered: {shares}\n")
-    assert shares == pytest.approx([0.95, 0.95], abs=0.02 if FULL else 0.049)
+    assert shares == pytest.approx([0.95, 0.95], abs={20: 0.11, 100: 0.049, 1000: 0.02}[count])
 
 
 def test_difference_of_percentiles_covers_the_truth():
@@ -85,6 +86,7 @@ def p99_wait(repetition, seed, size):
     return np.quantile(waits([repetition, seed], 5000, 0.7, 0.85 + 0.03 * size), 0.99)
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_find_keeps_the_limit_and_is_mostly_exact_between_close_values():
     limit = np.mean(
