@@ -92,7 +92,7 @@ def change_points(
     changes, levels = [], values
     if len(values) >= 2 * least:
         levels = without_spikes(values, least)
-        changes = significant_changes(values, levels, least, strictness * np.log(len(values)))
+        changes = significant_changes(values, levels, least, strictness)
     rows = []
     bounds = [0, *changes, len(values)]
     for begin, change, end in zip(bounds, changes, bounds[2:], strict=False):

@@ -16,14 +16,17 @@ from foundation_lab.analytics.floats import Numbers, magnitude
 from foundation_lab.analytics.permutations import evidence, is_about_normal
 
 _TINY: Final = 1e-300
-_WALK: Final = 7.0  # squared normal score that the best change of a random walk rarely reaches
+_CONFIRMED: Final = 0.75  # share of the penalty that a change needs after it has been proposed
+_WALK: Final = 7 / 3  # the best change of a random walk rarely has a squared normal score of 7
 
 
 class Split:
-    """Values with a change before an index, and the squared normal score that it must reach."""
+    """Values with a change before an index, in a series of `total` values."""
 
-    def __init__(self, values: Numbers, change: int, threshold: float) -> None:
-        self._unit, self._threshold, self._count = magnitude(values), threshold, len(values)
+    def __init__(self, values: Numbers, change: int, strictness: float, total: int) -> None:
+        self._unit, self._count = magnitude(values), len(values)
+        self._threshold = _CONFIRMED * strictness * math.log(total)  # of a squared normal score
+        self._of_walk = _WALK * strictness
         self._values = values / self._unit
         self._step = (np.arange(len(values)) >= change).astype(np.float64)
         parts = self._values[:change], self._values[change:]
@@ -62,7 +65,7 @@ class Split:
         welch = self._welch() / alike / (1.5 + 60 * alike / self._count)
         # The means of two parts of a random walk differ with a third of the variance of its end.
         steps = self._values[1:] - self._values[:-1]
-        walk = 3 * self._squared_difference / max(float(steps @ steps), _TINY) / _WALK
+        walk = 3 * self._squared_difference / max(float(steps @ steps), _TINY) / self._of_walk
         if is_about_normal(_innovations(residuals, likeness)):
             values, margin = self._values, 1 + 15 * alike / self._count
         else:  # such noise jumps and stays, as waits do: the change may be a part of it

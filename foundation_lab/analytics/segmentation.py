@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 _SIDE: Final = 4  # values on each side of a jump
 _CERTAIN: Final = 10  # deviations of the noise from which a jump is a change in any series
 _BY_CHANCE: Final = 1.5  # standard errors up to which an autocorrelation is ignored
-_CONFIRMED: Final = 0.75  # share of the threshold that a change needs after it has been proposed
 _BLOCK: Final = 16  # the most ends of parts that the search examines at once
 _PRECISION: Final = 1e-5  # share of the deviation of a series that its running sums can resolve
 
@@ -49,7 +48,7 @@ def without_spikes(values: Numbers, least: int) -> Numbers:
 
 
 def significant_changes(
-    values: Numbers, levels: Numbers, least: int, threshold: float
+    values: Numbers, levels: Numbers, least: int, strictness: float
 ) -> list[int]:
     """Return the changes that the noise does not explain.
 
@@ -57,9 +56,9 @@ def significant_changes(
         values: The series.
         levels: The series without its spikes.
         least: The smallest number of values in a part.
-        threshold: The penalty of a change, in variances of the noise.
+        strictness: The penalty of a change, in variances of the noise times log n.
     """
-    changes = _proposed(levels, least, threshold)
+    changes = _proposed(levels, least, strictness * math.log(len(values)))
     if not changes:
         return []
     jumps, certain = _jumps(levels), _CERTAIN * noise(levels)
@@ -70,7 +69,7 @@ def significant_changes(
     def score(begin: int, change: int, end: int) -> float:
         # A permutation test needs the same limits for all values, whatever their neighbours are.
         limited = values[begin:end].clip(levels[begin:end].min(), levels[begin:end].max())
-        split = Split(limited, change - begin, _CONFIRMED * threshold)
+        split = Split(limited, change - begin, strictness, len(values))
         if jumps[change] > certain and (not fluctuates or split.keeps(jumps[change])):
             return math.inf
         return split.if_alike(likeness) if fluctuates else split.if_independent()
