@@ -31,10 +31,10 @@ class HealthCheck(msgspec.Struct, frozen=True, eq=False):
     """A health check of one target: a function, its schedule and its thresholds.
 
     Healthy and degraded are successes. Unhealthy, unknown, a simulated failure and a timeout are
-    failures; a check that times out is interrupted. Any other exception is a bug and is raised. The
-    thresholds apply only to becoming unhealthy and to recovering: while a target is healthy or
-    degraded, each success sets its status. The defaults are those of Kubernetes (``core/v1
-    Probe``).
+    failures; a check that times out is interrupted. Any other exception is a bug and is raised.
+
+    The thresholds apply only to becoming unhealthy and to recovering: while a target is healthy or
+    degraded, each success sets its status. The defaults are those of a Kubernetes ``Probe``.
 
     Attributes:
         check: Function without arguments that returns a `Health`, the name of one, or ``True`` for

@@ -47,7 +47,8 @@ class Service:
     ``service.restarted``. `stop` is an orderly shutdown, which may take time: the service is up and
     `stopping` until `wind_down` has finished.
 
-    After it went down and emitted its event, it calls the functions of `when_it_exits`.
+    The functions given to `when_it_exits` are called after ``service.stopped``. `restart_count` is
+    the number of restarts so far.
 
     Args:
         sim: The simulation.

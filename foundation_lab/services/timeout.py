@@ -32,12 +32,10 @@ class Timeout(Service):
     """Limits the duration of a call.
 
     Services inside the timeout get `DeadlinePassed`, which is never retried; the caller gets
-    `TimedOut`.
+    `TimedOut`. A breaker inside counts it as a failure; a retry and a fallback pass it on.
 
-    A breaker inside counts `DeadlinePassed` as a failure; a retry and a fallback pass it on.
-
-    - A call that would end at the instant of the limit succeeds only if its last event was
-      scheduled before the call began, and never with ``abandon="ghost"``.
+    - A call that would end at the instant of the limit times out. The exception is a call that ends
+      with an event scheduled before the call began; this does not apply with ``ghost``.
     - With ``ghost``, a call runs in the process ``<name>.call`` from the start, with the
       correlation id of its request. A slot, item, message or connection that a ghost returns is
       released.

@@ -53,8 +53,7 @@ class EventLoop(Responder):
     Computations run in the order in which they became ready. One that has started runs to its end
     even if its caller gives up, unless the event loop itself goes down.
 
-    An `Io` step begins at once, and ends at once if its caller gives up.
-
+    - An `Io` step begins at once, and ends at once if its caller gives up.
     - Other requests may run between two `Cpu` steps, as with an ``await`` that yields.
     - A slow-down affects the `Cpu` and `Io` steps that begin during it.
     - In a `ReplicaSet`, the utilisation is the share of computing threads, and the queue consists

@@ -72,8 +72,8 @@ class ConnectionManager(ConnectionPool):
 
     Retirement:
 
-    - `recycle` counts from the start of the opening. `recycle`, `idle_timeout`, `alive_bypass` and
-      `leak_threshold` apply only above their value.
+    - `recycle` counts from the start of the opening.
+    - At exactly `recycle`, `idle_timeout`, `alive_bypass` or `leak_threshold`, nothing happens yet.
     - A `max_lifetime` of up to 10 s is not varied.
     - Housekeeping rounds count from the start of the pool, and run only if there is work.
 

@@ -41,18 +41,21 @@ class Retry(Service):
     1. ``attempt_success``: the attempt returned a result. A result for which `retry_if_result` is
        true counts as a failure named ``UnwantedResult`` instead.
     2. ``ignored_error``: the error is not one to retry, and is raised. Interrupts, bugs and
-       `DeadlinePassed` are never retried. Any other failure emits ``attempt_failure`` first.
+       `DeadlinePassed` are not retried. Steps 3 to 6 follow an ``attempt_failure``.
     3. ``exhausted``: this was the last attempt. Its error is raised unchanged, or its unwanted
        result is returned.
     4. ``deadline_exceeded``: the pause would not end before `total_timeout`; ends as in 3.
     5. ``budget_exhausted``: the budget allows no retry; ends as in 3.
-    6. ``backoff``: the pause begins; it is ``max(min(jitter(backoff(n)), max_delay),
-       retry_after)``.
+    6. ``backoff``: the pause begins.
+
+    The pause after attempt n is ``max(min(jitter(backoff(n)), max_delay), retry_after)``.
 
     If `total_timeout` expires during an attempt, the attempt emits ``ignored_error`` with
     `DeadlinePassed`. A pause that is interrupted emits nothing and leaves no timer. Interrupts and
-    outer time limits do not affect a budget. A retry that is down raises `ServiceDown`; calls in
-    progress continue. Random streams: ``retry.<name>`` and ``retry.<name>.budget``.
+    outer time limits do not affect a budget.
+
+    A retry that is down raises `ServiceDown`; calls in progress continue. Its random streams are
+    ``retry.<name>`` and ``retry.<name>.budget``.
 
     Args:
         sim: The simulation.
