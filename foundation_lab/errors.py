@@ -63,6 +63,13 @@ class ServiceError(FoundationLabError):
 
     `outcome` classifies a call that ends with this exception: ``error``, ``rejected`` or
     ``timeout``.
+
+    Examples:
+        >>> from foundation_lab import ServiceError, Simulation
+        >>> class OutOfStock(ServiceError):
+        ...     pass  # a failure of your own: services count and retry it
+        >>> Simulation().outcome_of(OutOfStock("no tea"))
+        'error'
     """
 
     outcome: ClassVar[str] = "error"
@@ -100,6 +107,19 @@ class CircuitOpen(Rejected):
     Args:
         message: The rejected call.
         retry_after: Seconds until the breaker is half-open; ``None`` if it is half-open already.
+
+    Examples:
+        >>> from foundation_lab import CircuitBreaker, CircuitOpen, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> breaker = CircuitBreaker(sim, "db", reset_timeout=30)
+        >>> breaker.trip()
+        >>> def client():
+        ...     try:
+        ...         yield from breaker.call(lambda: "answer")
+        ...     except CircuitOpen as error:
+        ...         return error.retry_after
+        >>> sim.run(sim.process(client()))
+        30.0
     """
 
     def __init__(self, message: str, retry_after: float | None = None) -> None:
@@ -116,6 +136,19 @@ class RateLimited(Rejected):
     Args:
         message: The rejected request.
         retry_after: Seconds until the same request would be allowed.
+
+    Examples:
+        >>> from foundation_lab import RateLimited, RateLimiter, Simulation, TokenBucket
+        >>> sim = Simulation(seed=1)
+        >>> api = RateLimiter(sim, "api", lambda: TokenBucket(rate=0.5, capacity=1))
+        >>> def client():
+        ...     try:
+        ...         while True:
+        ...             yield from api.call(lambda: "answer")
+        ...     except RateLimited as error:
+        ...         return error.retry_after
+        >>> sim.run(sim.process(client()))
+        2.0
     """
 
     def __init__(self, message: str, retry_after: float = 0.0) -> None:

@@ -234,6 +234,21 @@ class Partition(Loss, frozen=True, kw_only=True):
 
 
 class Duplication(RequestFault, frozen=True, kw_only=True):
-    """Delivers messages between agents a second time."""
+    """Delivers messages between agents a second time.
+
+    Examples:
+        >>> from foundation_lab import Duplication, Simulation, inject
+        >>> from foundation_lab.agents import AgentRegistry, Network
+        >>> sim = Simulation(seed=1)
+        >>> network, heard = Network(sim, latency=0.1), []
+        >>> registry = AgentRegistry(sim, network=network)
+        >>> ada = registry.register("ada")
+        >>> bela = registry.register("bela", behaviour=lambda _, got: heard.append(got.body))
+        >>> ids = inject(sim, bela, Duplication())
+        >>> timer = sim.call_at(1, lambda: network.send("ada", "bela", "order", "tea"))
+        >>> sim.run(until=2)
+        >>> heard
+        ['tea', 'tea']
+    """
 
     kind: ClassVar[str] = "duplication"
