@@ -7,12 +7,7 @@ from bisect import bisect_left
 
 from foundation_lab.instants import window_number
 from foundation_lab.quantities import PositiveSeconds, Whole, converts_arguments
-from foundation_lab.services.rate_limiter.limits import (
-    CLOSE,
-    Reservation,
-    covers,
-    wait_until,
-)
+from foundation_lab.services.rate_limiter.limits import CLOSE, Reservation, covers, wait_until
 from foundation_lab.simulation.arguments import positive, whole
 
 

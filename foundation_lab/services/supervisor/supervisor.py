@@ -11,12 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from foundation_lab.errors import ServiceDown
-from foundation_lab.quantities import (
-    PositiveSeconds,
-    Seconds,
-    WholeOrZero,
-    converts_arguments,
-)
+from foundation_lab.quantities import PositiveSeconds, Seconds, WholeOrZero, converts_arguments
 from foundation_lab.services.service import Health, Service
 from foundation_lab.services.supervisor.children import Child, ChildInfo, Children, SupervisedChild
 from foundation_lab.services.supervisor.restart_policy import (
