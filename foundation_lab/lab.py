@@ -360,8 +360,7 @@ def reproduce(recording: Recording) -> Reproduction:
     """Run the scenario of a recording again and compare the recordings.
 
     In-memory notifiers with the same names replace the original ones, so a notification that was
-    refused in the original run is not refused again. `first_difference` states what is
-    compared.
+    refused in the original run is not refused again. `first_difference` states what is compared.
 
     Raises:
         InvalidRecording: The recording holds no scenario, because its model was written in Python

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import polars as pl
 import pytest
+import simpy
 
 from foundation_lab import lab
 from foundation_lab.alerting import InMemoryNotifier, watch
@@ -495,3 +496,13 @@ def test_invalid_event_value_fails_the_run_and_keeps_its_recording() -> None:
 def test_completion_lists_only_the_names_of_the_module() -> None:
     assert {"run", "replay", "Reproduction"} <= set(dir(lab))
     assert not {"msgspec", "TYPE_CHECKING", "_chosen"} & set(dir(lab))
+
+
+def test_difference_comes_with_the_versions_that_changed_since_the_run(path: Path) -> None:
+    recorded = lab.run(path, until=1)
+    assert lab.reproduce(recorded).note is None
+    assert recorded.facts.scenario is not None
+    recorded.facts.scenario["seed"] += 1
+    recorded._versions = {**recorded.versions, "simpy": "0.1"}
+    note = lab.reproduce(recorded).note
+    assert note == f"versions changed since the run: simpy 0.1 to {simpy.__version__}"

@@ -90,10 +90,9 @@ def version_note(
     recorded: Recording, fresh: Recording, difference: Difference | None
 ) -> str | None:
     """Return what a change of version means for the comparison of a run with its repetition."""
-    is_earlier = _is_earlier(recorded, fresh)
-    if difference is None:
-        if not is_earlier or recorded.digest == fresh.digest:
-            return None
+    if _is_earlier(recorded, fresh) and recorded.digest != fresh.digest:
+        if difference is not None:
+            return "an earlier version made this recording; CHANGELOG.md lists the changed results"
         added = [name for name in _ADDED_EVENTS if name in fresh.counts.keys() - recorded.counts]
         named = f" ({', '.join(name.removeprefix('foundation.') for name in added)})"
         return (
@@ -106,9 +105,9 @@ def version_note(
         for name in new
         if old.get(name, new[name]) != new[name]
     ]
-    if is_earlier:
-        return "an earlier version made this recording; CHANGELOG.md lists the results that changed"
-    return f"versions changed since the run: {', '.join(changes)}" if changes else None
+    return (
+        f"versions changed since the run: {', '.join(changes)}" if difference and changes else None
+    )
 
 
 def _is_earlier(recording: Recording, than: Recording) -> bool:
@@ -136,7 +135,7 @@ class _Compared:
         if not self._of_two_versions:
             return []
         if event is None or event not in self._other.counts or catalogue.get(event) is None:
-            return [*_LINKS]
+            return ["cause"]
         own, older = self._recording.schema(event), self._other.schema(event)
         return [*_LINKS, *(name for name in own if self._is_later and name not in older)]
 

@@ -6,6 +6,7 @@ from typing import Any, ClassVar
 import pytest
 
 from foundation_lab.recording.columns import ColumnTypeError
+from foundation_lab.recording.tables import BATCH_SIZE
 from foundation_lab.services import ConnectionManager
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import Details, Event, Label, Seconds
@@ -214,10 +215,10 @@ def test_keyword_only_class_can_be_emitted_only_as_an_object() -> None:
 
 
 def test_row_limit_above_the_batch_size_is_respected() -> None:
-    sim = Simulation(SEED, row_limit=1500)
+    sim = Simulation(SEED, row_limit=BATCH_SIZE + 500)
     sizes = sim.telemetry.emitting(Sized)
     most = 0
-    for _ in range(5000):
+    for _ in range(3 * BATCH_SIZE):
         sizes(1.0)
         most = max(most, sim.recorder.rows - sim.recorder.first)
-    assert most == 1499
+    assert most == BATCH_SIZE + 499

@@ -51,7 +51,7 @@ def test_reproduction_leaves_out_what_later_versions_added_and_says_so(saved: Pa
     assert again.note is not None
     if folder.name == "keys":  # agents behaved differently in the first release
         assert not again.identical
-        assert again.note.endswith("CHANGELOG.md lists the results that changed")
+        assert again.note.endswith("CHANGELOG.md lists the changed results")
     else:
         assert again.identical
         assert "events (timeout.started) and fields that were added since" in again.note
