@@ -27,7 +27,7 @@ class Clock:
         start: The instant of second 0; ``None`` if the run has no wall-clock time.
         length: The length of the run in seconds.
 
-    Example:
+    Examples:
         >>> clock = Clock.of("2026-03-02T12:00:00+01:00", 600)
         >>> clock.seconds("12:05"), clock.text(420), clock.zone
         (300.0, '12:07:00', 'UTC+01:00')

@@ -79,7 +79,7 @@ def slo(
     Raises:
         ValueError: `objective` is not between 0 and 1.
 
-    Example:
+    Examples:
         >>> requests = selector("requests_total")
         >>> good = selector("requests_total", {"outcome": "ok"})
         >>> [rule.name for rule in slo("checkout", good=good, total=requests, objective=0.999).rules]

@@ -37,7 +37,7 @@ def vary(
         UnknownName: A setting or a rule does not exist.
         ValueError: A value is invalid, or none of the rules has a threshold.
 
-    Example:
+    Examples:
         >>> from foundation_lab.alerting import AlertRule
         >>> tried = vary([AlertRule("Full", "depth > 100")], {"for": ["1m"], "threshold": [50, 80]})
         >>> {name: str(rules[0].expr) for name, rules in tried.items()}

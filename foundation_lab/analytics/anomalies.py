@@ -88,7 +88,7 @@ def anomalies(
             negative, `min_points` is below 2, a column is unknown or not numeric, a column of `by`
             has the name of a result column, or a time is missing.
 
-    Example:
+    Examples:
         The window 8, 9, 10, 11, 12 has median 10 and MAD 1, so 20 scores 10 / 1.4826.
 
         >>> import polars as pl

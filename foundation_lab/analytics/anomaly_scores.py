@@ -74,7 +74,7 @@ def anomaly_scores(
             missing.
         TypeError: `frame` is no frame.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> load = pl.DataFrame({"time": range(200), "queue": [1, 2, 3, 2] * 50})
         >>> load[150, "queue"] = 9

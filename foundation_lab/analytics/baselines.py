@@ -56,7 +56,7 @@ def baseline(
         ValueError: A column is unknown, not numeric, or has the name of a result, `window` or
             `period` is not above 0, or `coverage` is not between 0 and 1.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> values = [1, 9, 1, 9, 1, 9, 1, 2]
         >>> load = pl.DataFrame({"time": range(0, 345600, 43200), "value": values})

@@ -79,7 +79,7 @@ def self_times(calls: Frame) -> Frame:
     Raises:
         ValueError: A column is missing, or there is a column `self_time`.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> calls = pl.DataFrame(
         ...     {

@@ -71,7 +71,7 @@ def change_points(
         ValueError: A column is unknown or not numeric, a time is missing, there are more than
             20 000 values, `least` is below 2, or `strictness` is not above 0.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> load = pl.DataFrame({"time": range(40), "value": [5, 6] * 10 + [9, 8] * 10})
         >>> change_points(load).select("time", "before", "after").rows()

@@ -79,7 +79,7 @@ def compare(
             numeric, a quantile or `confidence` is out of range, or a column of `by` has the name of
             a result column.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> before = pl.DataFrame({"duration": [n % 10 / 10 for n in range(1000)]})
         >>> after = before.with_columns(pl.col("duration") + 1)

@@ -79,7 +79,7 @@ def lag_correlation(
         ValueError: A column is unknown or not numeric, `window` is not above 0, `max_lag` is
             negative or not shorter than the series, or `min_pairs` is below 3.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> times = [0.0, 1.0, 2.0, 3.0, 4.0]
         >>> load = pl.DataFrame({"time": times, "api": [0, 5, 0, 1, 0], "db": [3, 0, 5, 0, 1]})
@@ -123,7 +123,7 @@ def best_lag(correlations: Any, method: Literal["pearson", "spearman"] = "pearso
     Raises:
         ValueError: The column is unknown, or every correlation is null.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> lags = {"lag": [-1.0, 0.0, 1.0], "pearson": [0.2, -0.9, 0.5], "pairs": [20, 21, 20]}
         >>> best_lag(pl.DataFrame(lags))

@@ -79,7 +79,7 @@ def correlations(
         ValueError: A column is unknown or not numeric, `window` is missing or not above 0, or
             `max_lag` is negative.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> queue = [0, 5, 0, 1, 0, 7, 2, 0, 3, 0, 0, 6, 1, 4, 0, 2] * 4
         >>> load = pl.DataFrame({"time": range(64), "web": queue, "db": [0, 0, *queue[:-2]]})

@@ -80,7 +80,7 @@ def quantile_difference(
         ValueError: A column is unknown or not numeric, a frame has fewer than 10 values or too few
             for this quantile, or `q` or `confidence` is not between 0 and 1.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> before = pl.DataFrame({"duration": [float(n) for n in range(1000)]})
         >>> after = before.with_columns(pl.col("duration") + 100)
@@ -126,7 +126,7 @@ def effect_size(first: Any, second: Any, column: str = "duration") -> float:
     Raises:
         ValueError: The column is unknown or not numeric, or a frame has no values.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> before = pl.DataFrame({"duration": [1.0, 2.0, 3.0]})
         >>> effect_size(before, before.with_columns(pl.col("duration") + 10))

@@ -72,7 +72,7 @@ def machine_repairman(
     Raises:
         ValueError: An argument is out of range.
 
-    Example:
+    Examples:
         A single user never waits: 3 s of thinking alternate with 1 s of service.
 
         >>> queue = machine_repairman(users=1, think_time=3.0, service_rate=1.0)
@@ -112,7 +112,7 @@ def interactive_response_time(users: int, throughput: float, think_time: float |
     Raises:
         ValueError: An argument is out of range.
 
-    Example:
+    Examples:
         >>> interactive_response_time(users=10, throughput=2.0, think_time=4.0)
         1.0
     """
@@ -137,7 +137,7 @@ def mmck(arrival_rate: float, service_rate: float, servers: int, room: int) -> B
     Raises:
         ValueError: An argument is out of range.
 
-    Example:
+    Examples:
         >>> queue = mmck(arrival_rate=1.0, service_rate=1.0, servers=1, room=3)
         >>> queue.loss_probability, queue.mean_number, queue.mean_time
         (0.25, 1.5, 2.0)

@@ -53,7 +53,7 @@ def histogram(
         ValueError: A column is unknown or not numeric, `bins` is below 1 or not ascending, `scale`
             is unknown, or a column of `by` has the name of a result column.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> calls = pl.DataFrame({"duration": [1.0, 1.0, 2.0, 5.0]})
         >>> histogram(calls, bins=2).rows()
@@ -146,7 +146,7 @@ def cdf(frame: Frame, column: str = "duration", by: str | Sequence[str] = ()) ->
         ValueError: A column is unknown or not numeric, or a column of `by` has the name of a result
             column.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> cdf(pl.DataFrame({"duration": [2.0, 1.0, 2.0, 5.0]})).rows()
         [(1.0, 0.25), (2.0, 0.75), (5.0, 1.0)]
@@ -193,7 +193,7 @@ def heat_map(
     Raises:
         ValueError: As in `histogram` and `tumbling`.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> calls = pl.DataFrame({"time": [0.0, 1.0, 10.0], "duration": [1.0, 1.0, 3.0]})
         >>> heat_map(calls, window=10.0, bins=2).rows()

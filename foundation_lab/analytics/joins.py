@@ -38,7 +38,7 @@ def correlate(left: Frame, right: Any, suffix: str = "_right", how: How = "inner
         ValueError: A frame has no `correlation_id`, `how` is unknown, or `suffix` gives two columns
             the same name.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> asked = pl.DataFrame({"correlation_id": ["a", "b"], "time": [0.0, 1.0]})
         >>> answered = pl.DataFrame({"correlation_id": ["b"], "time": [5.0]})
@@ -77,7 +77,7 @@ def affected(events: Frame, struck: Any, fault_id: str | Iterable[str]) -> Frame
     Raises:
         ValueError: A column is missing.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> struck = pl.DataFrame({"correlation_id": ["b"], "fault_id": ["hang:db:1"]})
         >>> events = pl.DataFrame({"correlation_id": ["a", "b", "b"], "time": [0.0, 1.0, 2.0]})
@@ -106,7 +106,7 @@ def journeys(events: Frame) -> Frame:
     Raises:
         ValueError: A column is missing, or `time` is not numeric.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> events = pl.DataFrame({
         ...     "correlation_id": ["a", None, "a"],
@@ -147,7 +147,7 @@ def causes(events: Frame, sequence: int) -> Frame:
     Raises:
         ValueError: A column is missing, or there is no such event.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> events = pl.DataFrame({"sequence": [0, 1, 2, 3], "cause": [None, 0, 0, 2]})
         >>> causes(events, 3)["sequence"].to_list()
@@ -176,7 +176,7 @@ def effects(events: Frame, sequence: int) -> Frame:
     Raises:
         ValueError: A column is missing, or there is no such event.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> events = pl.DataFrame({"sequence": [0, 1, 2, 3], "cause": [None, 0, None, 1]})
         >>> effects(events, 0)["sequence"].to_list()

@@ -159,7 +159,7 @@ def agent_activity(messages: Frame) -> Frame:
     Raises:
         ValueError: A column is missing.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> frame = pl.DataFrame(
         ...     {

@@ -56,7 +56,7 @@ def moving_average(
         ValueError: `window` is not above 0 (or not a whole number of rows), `unit` is unknown, a
             column is unknown or not numeric, or a time is missing.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> load = pl.DataFrame({"time": [0.0, 5.0, 10.0], "queue": [1, 3, 8]})
         >>> moving_average(load, "queue", window=10.0)["moving_average"].to_list()
@@ -120,7 +120,7 @@ def ewma(
         ValueError: `half_life` is not above 0, a column is unknown or not numeric, or a time is
             missing.
 
-    Example:
+    Examples:
         The first value is one half-life old, so the weights are 1 and 2: (0 * 1 + 9 * 2) / 3 = 6.
 
         >>> import polars as pl

@@ -58,7 +58,7 @@ def percentiles(
             outside 0 to 1, `confidence` is not between 0 and 1, or a column of `by` has the name of
             a result column.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> calls = pl.DataFrame({"service": ["db"] * 5, "duration": [1.0, 2.0, 3.0, 4.0, 5.0]})
         >>> percentiles(calls, by="service", q=(0.5, 0.9)).row(0)

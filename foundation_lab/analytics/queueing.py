@@ -49,7 +49,7 @@ def erlang_b(offered_load: float, servers: int) -> float:
     Raises:
         ValueError: The load is negative, or `servers` is not an integer of 0 or more.
 
-    Example:
+    Examples:
         >>> erlang_b(offered_load=1.0, servers=2)
         0.2
     """
@@ -74,7 +74,7 @@ def erlang_c(offered_load: float, servers: int) -> float:
         ValueError: The load is negative or reaches `servers`, or `servers` is not an integer of 1
             or more.
 
-    Example:
+    Examples:
         >>> round(erlang_c(offered_load=1.0, servers=2), 12) == round(1 / 3, 12)
         True
     """
@@ -103,7 +103,7 @@ def mmc(arrival_rate: float, service_rate: float, servers: int) -> Queue:
     Raises:
         ValueError: An argument is out of range, or the queue would grow without limit.
 
-    Example:
+    Examples:
         >>> queue = mmc(arrival_rate=1.0, service_rate=1.0, servers=2)
         >>> queue.utilisation, round(queue.wait_probability, 6), round(queue.mean_wait, 6)
         (0.5, 0.333333, 0.333333)
@@ -137,7 +137,7 @@ def mm1(arrival_rate: float, service_rate: float) -> Queue:
     Raises:
         ValueError: A rate is out of range, or the queue would grow without limit.
 
-    Example:
+    Examples:
         >>> queue = mm1(arrival_rate=1.0, service_rate=2.0)
         >>> queue.utilisation, queue.mean_wait, queue.mean_time, queue.mean_number
         (0.5, 0.5, 1.0, 1.0)
@@ -163,7 +163,7 @@ def mg1(arrival_rate: float, mean_service: float | str, squared_variation: float
     Raises:
         ValueError: An argument is out of range, or the queue would grow without limit.
 
-    Example:
+    Examples:
         >>> mg1(arrival_rate=1.0, mean_service=0.5, squared_variation=1.0).mean_wait
         0.5
     """
@@ -196,7 +196,7 @@ def md1(arrival_rate: float, service_time: float) -> Queue:
     Raises:
         ValueError: An argument is out of range, or the queue would grow without limit.
 
-    Example:
+    Examples:
         >>> md1(arrival_rate=1.0, service_time=0.5).mean_wait
         0.25
     """
@@ -221,7 +221,7 @@ def processor_sharing(
     Raises:
         ValueError: An argument is out of range, or the server would be overloaded.
 
-    Example:
+    Examples:
         >>> processor_sharing(arrival_rate=1.0, mean_service=0.5)
         1.0
     """
@@ -254,7 +254,7 @@ def priority_waits(
     Raises:
         ValueError: An argument is out of range, or the queue would grow without limit.
 
-    Example:
+    Examples:
         >>> [round(wait, 6) for wait in priority_waits([0.25, 0.25], mean_service=1.0)]
         [0.666667, 1.333333]
     """
@@ -327,7 +327,7 @@ def mmc_d(
     Raises:
         ValueError: A rate, the patience or the number of servers is out of range.
 
-    Example:
+    Examples:
         >>> queue = mmc_d(arrival_rate=1.0, service_rate=1.0, servers=1, patience=1.0)
         >>> [round(value, 6) for value in queue[:4]]
         [0.666667, 0.666667, 0.333333, 0.5]

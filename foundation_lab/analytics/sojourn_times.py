@@ -60,7 +60,7 @@ def littles_law(
         ValueError: A column is unknown or not numeric, a row ends before it starts, the range is
             empty, or `horizon` is missing although the frame is empty or has an open sojourn.
 
-    Example:
+    Examples:
         Sojourns of 4 s and 2 s within 6 s: L = 6 / 6, lambda = 2 / 6, W = 3.
 
         >>> import polars as pl

@@ -60,7 +60,7 @@ def batch_means(
         ValueError: There are fewer values than batches, a value is null, NaN or infinite, or
             `batches` is below 2.
 
-    Example:
+    Examples:
         >>> batch_means([9.0, 1.0, 3.0, 5.0, 7.0], batches=2)
         [2.0, 6.0]
     """
@@ -94,7 +94,7 @@ def confidence_interval(
         ValueError: There are fewer than 2 values, one is null, NaN or infinite, or `confidence` is
             out of range.
 
-    Example:
+    Examples:
         For 2 values and a confidence of 0.5, t is 1 and s / sqrt(2) is half their difference.
 
         >>> interval = confidence_interval([1.0, 3.0], confidence=0.5)
@@ -149,7 +149,7 @@ def effective_sample_size(values: Sequence[float] | pl.Series | NDArray[np.float
     Raises:
         ValueError: A value is null, NaN or infinite.
 
-    Example:
+    Examples:
         >>> round(effective_sample_size([1.0, 1.0, 1.0, 1.0, 5.0, 5.0, 5.0, 5.0]), 3)
         3.2
     """
@@ -176,7 +176,7 @@ def run_length(
         ValueError: There are fewer than 2 values, their mean is 0, a value is null, NaN or
             infinite, or `precision` or `confidence` is out of range.
 
-    Example:
+    Examples:
         >>> run_length([9.0, 11.0, 11.0, 9.0] * 100, precision=0.01)
         384
     """
@@ -219,7 +219,7 @@ def warm_up(values: Sequence[float] | pl.Series | NDArray[np.floating], batch: i
     Raises:
         ValueError: A value is null, NaN or infinite, or `batch` is below 1.
 
-    Example:
+    Examples:
         >>> warm_up([0.0, 1.0, 3.0, 4.0, 5.0] + [6.0, 7.0, 6.0, 5.0, 6.0] * 8)
         5
     """
@@ -296,7 +296,7 @@ def steady_state(
         ValueError: A column is unknown or not numeric, `precision` or `confidence` is out of range,
             or a column of `by` has the name of a result column.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> waits = [0.0, 1.0, 3.0, 4.0, 5.0] + [6.0, 7.0, 6.0, 5.0, 6.0] * 8
         >>> run = pl.DataFrame({"time": range(45), "wait": waits})

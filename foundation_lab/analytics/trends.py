@@ -81,7 +81,7 @@ def trend(
         ValueError: A column is unknown or not numeric, there are fewer than 5 values, all values
             are at one instant, or `confidence` is not between 0 and 1.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> memory = pl.DataFrame({"time": [0.0, 10.0, 20.0, 30.0, 40.0], "mib": [1, 3, 5, 7, 9]})
         >>> leak = trend(memory, "mib")
@@ -124,7 +124,7 @@ def trends(
         ValueError: A column is unknown or not numeric, `confidence` is not between 0 and 1, or a
             column of `by` has the name of a result column.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> memory = pl.DataFrame(
         ...     {"time": range(10), "host": ["a", "b"] * 5, "mib": [1, 7, 3, 7, 5, 7, 7, 7, 9, 7]}

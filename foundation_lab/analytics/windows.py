@@ -78,7 +78,7 @@ def tumbling(
             numeric, `time` holds null or NaN, a quantile is outside 0 to 1, or a column of `by` has
             the name of a result column.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> calls = pl.DataFrame({"time": [0.0, 1.0, 10.0, 35.0], "duration": [2.0, 4.0, 5.0, 7.0]})
         >>> windows = tumbling(calls, window=10.0, column="duration")
@@ -228,7 +228,7 @@ def align(
     Raises:
         ValueError: As in `tumbling`, or a series is called "time".
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> services = ["db", "api", "db", "db"]
         >>> events = pl.DataFrame({"time": [0.0, 0.5, 1.5, 2.5], "service": services})
@@ -295,7 +295,7 @@ def red_metrics(
     Raises:
         ValueError: As in `tumbling`.
 
-    Example:
+    Examples:
         >>> import polars as pl
         >>> calls = pl.DataFrame(
         ...     {"time": [0.0, 1.0], "duration": [0.2, 0.0], "outcome": ["ok", "rejected"]}

@@ -40,7 +40,7 @@ def worker_pools(recording: Recording) -> pl.DataFrame:
     Raises:
         TypeError: `recording` is not a recording.
 
-    Example:
+    Examples:
         >>> from foundation_lab import Backend, Server, Simulation
         >>> sim = Simulation()
         >>> db, api = Backend(sim, "db", service_time=3), Server(sim, "api")

@@ -134,7 +134,7 @@ def filled_in(
         presets: The presets by name.
         alternatives: For each key of a preset, the keys that override it if `data` has one of them.
 
-    Example:
+    Examples:
         >>> presets = {"fast": {"size": 5, "window": "time"}}
         >>> filled_in({"preset": "fast", "size": 9}, presets, {"window": ("limit",)})
         {'size': 9, 'window': 'time', 'preset': 'fast'}

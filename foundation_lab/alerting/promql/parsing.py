@@ -44,7 +44,7 @@ def parse(text: str) -> Expression:
         ValueError: The text is no PromQL, or uses a part of it that is not supported; the message
             names that part and its column.
 
-    Example:
+    Examples:
         >>> print(parse('sum(rate(requests_total{outcome!="ok"}[5m])) by (client) > 1'))
         sum by (client) (rate(requests_total{outcome!="ok"}[5m])) > 1
     """

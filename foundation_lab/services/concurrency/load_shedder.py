@@ -27,7 +27,7 @@ def refusal(
 ) -> str | None:
     """Return why a call may not join a queue of `waiting` calls; ``None`` if it may.
 
-    Example:
+    Examples:
         >>> [refusal(p, 5, max_waiting=10, thresholds={1: 5}) for p in (0, 1, 2)]
         [None, 'priority', 'priority']
     """

@@ -52,7 +52,7 @@ def digest_of(key: Key) -> bytes:
 def place_of(key: Key) -> int:
     """Return the position of a key on the ring: the first four bytes of its digest.
 
-    Example:
+    Examples:
         >>> place_of("a")  # the MD5 of "a" begins with 0c c1 75 b9
         3111502092
     """
@@ -80,7 +80,7 @@ def bound_of(active: int, hosts: int, factor: float) -> int:
 
     Source: Mirrokni, Thorup and Zadimoghaddam, "Consistent hashing with bounded loads", SODA 2018.
 
-    Example:
+    Examples:
         >>> bound_of(active=9, hosts=4, factor=1.25)  # 1.25 * 10 / 4
         4
     """
@@ -222,7 +222,7 @@ def table_of(
     The hosts take turns; each claims the first free entry in its order of preference. A host with
     less than the highest weight skips a proportional number of turns, as in Envoy.
 
-    Example:
+    Examples:
         >>> paper = [Preference(3, 4), Preference(0, 2), Preference(3, 1)]
         >>> table_of(paper, 7)  # table 1 of the paper, with all hosts
         [1, 0, 1, 0, 2, 2, 0]

@@ -96,7 +96,7 @@ def slow_start_share(age: float, window: float) -> float:
     (https://www.envoyproxy.io/docs/envoy/latest/intro/arch_overview/upstream/load_balancing/slow_start)
     with its default aggression of 1 and minimum of 10 %.
 
-    Example:
+    Examples:
         >>> [slow_start_share(age, 60) for age in (0, 3, 30, 60, 90)]
         [0.1, 0.1, 0.5, 1.0, 1.0]
     """
@@ -141,7 +141,7 @@ class HealthStreak:
         healthy_threshold: Number of consecutive successful checks after which an unhealthy host is
             healthy; HAProxy's ``rise``.
 
-    Example:
+    Examples:
         >>> streak = HealthStreak(unhealthy_threshold=2, healthy_threshold=1)
         >>> [streak.seen(good=good) for good in (False, True, False, False, True)]
         [True, True, True, False, True]

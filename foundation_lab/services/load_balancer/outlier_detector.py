@@ -362,7 +362,7 @@ def low_success_rates(
         minimum_hosts: Minimum number of hosts for a comparison; with fewer, the limit is -1.
         request_volume: Minimum number of calls for a host to be included.
 
-    Example:
+    Examples:
         >>> counts = {"a": (100, 50), "b": (100, 100), "c": (100, 100)}
         >>> counts |= {"d": (100, 100), "e": (100, 100)}
         >>> hosts, limit = low_success_rates(counts)
@@ -385,7 +385,7 @@ def low_success_rates(
 def most_ejected(hosts: int, share: float) -> int:
     """Return the maximum number of ejected hosts: a share of all hosts, but at least one.
 
-    Example:
+    Examples:
         >>> [most_ejected(hosts, 0.1) for hosts in (5, 19, 20, 30)]
         [1, 1, 2, 3]
     """

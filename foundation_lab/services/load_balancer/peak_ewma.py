@@ -32,7 +32,7 @@ class PeakLatency:
         decay_time: The time constant τ in seconds.
         now: The virtual time in seconds.
 
-    Example:
+    Examples:
         >>> latency = PeakLatency(10.0, now=0.0)
         >>> latency.observe(2.0, now=0.0)
         >>> [round(latency.at(now), 3) for now in (0, 10, 20)]  # 2, 2/e, 2/e²
@@ -67,7 +67,7 @@ def cost(latency: float, active: int) -> float:
     A host with unknown latency costs nothing while it is idle, so that it gets a first request.
     While that request is active, the host costs more than any other, so that it is not overloaded.
 
-    Example:
+    Examples:
         >>> cost(0.5, active=3), cost(0.0, active=0), cost(0.0, active=1) > 100_000
         (2.0, 0.0, True)
     """

@@ -159,7 +159,7 @@ def next_step(
     stopped first, then ready ones within the limit of `max_unavailable`. Without old replicas, the
     step scales the new ones to `desired`.
 
-    Example:
+    Examples:
         >>> next_step(3, Counts(ready=3), Counts(), max_surge=1, max_unavailable=0)
         Step(start=1, stop_old=0, stop_new=0)
         >>> next_step(3, Counts(ready=3), Counts(ready=1), max_surge=1, max_unavailable=0)
@@ -193,7 +193,7 @@ def share_of(name: str, value: float, replicas: int, *, up: bool) -> int:
     Raises:
         ValueError: `value` is neither.
 
-    Example:
+    Examples:
         >>> [share_of("max_surge", value, 10, up=True) for value in (1, 0.25)]
         [1, 3]
     """

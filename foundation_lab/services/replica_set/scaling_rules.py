@@ -56,7 +56,7 @@ class ScalingPolicy(msgspec.Struct, frozen=True):
             before: Number of replicas at the beginning of the period.
             up: Whether the limit is for scaling up.
 
-        Example:
+        Examples:
             >>> ScalingPolicy(100, "percent").limit(3, up=True)
             6
             >>> ScalingPolicy(10, "percent").limit(15, up=False)  # 13.5: to 13 and not less

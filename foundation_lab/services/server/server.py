@@ -60,7 +60,7 @@ class Server(Responder):
             so do its calls. ``served``: the server does not notice and completes it.
         health_interval: Seconds between health checks; by default there are none.
 
-    Example:
+    Examples:
         >>> from foundation_lab import Backend, Simulation
         >>> sim = Simulation()
         >>> db, orders = Backend(sim, "db", service_time=2), Server(sim, "orders", workers=32)
