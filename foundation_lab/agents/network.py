@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 import msgspec
 
+from foundation_lab.agents.addresses import Addresses
 from foundation_lab.agents.link import Delivery, Link
 from foundation_lab.agents.mailbox import Mailbox
-from foundation_lab.agents.message import Message, copied, described, differ, unknown
+from foundation_lab.agents.message import Message, copied, described, differ
 from foundation_lab.agents.network_faults import Direction, Disturbances, Impaired, probability
-from foundation_lab.agents.participant import Participant, refuse_ended
+from foundation_lab.agents.participant import refuse_ended
 from foundation_lab.agents.topology import Topology
-from foundation_lab.agents.traffic import Traffic
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.quantities import Seconds, converts_arguments, plain
 from foundation_lab.telemetry.context import NO_CAUSE
@@ -22,12 +22,11 @@ if TYPE_CHECKING:
     import random
     from collections.abc import Callable, Coroutine, Iterable
 
-    from foundation_lab.agents.message import Endpoint
     from foundation_lab.distributions.distribution import Distribution
     from foundation_lab.simulation.engine import Simulation
 
 
-class Network(Traffic):
+class Network(Addresses):
     """Delivers messages between addresses.
 
     Every link (a pair of addresses) has separate random streams for latency and loss. Changing the
@@ -67,44 +66,16 @@ class Network(Traffic):
         self.fifo = fifo
         self.duplication = probability("duplication", duplication)
         self._ids = count(1)
-        self._endpoints: dict[str, Endpoint | None] = {}
         self._in_transit = 0
         self._links: dict[tuple[str, str], Link] = {}
         self._disturbances = Disturbances(sim, name, loss)
         self._directions: dict[tuple[str, str], Direction] = {}
         self.impaired = Impaired()
-        self._participants: list[str] | None = None
         self._lies: dict[str, Callable[[Message], Any]] = {}
         self.rewire(graph)
         sim.add(self)
 
     # -- Addresses -----------------------------------------------------------------------------
-
-    def connect(self, address: str, endpoint: Endpoint) -> None:
-        """Make an endpoint reachable under an address.
-
-        Raises:
-            ValueError: Another endpoint has this address.
-        """
-        if not address:
-            message = f"an endpoint of network {self.name!r} needs an address"
-            raise ValueError(message)
-        if self._endpoints.get(address) is not None:
-            message = f"the address {address!r} of network {self.name!r} is taken; disconnect it"
-            raise ValueError(message)
-        self._endpoints[address] = endpoint
-        self._participants = None
-
-    def disconnect(self, address: str) -> None:
-        """Disconnect an endpoint; later messages to it, and those in transit, are dropped.
-
-        Raises:
-            UnknownName: No endpoint has this address.
-        """
-        if self._endpoints.get(address) is None:
-            raise unknown("address", address, self.addresses)
-        self._endpoints[address] = None
-        self._participants = None
 
     def mailbox(
         self,
@@ -131,18 +102,6 @@ class Network(Traffic):
         endpoint.open()
         return endpoint
 
-    @property
-    def participants(self) -> list[str]:
-        """The addresses of agents and mailboxes, without coordinators."""
-        if self._participants is None:
-            self._participants = self._agents_among(self._endpoints)
-        return self._participants.copy()
-
-    @property
-    def addresses(self) -> list[str]:
-        """The addresses that are connected now, in order of their first connection."""
-        return [a for a, endpoint in self._endpoints.items() if endpoint is not None]
-
     def rewire(self, graph: Any) -> None:
         """Replace the graph of neighbours; later changes of `graph` have no effect.
 
@@ -155,18 +114,6 @@ class Network(Traffic):
         """
         self._topology = None if graph is None else Topology(graph)
         self._has_cuts = graph is not None or self._disturbances.partitioned
-
-    def neighbours(self, address: str) -> list[str]:
-        """Return the agents next to an address in the graph; all other agents if it is no node.
-
-        Raises:
-            UnknownName: The address is no node and was never connected.
-        """
-        if self._topology is not None and address in self._topology.neighbours:
-            return self._agents_among(self._topology.neighbours[address])
-        if address not in self._endpoints:
-            raise unknown("address", address, self._endpoints)
-        return [other for other in self.participants if other != address]
 
     # -- Messages ------------------------------------------------------------------------------
 
@@ -198,8 +145,7 @@ class Network(Traffic):
         """
         endpoints, sim = self._endpoints, self.sim
         if sender not in endpoints or to not in endpoints:
-            missing = to if sender in endpoints else sender
-            raise unknown("address", missing, endpoints)
+            self._require(sender, to)
         telemetry = sim.telemetry
         context = telemetry.running.context
         if context.owner is not None and context.owner.over:
@@ -320,8 +266,7 @@ class Network(Traffic):
             UnknownName: The address was never connected.
             TypeError: `falsify` is no function.
         """
-        if address not in self._endpoints:
-            raise unknown("address", address, self._endpoints)
+        self._require(address)
         if falsify is None:
             self._lies.pop(address, None)
         elif callable(falsify):
@@ -336,9 +281,7 @@ class Network(Traffic):
         Raises:
             UnknownName: An address was never connected.
         """
-        for address in (sender, to):
-            if address not in self._endpoints:
-                raise unknown("address", address, self._endpoints)
+        self._require(sender, to)
         return self._directions.setdefault((sender, to), Direction(self, sender, to))
 
     # -- Component -----------------------------------------------------------------------------
@@ -370,9 +313,6 @@ class Network(Traffic):
             arrival = link.last_arrival = max(arrival, link.last_arrival)
         self._in_transit += 1
         Delivery(self, arrival, message, self._endpoints[message.to])
-
-    def _agents_among(self, addresses: Iterable[str]) -> list[str]:
-        return [each for each in addresses if isinstance(self._endpoints.get(each), Participant)]
 
     def _falsified(self, message: Message, truth: Any) -> Message:
         """Return the message that a liar sends instead of a true one."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 import hashlib
 import os
 import random
+import sys
 import uuid
 from contextlib import contextmanager
 from numbers import Integral
@@ -17,6 +18,15 @@ from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+
+_TELEMETRY: Final = (
+    "agents.tracing.processors",
+    "opentelemetry.sdk.trace.id_generator",
+    "opentelemetry.exporter.otlp.common.http",
+    "opentelemetry.exporter.otlp.proto.http.trace_exporter",
+    "opentelemetry.exporter.otlp.proto.grpc.exporter",
+)
+"""Modules whose draws depend on earlier runs and on real servers; they would shift all others."""
 
 
 class Streams:
@@ -50,10 +60,19 @@ class Streams:
         """Make `uuid.uuid4` and the functions of `random` depend on the seed, for libraries.
 
         The next block continues the sequences. Afterwards the functions continue as before. If the
-        program has seeded those of `random` itself, these are not changed.
+        program has seeded those of `random` itself, these are not changed. Exporters of telemetry that are
+        already imported draw from a stream of their own.
         """
         with _OS_OF_UUID.seeded(self("uuid4")), self._shared_random():
-            yield
+            modules = [vars(sys.modules[name]) for name in _TELEMETRY if name in sys.modules]
+            before = [(names, names["random"]) for names in modules if "random" in names]
+            for names, _ in before:
+                names["random"] = self("telemetry_exporters")
+            try:
+                yield
+            finally:
+                for names, generator in before:
+                    names["random"] = generator
 
     @contextmanager
     def _shared_random(self) -> Iterator[None]:

@@ -26,7 +26,7 @@ def caller_in(variables: Context) -> str:
         for variable, value in variables.items():
             if variable.name == wanted:
                 with suppress(AttributeError, LookupError, TypeError):
-                    if name := read(value):
+                    if name := read(variables if read is _of_crewai else value):
                         return str(name)
     return ""
 
@@ -76,11 +76,20 @@ def _of_autogen(agent: Any) -> str:
     return name if name != agent.type or agent.key == "default" else f"{name}/{agent.key}"
 
 
+def _of_crewai(variables: Context) -> Any:
+    """Return the role of the agent whose task is running."""
+    values = {variable.name: value for variable, value in variables.items()}
+    crews = values["crewai_runtime_state"].root
+    tasks = {str(task.id): task for crew in crews for task in getattr(crew, "tasks", ())}
+    return tasks[values["current_task_id"]].agent.role.strip()
+
+
 _READERS: Final[dict[str, Callable[[Any], object]]] = {
     CALLER.name: str,
     "pydantic_ai.current_run_context": lambda run: run.agent.name,
     "current_span": _of_agents_sdk,
     "child_runnable_config": _of_langgraph,
     "_MESSAGE_HANDLER_CONTEXT": _of_autogen,
+    "current_task_id": _of_crewai,
 }
 """Functions that return a name, by the name of a context variable; the first name found is used."""

@@ -106,6 +106,7 @@ def _check_history(messages: list[Json]) -> None:
     """Refuse unknown roles, and tool calls that are not followed by exactly their answers."""
     called: list[str] = []
     unanswered: list[str] = []
+    places: dict[str, str] = {}
     for index, message in enumerate(messages):
         place = f"messages[{index}]"
         if role_of(message, ROLES, place) != "tool":
@@ -126,13 +127,15 @@ def _check_history(messages: list[Json]) -> None:
         answered = str(required(message, "tool_call_id", place))
         if answered not in unanswered:
             text = (
-                f"Duplicate value for 'tool_call_id' of {answered!r}."
+                f"Duplicate value for 'tool_call_id' of {answered!r} in {places[answered]} and "
+                f"{place}."
                 if answered in called
                 else f"'tool_call_id' of {answered!r} not found in 'tool_calls' of previous "
                 "message."
             )
             raise invalid(f"Invalid parameter: {text}", f"messages.[{index}].tool_call_id")
         unanswered.remove(answered)
+        places[answered] = place
     _require_answers(unanswered, "messages")
 
 

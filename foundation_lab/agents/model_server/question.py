@@ -76,9 +76,9 @@ def invalid(text: str, param: str | None = None, code: str = INVALID) -> Refusal
     return Refusal(ModelError(HTTPStatus.BAD_REQUEST, text, code, param=param))
 
 
-def not_found(text: str, code: str = INVALID) -> Refusal:
+def not_found(text: str, code: str = INVALID, param: str | None = None) -> Refusal:
     """Return an error 404."""
-    return Refusal(ModelError(HTTPStatus.NOT_FOUND, text, code))
+    return Refusal(ModelError(HTTPStatus.NOT_FOUND, text, code, param=param))
 
 
 def objects(value: Any, name: str) -> list[Json]:

@@ -104,10 +104,9 @@ class ResponsesQuestion(Question):
         ]
 
     def keep(self, response: Json) -> None:
-        """Store the response, unless the request forbids it, and extend its conversation."""
+        """Store the response and extend its conversation, unless the request forbids it."""
         if response["store"]:
             self._storage.keep(response, self._items)
-        if self._conversation:
             self._storage.extend(str(self._conversation), self._input + response["output"])
 
     def _output(self, answer: ModelAnswer) -> Iterator[Json]:

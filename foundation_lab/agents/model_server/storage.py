@@ -24,6 +24,11 @@ REQUIRED: Final = {
 }
 """The fields that an item needs, by its type."""
 
+_NOT_STORED: Final = (
+    "Items are not persisted when `store` is set to false. Try again with `store` set to true, or "
+    "remove this item from your input."
+)
+
 
 class Storage:
     """What a model keeps between requests. Methods raise `Refusal` for unknown ids."""
@@ -43,7 +48,10 @@ class Storage:
     def history(self, previous: object, conversation: object) -> list[Json]:
         """Return the items up to the end of a previous response, or those of a conversation."""
         if previous and conversation:
-            text = "Give either 'previous_response_id' or 'conversation', not both."
+            text = (
+                "Mutually exclusive parameters: ''. Ensure you are only providing one of: "
+                "'previous_response_id' or 'conversation'."
+            )
             raise invalid(text, code="mutually_exclusive_parameters")
         if conversation:
             return _found("Conversation", self._conversations, str(conversation))[1]
@@ -61,7 +69,7 @@ class Storage:
         self._items.update((item["id"], item) for item in items + response["output"])
 
     def extend(self, conversation: str, items: list[Json]) -> None:
-        """Add items to a conversation, unless it has been deleted."""
+        """Add items to a conversation, if it exists."""
         if conversation in self._conversations:
             self._conversations[conversation][1].extend(items)
 
@@ -113,7 +121,9 @@ class Storage:
     def _item(self, item: Json, place: str) -> Json:
         kind = str(item.get("type") or ("item_reference" if set(item) == {"id"} else "message"))
         if kind == "item_reference":
-            return _found("Item", self._items, str(item.get("id")))
+            if (key := str(item.get("id"))) not in self._items:
+                raise not_found(f"Item with id '{key}' not found. {_NOT_STORED}", param="input")
+            return self._items[key]
         for name in REQUIRED.get(kind, ()):
             required(item, name, place)
         item_id = str(item.get("id") or f"item_{next(self._numbers)}")

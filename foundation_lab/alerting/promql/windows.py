@@ -191,8 +191,8 @@ class Windows:
     def each(self) -> Iterator[tuple[Floats, Flags, Integers]]:
         """Yield for each series a matrix: the samples of each window, which exist, and the times.
 
-        Rows are ticks; missing samples stand at the end, and repeat the first one. Successive series
-        with the same windows get the same objects for the last two.
+        Rows are ticks; missing samples stand at the end, and repeat the first one. Successive
+        series with the same windows share the last two objects.
         """
         begin, values = self.span()
         most = int(self.count.max(initial=1))
