@@ -38,6 +38,12 @@ class Agent(MessageHandling):
 
     The processes, tasks and timers that an agent starts end when it crashes or stops.
 
+    In a coroutine, write ``await sim.do(agent.request(...))`` and ``await sim.do(agent.think())``.
+    A `Pause` suspends all that the agent does, except a coroutine, which continues until it has
+    handled its message. After a crash, messages that were not handled are dropped with the reason
+    ``receiver_failed``. An agent that is unregistered has no successor: a later one of the same
+    name does not get its messages.
+
     Args:
         sim: The simulation.
         agent_id: The agent's id, which is also its network address.

@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 class Coordinator:
     """Runs coordination sessions; sessions without common agents can run concurrently.
 
+    Agents are busy during a session. When it ends, what they still do for it is interrupted.
+
     Args:
         sim: The simulation.
         registry: The agents; they must be on a network.
@@ -32,6 +34,18 @@ class Coordinator:
 
     Raises:
         ValueError: The registry has no network.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+        >>> sim = Simulation(seed=1)
+        >>> registry = AgentRegistry(sim, network=Network(sim, latency=0.01))
+        >>> names = [registry.register(name).name for name in ("ada", "bela", "chen")]
+        >>> vote = MajorityVote("deploy?", ["yes", "no"], ballot=lambda agent: "yes")
+        >>> session = Coordinator(sim, registry).coordinate(names, vote, timeout=5)
+        >>> sim.run()
+        >>> session.result
+        'yes'
     """
 
     kind: ClassVar[str] = "coordinator"

@@ -29,16 +29,12 @@ if TYPE_CHECKING:
 class Mailbox(Participant):
     """The mailbox of an asyncio agent; made by `Network.mailbox`.
 
-    ```python
-    async def worker(network):
-        mailbox = network.mailbox("worker")
-        async for message in mailbox:
-            mailbox.reply(message, await solve(message.body))
-    ```
-
     The agent is the task that sends or receives here, and all that this task starts from then on: a
     `crash` ends them. Their events follow from the message that they received last, and have its
     correlation id.
+
+    After a crash, cleanup code (``finally``) still runs, but it cannot wait or send, and its
+    exceptions are ignored.
 
     Args:
         network: The network.
@@ -51,6 +47,16 @@ class Mailbox(Participant):
     Attributes:
         disk, ram, incarnation: See `Participant`.
         name, up, restart_count, impairments, supervisor: See `Participant`.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.agents import Network
+        >>> sim = Simulation(seed=1)
+        >>> network = Network(sim, latency=0.5)
+        >>> ada, bela = network.mailbox("ada"), network.mailbox("bela")
+        >>> _ = ada.send("bela", "hello")
+        >>> sim.run_async(bela.receive()).body, sim.now
+        ('hello', 0.5)
     """
 
     def __init__(

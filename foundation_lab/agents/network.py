@@ -32,6 +32,10 @@ class Network(Addresses):
     Every link (a pair of addresses) has separate random streams for latency and loss. Changing the
     loss rate therefore affects neither latencies nor other links.
 
+    At every event, ``sent + duplicated = handled + dropped + in flight + waiting``;
+    `Simulation.check_invariants` checks it. Bodies are copied when they are sent, except for
+    objects of the simulation. Faults are drawn when a message is sent.
+
     Args:
         sim: The simulation.
         name: The network's name; unique among networks.
@@ -45,6 +49,18 @@ class Network(Addresses):
     Attributes:
         impaired: The agents and links with faults.
         sent, duplicated, received, handled, dropped, requests: See `Traffic`.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.agents import Network
+        >>> sim = Simulation(seed=1)
+        >>> network = Network(sim, latency=0.05, loss=0.2)
+        >>> async def work(mailbox):
+        ...     async for message in mailbox:
+        ...         mailbox.reply(message, f"{message.body}: done")
+        >>> ada = network.mailbox("ada", main=work)
+        >>> sim.run_async(network.mailbox("planner").request("ada", "dig", timeout=5, tries=4)).body
+        'dig: done'
     """
 
     kind: ClassVar[str] = "network"
@@ -363,33 +379,6 @@ class Network(Addresses):
             correlation_id=message.correlation_id, cause=message.cause, node=node
         ):
             self._end_transit(message, endpoint, reason)
-
-    def _end_transit(self, message: Message, endpoint: Any, reason: str | None) -> None:
-        if reason is not None:
-            self.discard([message], reason)
-            return
-        self.received += 1
-        telemetry = self.sim.telemetry
-        if telemetry.enabled:
-            message = msgspec.structs.replace(message, cause=telemetry.sequence)
-        if message.reply_to:
-            is_kept = self.requests[message.reply_to].receive(message)
-        else:
-            # The class first: as a property, `waiting` counts all messages of the endpoint.
-            is_kept = hasattr(endpoint.__class__, "waiting") or hasattr(endpoint, "waiting")
-            endpoint.deliver(message)
-        if not is_kept:
-            self.handled += 1
-        self._emit_received(
-            message.session_id,
-            message.message_id,
-            message.sender,
-            message.to,
-            message.type,
-            self.sim._now - message.sent_at,
-        )
-        if not is_kept:
-            self.report_handled(message, self.moment())
 
 
 def _addresses(group: Iterable[str], known: Iterable[str]) -> list[str]:

@@ -30,6 +30,16 @@ class AgentRegistry:
         sim: The simulation.
         name: The registry's name; unique among registries.
         network: The network to which agents are connected.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.agents import AgentRegistry, Network
+        >>> sim = Simulation(seed=1)
+        >>> registry = AgentRegistry(sim, network=Network(sim, latency=0.01))
+        >>> bela = registry.register("bela", behaviour=lambda agent, message: print(message.body))
+        >>> _ = registry.register("ada").send("bela", "greeting", "hello")
+        >>> sim.run()
+        hello
     """
 
     kind: ClassVar[str] = "agent_registry"

@@ -73,6 +73,16 @@ class SignalBus:
         name: The bus's name; unique among signal buses.
         latency: Seconds from publication to delivery: a number or a distribution, with a separate
             random stream for each subscriber.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.agents import SignalBus
+        >>> sim = Simulation(seed=1)
+        >>> bus = SignalBus(sim, latency=0.5)
+        >>> _ = bus.subscribe("audit", "order", lambda signal: print(sim.now, signal.body))
+        >>> _ = bus.publish("order.paid", 42)
+        >>> sim.run()
+        0.5 42
     """
 
     kind: ClassVar[str] = "signal_bus"

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from itertools import count
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+import msgspec
 
 from foundation_lab.telemetry import events
 
@@ -153,6 +155,33 @@ class Traffic:
         before = emitter.cause
         self.sim.telemetry.emit(event, cause=cause)
         emitter.cause = before
+
+    def _end_transit(self, message: Message, endpoint: Any, reason: str | None) -> None:
+        if reason is not None:
+            self.discard([message], reason)
+            return
+        self.received += 1
+        telemetry = self.sim.telemetry
+        if telemetry.enabled:
+            message = msgspec.structs.replace(message, cause=telemetry.sequence)
+        if message.reply_to:
+            is_kept = self.requests[message.reply_to].receive(message)
+        else:
+            # The class first: as a property, `waiting` counts all messages of the endpoint.
+            is_kept = hasattr(endpoint.__class__, "waiting") or hasattr(endpoint, "waiting")
+            endpoint.deliver(message)
+        if not is_kept:
+            self.handled += 1
+        self._emit_received(
+            message.session_id,
+            message.message_id,
+            message.sender,
+            message.to,
+            message.type,
+            self.sim._now - message.sent_at,
+        )
+        if not is_kept:
+            self.report_handled(message, self.moment())
 
 
 def conservation_violations(

@@ -48,6 +48,15 @@ def known_faults(recording: Recording, gap: float = GRACE) -> list[Incident]:
     """Return the faults that were injected during a run as incidents.
 
     Faults that overlap, or follow each other within `gap` seconds, are one incident.
+
+    Examples:
+        >>> from foundation_lab import Backend, Crash, Simulation, inject
+        >>> from foundation_lab.alerting import known_faults
+        >>> sim = Simulation(seed=1)
+        >>> _ = inject(sim, Backend(sim, "db", service_time=0.1), Crash(start=10, down_for=5))
+        >>> sim.run(until=60)
+        >>> [(each.start, each.end) for each in known_faults(sim.recording)]
+        [(10.0, 15.0)]
     """
     gap = seconds(gap, "gap")
     until = recording.facts.until
@@ -111,6 +120,15 @@ def assess(
 
     Raises:
         ValueError: An incident ends before it begins.
+
+    Examples:
+        >>> from foundation_lab.alerting import AlertRule, assess, backtest_series
+        >>> from foundation_lab.telemetry.metrics import Series
+        >>> depth = Series("depth", {"queue": "mail"}, [0, 60, 120, 180], [5, 200, 200, 5])
+        >>> history = backtest_series([depth], [AlertRule("Full", "depth > 100")], until=180)
+        >>> found = assess(history, [(40, 150, "stalled consumer")])
+        >>> found.summary.select("found", "time_to_detect", "false_alarms").rows()
+        [(1, 20.0, 0)]
     """
     grace = seconds(grace, "grace")
     known = sorted(

@@ -4,16 +4,14 @@ from __future__ import annotations
 
 from collections import deque
 from contextlib import suppress
-from heapq import merge
 from math import inf, nextafter
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.alerting.evaluator import Pager
 from foundation_lab.alerting.history import AlertHistory
-from foundation_lab.alerting.observation import Observation, hearing, known, reaches, tests_of
 from foundation_lab.alerting.promql import PROMETHEUS, checked_version
 from foundation_lab.alerting.recipients import Recipients, recipients_of, unix_time
-from foundation_lab.alerting.rules import PatternRule, ThresholdRule
+from foundation_lab.alerting.recorded_events import observations
 from foundation_lab.alerting.series_rules import (
     EVERY,
     AlertRule,
@@ -24,25 +22,24 @@ from foundation_lab.alerting.series_rules import (
 )
 from foundation_lab.errors import UnknownName
 from foundation_lab.quantities import seconds
-from foundation_lab.telemetry.event import catalogue, fields_of, subject_of
 from foundation_lab.telemetry.events.alert import Acknowledged
 from foundation_lab.telemetry.metrics.expression import walk
 from foundation_lab.telemetry.metrics.selector import Selector, reach
 from foundation_lab.telemetry.metrics.series import source_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Iterable, Sequence
 
     import polars as pl
 
     from foundation_lab.alerting.alert import Transition
     from foundation_lab.alerting.evaluator import Step
     from foundation_lab.alerting.routes import Inhibit, Route, Silence
+    from foundation_lab.alerting.rules import PatternRule, ThresholdRule
     from foundation_lab.alerting.series_rules import RuleGroup
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.metrics.expression import Expression
     from foundation_lab.telemetry.metrics.series import Series, SeriesSource
-    from foundation_lab.telemetry.pattern import EventName
 
 
 def backtest(
@@ -65,6 +62,9 @@ def backtest(
     acknowledged there are acknowledged here at the same time. No notifications are sent. Only the
     tables, columns and rows that the rules use are read.
 
+    A run takes no sample at its very end, so a group that is due then reads the last samples before
+    it. In an imported recording, rules also read the metrics of its files.
+
     Args:
         recording: The recorded run.
         rules: The rules; their names must differ.
@@ -86,6 +86,16 @@ def backtest(
         ValueError: Two rules have the same name.
         UnknownName: A rule or route names a notifier that is not in `notifiers`; not checked if
             `notifiers` is empty.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.alerting import AlertRule, backtest
+        >>> sim = Simulation(seed=1)
+        >>> _ = sim.call_at(20, lambda: sim.telemetry.emit("disk.failed"))
+        >>> sim.run(until=60)
+        >>> history = backtest(sim.recording, [AlertRule("Disk", "disk_failed_total > 0")])
+        >>> history.episodes.select("rule", "firing_at").rows()
+        [('Disk', 30.0)]
     """
     start, every = seconds(start, "start"), seconds(every, "every")
     to = recipients_of(
@@ -131,6 +141,8 @@ def backtest_series(
 ) -> AlertHistory:
     """Return the alerts that rules would have raised on series, for instance imported ones.
 
+    The value ``STALE`` of `foundation_lab.alerting.promql.blocks` marks the end of a series.
+
     Args:
         source: The series, or an object with the method of `SeriesSource`.
         rules: The rules.
@@ -148,6 +160,14 @@ def backtest_series(
     Raises:
         ValueError: Samples are not sorted by time.
         TypeError: A rule reads events.
+
+    Examples:
+        >>> from foundation_lab.alerting import AlertRule, backtest_series
+        >>> from foundation_lab.telemetry.metrics import Series
+        >>> depth = Series("depth", {"queue": "mail"}, [0, 60, 120, 180], [5, 200, 200, 5])
+        >>> history = backtest_series([depth], [AlertRule("Full", "depth > 100")], until=180)
+        >>> history.episodes.select("key", "firing_at", "resolved_at").rows()
+        [('queue=mail', 60.0, 180.0)]
     """
     from foundation_lab.alerting.series_evaluator import SeriesEvaluator  # noqa: PLC0415  (numpy)
 
@@ -262,79 +282,6 @@ def _acknowledge(pager: Pager, time: float, alert_id: str) -> list[Step]:
     return steps
 
 
-def observations(
-    recording: Recording, rules: Sequence[ThresholdRule | PatternRule]
-) -> Iterator[Observation]:
-    """Return the events of a recording that pass the filter of at least one rule, in order.
-
-    Only the fields that the rules use are filled.
-    """
-    wanted = [(name, [rule for rule in rules if hearing(rule)(name)]) for name in recording.counts]
-    tables = [_rows(recording, name, concerned) for name, concerned in wanted if concerned]
-    return merge(*tables)
-
-
-def _rows(
-    recording: Recording, name: str, rules: Sequence[ThresholdRule | PatternRule]
-) -> Iterator[Observation]:
-    frame = _table(recording, name, {field for rule in rules for field in _fields(rule)})
-    fields = [column for column in frame.columns if column not in ("sequence", "time")]
-    rows = _passing(frame, [where for rule in rules for where in _filters(rule, name)])
-    for sequence, time, *values in rows.select("sequence", "time", *fields).iter_rows():
-        row = dict(zip(fields, map(known, values), strict=True))
-        row["event"] = name
-        yield Observation(sequence, time, name, row)
-
-
-def _table(recording: Recording, name: str, fields: set[str]) -> pl.DataFrame:
-    import polars as pl  # noqa: PLC0415  (slow to import, and a running simulation has no need)
-
-    table = recording.lazy_frame(name)
-    columns = table.collect_schema().names()
-    if "service" in fields and "service" not in columns:
-        cls = catalogue.get(name)
-        subject = None if cls is None else subject_of(cls)
-        named = [] if cls is None else [f.name for f in fields_of(cls) if f.attribute == subject]
-        service = pl.col(named[0]) if named and named[0] in columns else pl.lit(None, pl.String)
-        table, columns = table.with_columns(service=service), [*columns, "service"]
-    chosen = [column for column in columns if column in fields]
-    return table.select("sequence", "time", *chosen).collect()
-
-
-def _passing(frame: pl.DataFrame, filters: Iterable[Mapping[str, Any]]) -> pl.DataFrame:
-    """Return the rows that pass at least one filter; each distinct value is tested once."""
-    import polars as pl  # noqa: PLC0415  (slow to import, and a running simulation has no need)
-
-    passed = pl.repeat(value=False, n=frame.height, eager=True)
-    for where in filters:
-        both = pl.repeat(value=True, n=frame.height, eager=True)
-        for field, test in tests_of(where).items():
-            if field in frame.columns and not isinstance(frame.schema[field], pl.List):
-                values = frame[field]
-                distinct = values.unique()
-                good = [test(known(value)) for value in distinct]
-                accepted = distinct.filter(pl.Series(good, dtype=pl.Boolean))
-                both &= values.is_in(accepted.implode(), nulls_equal=True)
-        passed |= both
-    return frame.filter(passed)
-
-
-def _fields(rule: ThresholdRule | PatternRule) -> list[str]:
-    # "rule" is needed to leave out the alerts of rules about alerts.
-    named = [*rule.where, *rule.by, "rule"]
-    if isinstance(rule, ThresholdRule):
-        measured = [] if rule.measurement is None else [rule.measurement]
-        return [*named, *rule.matching, *measured]
-    return [*named, *rule.resolve_where]
-
-
-def _filters(rule: ThresholdRule | PatternRule, name: str) -> list[Mapping[str, Any]]:
-    named: list[tuple[EventName, Mapping[str, Any]]] = [(rule.event, rule.where)]
-    if isinstance(rule, PatternRule) and rule.resolve_on is not None:
-        named.append((rule.resolve_on, rule.resolve_where))
-    return [where for pattern, where in named if reaches(pattern)(name)]
-
-
 # -- Results of expressions ------------------------------------------------------------------------
 
 
@@ -364,6 +311,13 @@ def query(
     Raises:
         ValueError: The text is no supported PromQL, or there is no result at some time because
             series match several others.
+
+    Examples:
+        >>> from foundation_lab.alerting import query
+        >>> from foundation_lab.telemetry.metrics import Series
+        >>> depth = Series("depth", {"queue": "mail"}, [0, 60, 120, 180], [5, 200, 200, 5])
+        >>> query("sum(depth)", [depth], until=60, every=60).rows()
+        [(0.0, 5.0), (60.0, 200.0)]
     """
     import numpy as np  # noqa: PLC0415  (slow to import, as are the modules below)
     import polars as pl  # noqa: PLC0415

@@ -1,9 +1,4 @@
-"""Notifiers that send HTTP requests after a run.
-
-Delivery is at least once. Notifications are sent in order. One that fails with status 429 or 5xx or
-without a response is sent again, after the time in the header ``Retry-After`` or after 0.5, 1, 2,
-... seconds, until the waits would exceed `patience`.
-"""
+"""Notifiers that send HTTP requests after a run."""
 
 from __future__ import annotations
 
@@ -59,6 +54,11 @@ class HttpNotifier:
     """Posts a JSON object for each notification when it is flushed.
 
     Failures raise no exception; they are listed in `results`. `resend` sends them again.
+
+    Notifications are sent in order. One that fails with status 429 or 5xx or without a response is
+    sent again, after the time in the header ``Retry-After`` or after 0.5, 1, 2, ... seconds, until
+    the waits would exceed `patience`. A server may therefore receive it twice. After three
+    notifications in a row have failed in this way, the others are not tried.
 
     Args:
         url: An absolute http or https URL.
@@ -230,6 +230,8 @@ class WebhookNotifier(HttpNotifier):
     The notification of a group also has ``group``, and ``alerts`` with such an object for each
     alert. Arguments, repetitions and results are those of `HttpNotifier`. Redirects are not
     followed.
+
+    A value that JSON has no number for is a text: ``"+Inf"`` or ``"NaN"``.
     """
 
     def __init__(

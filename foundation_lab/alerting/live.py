@@ -79,6 +79,10 @@ def watch(
 ) -> Watch:
     """Evaluate alert rules while a simulation runs, from now on.
 
+    A group is evaluated only when samples are taken. For a group with an interval of 10 s, call
+    ``sim.observe(every=10)`` first. The changes of state are in the recording as ``alert.pending``,
+    ``alert.firing`` and ``alert.resolved``.
+
     Args:
         sim: The simulation.
         rules: The rules; their names must differ. Use one watch for all rules of a simulation: a
@@ -101,6 +105,17 @@ def watch(
         ValueError: Two rules, notifiers or handlers have the same name, or the interval of a group
             is no multiple of the seconds between two samples.
         UnknownName: A rule or route names an unknown notifier.
+
+    Examples:
+        >>> from foundation_lab import Simulation, Workload, constant_rate
+        >>> from foundation_lab.alerting import AlertRule, watch
+        >>> busy = AlertRule("Busy", "sum(rate(request_finished_total[30s])) > 1", for_="30s")
+        >>> sim = Simulation(seed=1)
+        >>> shop = Workload(sim, "shop", constant_rate(2), lambda: None)
+        >>> with watch(sim, [busy]) as alerts:
+        ...     sim.run(until=90)
+        >>> alerts.history.transitions.select("time", "state").rows()
+        [(30.0, 'pending'), (60.0, 'firing')]
     """
     to = recipients_of(recipients, notifiers, routes, inhibit, silences)
     return Watch(sim, rules, name=name, recipients=to, prometheus=prometheus)

@@ -45,6 +45,9 @@ class Notification(_Fields):
     that all alerts share, and `severity` is the highest one. It is a named tuple of the attributes
     up to `alerts`. The others are given by keyword, and comparisons ignore them.
 
+    Severities ascend from ``info`` over ``ticket``, ``warning``, unknown ones, ``error`` and
+    ``page`` to ``critical``.
+
     Attributes:
         state: ``firing`` or ``resolved``; a group is resolved if all its alerts are.
         alert_id: The alert's id, or the name of the group.

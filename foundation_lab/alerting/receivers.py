@@ -52,6 +52,10 @@ class PagerDutyNotifier(HttpNotifier):
     The deduplication key of an incident is unique to the run, so equal runs have incidents of their
     own.
 
+    It uses the Events API v2. Labels and annotations become details, and annotations that are web
+    addresses become links. The severity ``ticket`` is sent as ``warning``; ``page``, unknown and
+    missing ones as ``error``. Acknowledgements are not sent.
+
     Args:
         routing_key: The integration key of a service; best `Secret.from_env` or `Secret.from_file`.
         name: The name by which rules and routes refer to the notifier.
@@ -63,6 +67,12 @@ class PagerDutyNotifier(HttpNotifier):
 
     Raises:
         ValueError: As in `HttpNotifier`, or the key is empty.
+
+    Examples:
+        >>> from foundation_lab.alerting import Notification, PagerDutyNotifier
+        >>> note = Notification("firing", "Down#1", "Down", "", "page", "", None, 60)
+        >>> PagerDutyNotifier("KEY").body(note)["payload"]["severity"]
+        'error'
     """
 
     def __init__(
@@ -155,6 +165,9 @@ class SlackNotifier(HttpNotifier):
 
     Slack accepts about one message a second; the notifier waits as long as ``Retry-After`` says.
 
+    A message has a headline, labels, annotations, links such as ``runbook_url``, and a block for
+    each of the first ten alerts of a group.
+
     Args:
         url: The address of the incoming webhook, which is a secret; best `Secret.from_env` or
             `Secret.from_file`.
@@ -164,6 +177,12 @@ class SlackNotifier(HttpNotifier):
 
     Raises:
         ValueError: As in `HttpNotifier`.
+
+    Examples:
+        >>> from foundation_lab.alerting import Notification, SlackNotifier
+        >>> note = Notification("firing", "Down#1", "Down", "", "page", "", None, 60)
+        >>> SlackNotifier("https://chat.example/hook").body(note)["text"]
+        '*FIRING Down (page) at 60 s*'
     """
 
     def __init__(
@@ -237,6 +256,12 @@ class AlertmanagerWebhookNotifier(WebhookNotifier):
 
     The notifier's name is the ``receiver``. Dates count from the start of the simulation or,
     without one, from the beginning of 1970. The arguments are those of `WebhookNotifier`.
+
+    Examples:
+        >>> from foundation_lab.alerting import AlertmanagerWebhookNotifier, Notification
+        >>> note = Notification("firing", "Down#1", "Down", "", "page", "", None, 60)
+        >>> AlertmanagerWebhookNotifier("https://bot.example/hook").body(note)["commonLabels"]
+        {'alertname': 'Down', 'severity': 'page'}
     """
 
     def body(self, notification: Notification) -> dict[str, Any]:

@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
+from foundation_lab.alerting.arguments import set_fields
 from foundation_lab.alerting.notifiers import InMemoryNotifier
-from foundation_lab.alerting.rules import set_fields
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -20,6 +20,9 @@ if TYPE_CHECKING:
 class Recipients:
     """Notifiers, routes, inhibitions and silences; the same object serves runs and backtests.
 
+    `watch`, `backtest`, `backtest_series`, `lab.run`, `lab.aggregate` and `lab.replay` take it as
+    `recipients`.
+
     Args:
         notifiers: The notifiers. A name alone stands for a notifier that sends nothing. A backtest
             uses only their names.
@@ -30,6 +33,17 @@ class Recipients:
         start: The date and time of virtual time 0, for time intervals and for the dates in
             notifications; UTC unless it has a zone. By default the start of the simulation or
             recording, and without one the beginning of 1970.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.alerting import AlertRule, Recipients, Route, backtest
+        >>> rules = [AlertRule(name, "vector(1)") for name in ("DiskFull", "HostDown")]
+        >>> to = Recipients(notifiers=["ops"], routes=[Route(notifiers=["ops"], group_wait=30)])
+        >>> sim = Simulation(seed=1)
+        >>> sim.run(until=60)
+        >>> history = backtest(sim.recording, rules, recipients=to)
+        >>> history.deliveries.select("time", "notifier", "alerts").rows()
+        [(30.0, 'ops', 2)]
     """
 
     notifiers: Sequence[Notifier | str] = ()

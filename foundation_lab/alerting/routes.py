@@ -8,7 +8,7 @@ from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.alerting.alert import match_all, matchers
-from foundation_lab.alerting.rules import as_length, is_whole, set_fields
+from foundation_lab.alerting.arguments import as_length, is_whole, set_fields
 from foundation_lab.instants import reached
 
 if TYPE_CHECKING:
@@ -39,9 +39,20 @@ ALL_LABELS = "..."
 class EscalationStep:
     """Notifies more people if alerts fire for long without being acknowledged.
 
+    Everybody who was notified also learns of the resolution. A group escalates until all its firing
+    alerts are acknowledged; see `Watch.acknowledge`.
+
     Args:
         after: Seconds since the first notification about the firing alerts.
         notifiers: The names of the notifiers that are notified then.
+
+    Examples:
+        >>> from foundation_lab.alerting import AlertRule, EscalationStep, Route, backtest_series
+        >>> step = EscalationStep(after=300, notifiers=["lead"])
+        >>> route = Route(notifiers=["pager"], escalation=[step])
+        >>> history = backtest_series([], [AlertRule("Down", "1")], until=900, routes=[route])
+        >>> history.deliveries.select("time", "notifier").rows()
+        [(0.0, 'pager'), (300.0, 'lead')]
     """
 
     after: Seconds
@@ -67,6 +78,12 @@ class Route:
     A route *groups* if it or a parent has one of the settings `group_by`, `group_wait`,
     `group_interval` and `repeat_interval`. Its alerts are then notified together, as by
     Alertmanager. Any other route sends a notification for each alert at once.
+
+    Groups behave as in Alertmanager 0.25. An alert that is resolved before `group_wait` is over is
+    not notified, and neither is the resolution of an alert that is muted at that time. An empty
+    `group_by` also applies in an inner route, as since Alertmanager 0.31. In matchers, a missing
+    label is an empty text. Labels of a route may have templates such as ``{{ .GroupLabels.team
+    }}``.
 
     Args:
         notifiers: Names of the notifiers.
@@ -95,6 +112,14 @@ class Route:
 
     Raises:
         ValueError: An argument is invalid.
+
+    Examples:
+        >>> from foundation_lab.alerting import AlertRule, Recipients, Route, backtest_series
+        >>> pager = Route(notifiers=["pager"], matchers="alertname=Down")
+        >>> to = Recipients(routes=[Route(notifiers=["chat"], group_wait=30, routes=[pager])])
+        >>> history = backtest_series([], [AlertRule("Down", "1")], until=900, recipients=to)
+        >>> history.deliveries.select("time", "notifier").rows()
+        [(30.0, 'pager')]
     """
 
     notifiers: Sequence[str] = ()
@@ -151,10 +176,20 @@ class Inhibit:
 
     An alert that matches both sides is not muted by another such alert, nor by itself.
 
+    An alert that still fires afterwards is notified then.
+
     Args:
         source: Matchers of the alerts that mute.
         target: Matchers of the alerts that are muted.
         equal: Labels that must have the same value in both alerts; missing counts as empty.
+
+    Examples:
+        >>> from foundation_lab.alerting import AlertRule, Inhibit, backtest_series
+        >>> rules = [AlertRule(name, "vector(1)") for name in ("SwitchDown", "HostDown")]
+        >>> behind = Inhibit(source="alertname=SwitchDown", target="alertname=HostDown")
+        >>> history = backtest_series([], rules, until=60, notifiers=["pager"], inhibit=[behind])
+        >>> history.deliveries["rule"].to_list()
+        ['SwitchDown']
     """
 
     source: str | Mapping[str, str] | Sequence[str | Matcher]
@@ -175,11 +210,21 @@ class Inhibit:
 class Silence:
     """Mutes alerts for a time, such as that of a planned maintenance.
 
+    An alert that still fires afterwards is notified then.
+
     Args:
         matchers: Matchers of the alerts; at least one.
         start: Virtual seconds from which the alerts are muted.
         end: Virtual seconds from which they are no longer muted.
         comment: Why the alerts are muted.
+
+    Examples:
+        >>> from foundation_lab.alerting import AlertRule, Recipients, Silence, backtest_series
+        >>> repair = Silence(matchers="alertname=Down", start=0, end=600)
+        >>> to = Recipients(["pager"], silences=[repair])
+        >>> history = backtest_series([], [AlertRule("Down", "1")], until=900, recipients=to)
+        >>> history.deliveries.select("time", "notifier").rows()
+        [(600.0, 'pager')]
     """
 
     matchers: str | Mapping[str, str] | Sequence[str | Matcher]

@@ -12,6 +12,7 @@ import math
 from dataclasses import dataclass, field, fields
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args
 
+from foundation_lab.alerting.arguments import as_length, check_name, is_whole, set_fields
 from foundation_lab.alerting.observation import (
     COMPARISONS,
     check_fields,
@@ -20,13 +21,11 @@ from foundation_lab.alerting.observation import (
     tests_of,
 )
 from foundation_lab.errors import UnknownName
-from foundation_lab.quantities import (
+from foundation_lab.quantities import (  # noqa: TC001  (scenario files read the annotations)
     PositiveSeconds,
     Seconds,
     Whole,
     WholeOrZero,
-    as_seconds,
-    as_whole_number,
 )
 from foundation_lab.telemetry.pattern import dotted, matcher
 
@@ -154,35 +153,6 @@ def event_pattern(event: EventName) -> str:
     return dotted(event)
 
 
-def is_whole(value: object, least: int) -> bool:
-    """Return whether a value is an integer of `least` or more."""
-    number = as_whole_number(value)
-    return number is not None and number >= least
-
-
-def as_length(value: object) -> float:
-    """Return a length of time in seconds; for other values NaN, which is in no range."""
-    length = as_seconds(value)
-    return math.nan if length is None or isinstance(length, bool) else float(length)
-
-
-def set_fields(data: object, **values: Any) -> None:
-    """Set fields of a frozen dataclass while it is created."""
-    for name, value in values.items():
-        object.__setattr__(data, name, value)
-
-
-def check_name(name: object) -> None:
-    """Check that a rule's name is a text.
-
-    Raises:
-        ValueError: It is not, or it is empty.
-    """
-    if not isinstance(name, str) or not name:
-        message = f"a rule needs a name, not {name!r}"
-        raise ValueError(message)
-
-
 def names_of(rule: Rule | AlertRule, argument: str) -> tuple[str, ...]:
     """Return the names in an argument of a rule; a single text is one name.
 
@@ -217,6 +187,10 @@ class ThresholdRule(Rule):
     before that are incomplete. The window begins with the evaluation, or with `by` at the group's
     first event.
 
+    The rule is evaluated at each event, and when an event leaves the window. For many events, an
+    `AlertRule` is faster. For a value that holds until the next event, such as the depth of a
+    queue, use a gauge in an `AlertRule`.
+
     Args:
         window: The width of the window in seconds.
         threshold: The threshold, in the unit of the metric: that of `measurement`, or 1/s for
@@ -232,6 +206,16 @@ class ThresholdRule(Rule):
             `foundation_lab.analytics.percentiles`.
         min_events: The number of events in the window from which a ratio, mean, min, max or
             percentile is evaluated; with fewer, the condition does not hold.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.alerting import ThresholdRule, backtest
+        >>> sim = Simulation(seed=1)
+        >>> _ = [sim.call_at(time, lambda: sim.telemetry.emit("job.failed")) for time in (1, 2)]
+        >>> sim.run(until=60)
+        >>> rule = ThresholdRule(name="Failing", event="job.failed", window=10, threshold=1)
+        >>> backtest(sim.recording, [rule]).episodes["firing_at"].to_list()
+        [2.0]
     """
 
     window: PositiveSeconds
@@ -298,6 +282,16 @@ class PatternRule(Rule):
         resolve_where: A filter on the fields of these events.
         quiet_period: The condition also ends after more than this many seconds without a matching
             event.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.alerting import PatternRule, backtest
+        >>> sim = Simulation(seed=1)
+        >>> _ = [sim.call_at(time, lambda: sim.telemetry.emit("job.failed")) for time in (1, 2)]
+        >>> sim.run(until=60)
+        >>> rule = PatternRule(name="Failed", event="job.failed", quiet_period=30)
+        >>> backtest(sim.recording, [rule]).episodes["firing_at"].to_list()
+        [1.0]
     """
 
     count: Whole = 1

@@ -14,12 +14,19 @@ class Secret:
 
     `repr` and `str` name its origin. Notifiers accept a secret wherever they accept a text.
 
+    A secret appears in no message, result, recording or report; of a URL, only the host does.
+
     Args:
         value: The text. Line ends after it are removed.
         origin: Where the text comes from, for messages.
 
     Raises:
         ValueError: The text is empty or has several lines.
+
+    Examples:
+        >>> from foundation_lab.alerting import Secret
+        >>> "hunter2" in repr(Secret("hunter2"))
+        False
     """
 
     __slots__ = ("_value", "origin")

@@ -11,7 +11,8 @@ from dataclasses import dataclass, field
 from math import ceil
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
-from foundation_lab.alerting.rules import check_name, is_whole, names_of, set_fields
+from foundation_lab.alerting.arguments import check_name, is_whole, set_fields
+from foundation_lab.alerting.rules import names_of
 from foundation_lab.alerting.templates import Template
 from foundation_lab.telemetry.metrics.expression import Expression, Text
 from foundation_lab.telemetry.metrics.notation import (
@@ -35,6 +36,9 @@ EVERY: Final = 15.0
 class AlertRule:
     """Fires for each series of an expression that lasts for some time.
 
+    Durations are seconds, or texts such as ``90s``, ``5min`` or ``1.5h``. Windows in PromQL keep
+    the grammar of Prometheus: ``[1h30m]``, not ``[1.5h]``.
+
     Args:
         name: The rule's unique name.
         expr: The expression, such as ``errors.increase("5m").sum() > 10``, or a text in PromQL.
@@ -48,6 +52,12 @@ class AlertRule:
 
     Raises:
         ValueError: An argument is invalid, or the expression uses an unsupported part of PromQL.
+
+    Examples:
+        >>> from foundation_lab.alerting import AlertRule, selector
+        >>> rule = AlertRule("NoTraffic", selector("requests_total").rate("1m").eq(0), for_=90)
+        >>> rule.as_file()
+        {'alert': 'NoTraffic', 'expr': 'rate(requests_total[1m]) == 0', 'for': '1m30s'}
     """
 
     name: str
@@ -108,6 +118,11 @@ class RecordingRule:
 
     Raises:
         ValueError: An argument is invalid, or the expression uses an unsupported part of PromQL.
+
+    Examples:
+        >>> from foundation_lab.alerting import RecordingRule
+        >>> RecordingRule("depth:max", "max(depth)").as_file()
+        {'record': 'depth:max', 'expr': 'max(depth)'}
     """
 
     name: str
@@ -133,6 +148,8 @@ class RecordingRule:
 class RuleGroup:
     """Rules that are evaluated at the same ticks, one after the other.
 
+    A rule that is in no group is evaluated at each sample.
+
     Args:
         name: The name of the group.
         rules: The rules; each one reads what earlier ones have recorded at the same tick.
@@ -140,6 +157,11 @@ class RuleGroup:
         limit: The largest number of series or alerts of a rule; 0 for no limit. A rule that exceeds
             it has no result, and its alerts end.
         query_offset: How far before each tick the expressions are evaluated.
+
+    Examples:
+        >>> from foundation_lab.alerting import AlertRule, RuleGroup
+        >>> RuleGroup("queues", [AlertRule("Full", "depth > 100")], interval="2m").interval
+        120.0
     """
 
     name: str
@@ -217,7 +239,17 @@ def series_rules(rules: Iterable[Any], every: float | None = None) -> list[RuleG
 
 
 def rule_file(groups: Sequence[RuleGroup]) -> str:
-    """Return groups as the text of a rule file, for Prometheus and for `promtool check rules`."""
+    """Return groups as the text of a rule file, for Prometheus and for `promtool check rules`.
+
+    Examples:
+        >>> from foundation_lab.alerting import AlertRule, RuleGroup, rule_file
+        >>> print(rule_file([RuleGroup("queues", [AlertRule("Full", "depth > 100")])]), end="")
+        groups:
+          - name: "queues"
+            rules:
+              - alert: "Full"
+                expr: "depth > 100"
+    """
     lines = ["groups:"]
     for group in (each.as_file() for each in groups):
         rules = group.pop("rules")

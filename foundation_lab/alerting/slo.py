@@ -66,6 +66,10 @@ def slo(
 ) -> RuleGroup:
     """Return alert rules for a service level objective, one for each burn rate.
 
+    An alert fires if the budget burns too fast over both a long and a short window. By default, the
+    rates 14.4 (1 h and 5 min) and 6 (6 h and 30 min) are ``critical``; 3 (1 d and 2 h) and 1 (3 d
+    and 6 h) are a ``warning``.
+
     Args:
         name: The name of the objective; the rules have it as the label ``slo``.
         good: The counter of good events.
@@ -137,6 +141,15 @@ def error_budget(
 
     Raises:
         ValueError: `objective` is not between 0 and 1.
+
+    Examples:
+        >>> from foundation_lab.alerting import error_budget, selector
+        >>> from foundation_lab.telemetry.metrics import Series
+        >>> counts = [Series("ok", {}, [1, 3600], [0, 199]), Series("all", {}, [1, 3600], [0, 200])]
+        >>> good, total = selector("ok"), selector("all")
+        >>> budget = error_budget(counts, good=good, total=total, objective=0.99, until=3600)
+        >>> round(budget["left"][-1], 2)
+        0.5
     """
     import polars as pl  # noqa: PLC0415  (slow to import)
 

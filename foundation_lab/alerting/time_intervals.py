@@ -9,7 +9,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Final
 from zoneinfo import ZoneInfo
 
-from foundation_lab.alerting.rules import set_fields
+from foundation_lab.alerting.arguments import set_fields
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -41,6 +41,12 @@ class TimeInterval:
 
     Raises:
         ValueError: A range or the time zone is invalid.
+
+    Examples:
+        >>> from foundation_lab.alerting import TimeInterval
+        >>> office = TimeInterval(weekdays=["monday:friday"], times=["09:00-17:00"])
+        >>> office.contains(8 * 3600), office.contains(9 * 3600)  # on Thursday, 1970-01-01
+        (False, True)
     """
 
     times: Sequence[str] = ()

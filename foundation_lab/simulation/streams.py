@@ -60,8 +60,8 @@ class Streams:
         """Make `uuid.uuid4` and the functions of `random` depend on the seed, for libraries.
 
         The next block continues the sequences. Afterwards the functions continue as before. If the
-        program has seeded those of `random` itself, these are not changed. Exporters of telemetry that are
-        already imported draw from a stream of their own.
+        program has seeded those of `random` itself, these are not changed. Exporters of telemetry
+        that are already imported draw from a stream of their own.
         """
         with _OS_OF_UUID.seeded(self("uuid4")), self._shared_random():
             modules = [vars(sys.modules[name]) for name in _TELEMETRY if name in sys.modules]

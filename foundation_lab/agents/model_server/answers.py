@@ -51,6 +51,11 @@ class ModelAnswer(msgspec.Struct, frozen=True):
         delay: Additional seconds before the first token.
         disconnect: Whether the connection is closed half-way through the answer.
         stop_sequence: The stop sequence that ended the text; set by the server.
+
+    Examples:
+        >>> from foundation_lab.agents import ModelAnswer, ToolCall
+        >>> ModelAnswer(tool_calls=[ToolCall("pay", {"amount": 5})]).reason
+        'tool_calls'
     """
 
     content: str | None = None
@@ -105,6 +110,11 @@ class ModelError(msgspec.Struct, frozen=True):
         code: The code for programs, likewise.
         retry_after: Seconds after which the caller may try again, or an HTTP date.
         param: The parameter of the request that is wrong.
+
+    Examples:
+        >>> from foundation_lab.agents import ModelError
+        >>> ModelError(429, retry_after=5).code
+        'rate_limit_exceeded'
     """
 
     status: int = 500

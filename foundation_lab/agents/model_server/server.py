@@ -42,13 +42,20 @@ CLIENTS: Final = {"openai": "OpenAI", "anthropic": "Anthropic"}
 class ModelServer:
     """A language model on the in-memory network, for unmodified clients and frameworks.
 
-    ```python
-    model = ModelServer(sim, lambda messages: f"I read: {messages[-1]['content']}")
-    client = model.client()  # or openai.AsyncOpenAI(base_url=model.base_url, api_key="any")
-    ```
-
     A request is refused if it is invalid or a quota is used up. Otherwise its answer takes the time
     until the first token, and `token_time` for each token. One token is 4 characters.
+
+    The paths under ``/v1`` are ``chat/completions``, ``responses``, ``conversations``, ``messages``
+    (Anthropic), ``embeddings`` and ``models``; Azure's paths work, too. They have streaming,
+    function tools, limits of tokens, stop sequences and stored responses. With ``n``, the script
+    answers once for each choice. Embeddings are close if their texts share words; the script is not
+    asked. Options that steer the content, such as ``temperature``, ``tool_choice`` and
+    ``response_format``, have no effect. There are no ``logprobs``, built-in tools, WebSockets or
+    background responses.
+
+    Quotas are token buckets, full at the start; beyond them, the answer is an error 429 with
+    ``retry-after``. Errors below 500 come at once, the others instead of the first token. A call
+    that gets an HTTP error costs nothing. A script that fails ends the run.
 
     Args:
         sim: The simulation.
@@ -78,6 +85,16 @@ class ModelServer:
     Raises:
         ValueError: An argument is out of range, or the simulation has a model of this name.
         TypeError: `answers` is neither a function nor a collection of answers.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.agents import ModelError, ModelServer
+        >>> sim = Simulation(seed=1)
+        >>> model = ModelServer(sim, [ModelError(429, retry_after=30), "Hello"])
+        >>> sim.run_async(model.client().responses.create(model="small", input="Hi")).output_text
+        'Hello'
+        >>> sim.recording.frame("model.call").select("attempt", "outcome").rows()
+        [(1, 'rejected'), (2, 'ok')]
     """
 
     Call = events.model.Call

@@ -45,6 +45,19 @@ class Auction:
         price: Whether the buyer pays the ``first`` or the ``second`` highest bid.
         reserve: The lowest price.
         deadline: Seconds for which the seller accepts bids.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.agents import AgentRegistry, Network
+        >>> from foundation_lab.agents.protocols import Auction, Sold
+        >>> sim = Simulation(seed=1)
+        >>> registry = AgentRegistry(sim, network=Network(sim, latency=0.01))
+        >>> auction = Auction(lambda agent, item: {"a": 5, "b": 9}[agent.name], price="second")
+        >>> seller, *_ = [registry.register(name, behaviour=auction.handle) for name in "sab"]
+        >>> auction.offer(seller, "vase")
+        >>> sim.run()
+        >>> sim.recording.frame(Sold).select("buyer", "price").rows()
+        [('b', 5.0)]
     """
 
     @converts_arguments

@@ -44,6 +44,20 @@ class Gossip:
         fanout: The number of neighbours that an agent sends to in a round.
         rounds: The number of rounds in which it does so.
         interval: Seconds until its first round, and between rounds.
+
+    Examples:
+        >>> from foundation_lab import Simulation
+        >>> from foundation_lab.agents import AgentRegistry, Network
+        >>> from foundation_lab.agents.protocols import Gossip, Informed
+        >>> sim = Simulation(seed=1)
+        >>> registry = AgentRegistry(sim, network=Network(sim, latency=0.01))
+        >>> registry.network.rewire({"a": ["b"], "b": ["c"]})
+        >>> gossip = Gossip(fanout=1, rounds=1)
+        >>> first, *_ = [registry.register(name, behaviour=gossip.handle) for name in "abc"]
+        >>> gossip.tell(first, "rain")
+        >>> sim.run()
+        >>> sim.recording.frame(Informed)["agent_id"].to_list()
+        ['a', 'b', 'c']
     """
 
     @converts_arguments

@@ -95,6 +95,9 @@ COLUMNS: Final = ("time", "value", "le", "quantile")
 class Metric(Operand):
     """Base class of all metrics.
 
+    Samples lie at the multiples of ``every`` seconds, and include the events at exactly that time.
+    A series begins with its first event; a metric without labels begins at time 0.
+
     Args:
         name: The name in queries and rules: letters, digits and underscores.
         event: The event's class or name.

@@ -74,9 +74,22 @@ class TelemetryService:
     Samples are taken at the end of each instant ``k * every``, from the events since the last one.
     They change neither the run nor its recording.
 
+    They equal those of the recording, also if the simulation writes events to disk or keeps
+    aggregates only.
+
     Args:
         sim: The simulation.
         samples: The samples.
+
+    Examples:
+        >>> from foundation_lab import Counter, Simulation, Workload, constant_rate
+        >>> requests = Counter("requests_total", "request.finished", by=["outcome"])
+        >>> sim = Simulation(seed=1)
+        >>> shop = Workload(sim, "shop", constant_rate(2), lambda: None)
+        >>> service = sim.observe(requests, every=10)
+        >>> sim.run(until=25)
+        >>> service.series(requests(outcome="ok"), start=10).select("time", "value").rows()
+        [(10.0, 20.0), (20.0, 40.0)]
     """
 
     def __init__(self, sim: Simulation, samples: LiveSamples) -> None:

@@ -3,9 +3,12 @@
 import asyncio
 import sys
 from collections import Counter
+from contextvars import ContextVar
+from types import SimpleNamespace
 
 import openai
 import pytest
+from opentelemetry.sdk.trace import TracerProvider
 
 from foundation_lab import Simulation, testing
 from foundation_lab.agents import ModelAnswer, ModelError, ModelServer
@@ -142,3 +145,29 @@ def test_client_of_an_unknown_or_missing_package_is_refused(sim, monkeypatch):
     monkeypatch.setitem(sys.modules, "anthropic", None)
     with pytest.raises(ModuleNotFoundError, match="pip install anthropic"):
         model.client("anthropic")
+
+
+def test_spans_of_a_framework_do_not_change_the_jitter_of_retries():
+    def end_of_retries(spans):
+        sim = Simulation(seed=1)
+
+        async def work():
+            for _ in range(spans):
+                TracerProvider(shutdown_on_exit=False).get_tracer("t").start_span("first run")
+            await ask(client_of(sim, [ModelError(), "Yes"], retries=1))
+
+        sim.run_async(work())
+        return sim.now
+
+    assert end_of_retries(0) == end_of_retries(1)
+
+
+@in_simulation
+async def test_caller_of_crewai_is_the_role_of_the_running_task(sim):
+    """CrewAI needs an older openai than the tests, so its two context variables are imitated."""
+    tasks = [SimpleNamespace(id=n, agent=SimpleNamespace(role=f"role {n}\n")) for n in (1, 2)]
+    state = SimpleNamespace(root=["an agent", SimpleNamespace(tasks=tasks)])
+    ContextVar("crewai_runtime_state").set(state)
+    ContextVar("current_task_id").set("2")
+    await ask(client_of(sim))
+    assert calls(sim, "caller") == [("role 2",)]

@@ -80,8 +80,13 @@ async def test_response_can_be_incomplete_and_not_stored(sim):
     assert (cut.output_text, cut.incomplete_details.reason) == ("Good", "max_output_tokens")
     with pytest.raises(openai.BadRequestError, match="Previous response with id"):
         await client.responses.create(model="m", input="Hi", previous_response_id=cut.id)
-    with pytest.raises(openai.BadRequestError, match="not both"):
+    with pytest.raises(openai.BadRequestError, match="Mutually exclusive parameters"):
         await client.responses.create(previous_response_id=cut.id, conversation="c")
+    with pytest.raises(openai.NotFoundError, match="Items are not persisted"):
+        await client.responses.create(model="m", input=[{"id": cut.output[0].id}])
+    key = (await client.conversations.create()).id
+    await client.responses.create(model="m", input="Hi", conversation=key, store=False)
+    assert (await client.conversations.items.list(key)).data == []
 
 
 @in_simulation
@@ -189,7 +194,12 @@ ROBOT = {"role": "robot", "content": "Hi"}
         ([CALLED], "have response messages: c1", "messages", None),
         ([*HI, ANSWERED], "to a preceeding message", "messages.[1].role", None),
         ([CALLED, history("c2")[-1]], "'c2' not found", "messages.[1].tool_call_id", None),
-        ([CALLED, ANSWERED, ANSWERED], "Duplicate value", "messages.[2].tool_call_id", None),
+        (
+            [CALLED, ANSWERED, ANSWERED],
+            r"in messages.1. and messages.2",
+            "messages.[2].tool_call_id",
+            None,
+        ),
         ([ROBOT], "Invalid value: 'robot'", "messages[0].role", "invalid_value"),
         ([{}], "Missing required", "messages[0].role", "missing_required_parameter"),
         ([CALL, *HI], "No tool output found for function call c1.", "input", None),

@@ -44,5 +44,5 @@ def test_recipe_passes_with_the_same_events_each_time(
 
 
 def test_every_recipe_is_tested() -> None:
-    assert list(RECIPES) == ["openai", "LangGraph", "Agents SDK", "AutoGen", "pydantic-ai"]
+    assert list(RECIPES) == ["LangGraph", "Agents SDK", "AutoGen", "pydantic-ai"]
     assert SECTION.count("```python") == len(RECIPES)

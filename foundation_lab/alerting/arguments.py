@@ -1,0 +1,37 @@
+"""Checks and conversions of the arguments of rules and routes."""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+from foundation_lab.quantities import as_seconds, as_whole_number
+
+
+def is_whole(value: object, least: int) -> bool:
+    """Return whether a value is an integer of `least` or more."""
+    number = as_whole_number(value)
+    return number is not None and number >= least
+
+
+def as_length(value: object) -> float:
+    """Return a length of time in seconds; for other values NaN, which is in no range."""
+    length = as_seconds(value)
+    return math.nan if length is None or isinstance(length, bool) else float(length)
+
+
+def set_fields(data: object, **values: Any) -> None:
+    """Set fields of a frozen dataclass while it is created."""
+    for name, value in values.items():
+        object.__setattr__(data, name, value)
+
+
+def check_name(name: object) -> None:
+    """Check that a rule's name is a text.
+
+    Raises:
+        ValueError: It is not, or it is empty.
+    """
+    if not isinstance(name, str) or not name:
+        message = f"a rule needs a name, not {name!r}"
+        raise ValueError(message)
