@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from contextlib import suppress
-from math import inf, nextafter
+from math import ceil, inf, nextafter
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.alerting.evaluator import Pager
@@ -229,9 +229,9 @@ def _changes(
     evaluator = SeriesEvaluator(
         groups, source, every=every, start=start, prometheus=prometheus, epoch=epoch
     )
-    found = evaluator.evaluate(-1.0 if samples.last is None else samples.last * every)
-    if samples.last is not None:
-        found += evaluator.finish(recording.facts.until)
+    until = recording.facts.until
+    last = ceil(round(until / every, 9)) - 1 if samples.last is None else samples.last  # no events
+    found = evaluator.evaluate(last * every) + evaluator.finish(until)
     return deque(found), evaluator.notes()
 
 

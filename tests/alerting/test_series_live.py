@@ -4,6 +4,7 @@ from random import Random
 
 import pytest
 
+from foundation_lab import Simulation
 from foundation_lab.alerting import PatternRule, backtest, watch
 from foundation_lab.alerting.notifiers import InMemoryNotifier
 from foundation_lab.alerting.series_rules import AlertRule, RecordingRule, RuleGroup
@@ -80,3 +81,10 @@ def test_group_between_the_samples_needs_shorter_ticks() -> None:
     assert alerts.history.transitions.equals(later.transitions)
     assert {time % 10 for time in later.transitions["time"]} == {0}
     assert later.transitions.height
+
+
+def test_backtest_of_a_run_without_events_finds_what_is_absent() -> None:
+    sim = Simulation(seed=1)
+    sim.run(until=60)
+    rule = AlertRule("Silent", "absent(request_finished_total)", for_=30)
+    assert backtest(sim.recording, [rule]).episodes["firing_at"].to_list() == [30]

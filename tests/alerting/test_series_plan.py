@@ -30,7 +30,9 @@ FORMS = (
 )
 
 
-@pytest.mark.parametrize("seed", range(25))
+@pytest.mark.parametrize(
+    "seed", [pytest.param(n, marks=[pytest.mark.slow] * (n > 7)) for n in range(25)]
+)
 def test_rules_that_read_each_other_give_the_same_alerts_at_once_as_tick_by_tick(seed: int) -> None:
     rng, groups = Random(seed), []
     for number in range(8):

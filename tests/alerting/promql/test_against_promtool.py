@@ -79,6 +79,7 @@ def history(name: str, begin: int) -> tuple[str, list[float]]:
     return query, [float(begin * STEP + span)]
 
 
+@pytest.mark.slow
 @needs_promtool
 def test_states_of_random_rules_equal_those_of_prometheus(tmp_path: Path) -> None:
     series = [drawn_series(Random(seed), TICKS) for seed in range(3)]
