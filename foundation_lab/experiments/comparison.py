@@ -71,7 +71,8 @@ def comparison(results: Results, names: Sequence[str], client: str | None) -> Vi
     keys = ""
     if windows is not None:
         grid += f"<span></span>{windows.axis(3)}"
-        entries = [("var(--ok)", f"0 to {most:,.4g} per second; paler: only with some seeds")]
+        paler = "; paler: only with some seeds" if max(map(len, courses)) > 1 else ""
+        entries = [("var(--ok)", f"0 to {most:,.4g} per second{paler}")]
         has_faults = any(run.faults for each in results.runs for run in each.finished)
         keys = legend(entries + [("var(--band)", "fault on")] * has_faults)
     sentences = "".join(_sentence(each, results.labels) for each in columns if results.runs[1:])
@@ -171,7 +172,10 @@ def _changes(old: Row, new: Row) -> Iterator[str]:
         if isinstance(value, dict) and isinstance(old.get(key), dict):
             yield from _changes(old[key], value)
         elif value != old.get(key):
-            yield key if isinstance(value, dict | list) else f"{key}={json.dumps(value)}"
+            if isinstance(value, dict) and "kind" in value:
+                yield f"{key}={value['kind']}"
+            else:
+                yield key if isinstance(value, dict | list) else f"{key}={json.dumps(value)}"
 
 
 def _panel(runs: Runs, courses: list[Numbers], shares: Numbers, windows: Windows) -> str:

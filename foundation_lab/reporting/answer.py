@@ -147,7 +147,11 @@ def _slowest(evidence: Evidence) -> list[tuple[str, str]]:
     """Describe the slowest request and, if that lies outside the change, one within it."""
     found, named = evidence.found, {"Slowest request": evidence.examples[0]}
     if found.start is not None:
-        inside = [x for x in evidence.examples if found.start <= x.request["time"] <= found.end]
+        inside = [
+            each
+            for each in evidence.examples
+            if found.start <= each.request["time"] and each.request["start"] <= found.end
+        ]
         if inside and inside[0] is not evidence.examples[0]:
             named["A slow one in the period"] = inside[0]
     lines = []

@@ -112,9 +112,12 @@ def heat_map(cells: pl.DataFrame, groups: Sequence[str]) -> go.Figure:
         highs = part["high"].unique().sort()
         counts = table.drop("low").to_numpy().astype(np.float64)
         counts[counts == 0] = np.nan
+        edges = part["time"].unique(maintain_order=True)  # the starts of the windows
+        if len(edges) > 1:
+            edges = pl.concat([edges, edges.tail(1) + edges.diff().tail(1)])
         sheet.add(
             go.Heatmap(
-                x=sheet.at(part["time"].unique(maintain_order=True)),
+                x=sheet.at(edges),
                 y=np.append(table["low"].to_numpy(), highs.tail(1).to_numpy()),
                 z=counts,
                 colorscale="Blues",

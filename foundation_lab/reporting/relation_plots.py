@@ -18,6 +18,7 @@ from foundation_lab.reporting.units import (
     share_text,
     unit_of,
 )
+from foundation_lab.reporting.views.layout import layers
 from foundation_lab.reporting.waterfall import call_name
 
 if TYPE_CHECKING:
@@ -230,16 +231,11 @@ def _between_services(pairs: pl.DataFrame) -> pl.DataFrame:
 
 
 def _levels(pairs: pl.DataFrame) -> dict[str, int]:
-    """Return each service with the largest number of calls between it and the client."""
-    edges = pairs.select("caller", "service").rows()
-    names = dict.fromkeys(name for edge in edges for name in edge if name is not None)
-    levels = dict.fromkeys(names, 0)
-    for _ in names:  # as many rounds as the longest chain is long; a cycle ends them
-        for caller, service in edges:
-            if caller is not None and caller != service:
-                levels[service] = min(max(levels[service], levels[caller] + 1), len(names))
-    kept = {level: place for place, level in enumerate(sorted(set(levels.values())))}
-    return {name: kept[level] for name, level in levels.items()}
+    """Return the column of each service, as in the playback."""
+    edges = pairs.select("caller", "service")
+    names = pl.concat(edges.get_columns()).drop_nulls().unique(maintain_order=True).to_list()
+    arrows = [(names.index(a), names.index(b)) for a, b in edges.drop_nulls().iter_rows()]
+    return {names[n]: level for n, level in layers(range(len(names)), arrows).items()}
 
 
 def _add_arrow(

@@ -10,6 +10,7 @@ import polars as pl
 from foundation_lab.reporting.distribution_plots import named_parts
 from foundation_lab.reporting.palette import BLACK, BLUE, GREY, ORANGE, RED, SERIES_COLOURS
 from foundation_lab.reporting.sheet import MOST_LINES, Sheet
+from foundation_lab.reporting.units import count_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -107,7 +108,7 @@ def change_points(
         sheet.figure.add_vrect(
             x0=low, x1=high, fillcolor=RED, opacity=0.25, layer="below", line={"width": 1}
         )
-    sheet.notes.append(f"{len(found)} changes; red: 95 % intervals of their times")
+    sheet.notes.append(f"{count_text(len(found), 'change')}; red: 95 % intervals of their times")
     return sheet.finish()
 
 

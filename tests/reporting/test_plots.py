@@ -62,6 +62,13 @@ def test_result_of_calls_has_a_figure(calls, title):
     assert f">{title}</text>" in figure.svg()
 
 
+def test_cells_of_a_heat_map_begin_at_the_start_of_their_window():
+    calls = pl.DataFrame({"time": [1.0, 11.0], "duration": [1.0, 2.0]})
+    assert list(charts.plot(analytics.heat_map(calls, window=10, bins=2)).data[0].x) == [0, 10, 20]
+    dated = analytics.heat_map(LOAD, "cpu", window="1h", time="timestamp")
+    assert len(charts.plot(dated).data[0].x) == 6
+
+
 def test_results_of_a_series_are_drawn_on_it():
     options = {"time": "timestamp"}
     changes = analytics.change_points(LOAD, "cpu", **options)

@@ -121,6 +121,7 @@ def test_larger_pool_does_not_prevent_the_nested_checkout_deadlock() -> None:
 # -- pool exhaustion: from 200 s to 260 s each request holds its connection four times as long ----
 
 
+@pytest.mark.slow
 def test_pool_throughput_depends_on_its_size_and_not_on_the_checkout_timeout() -> None:
     for variant in (None, "shorter_wait", "longer_wait", "bulkhead_in_front"):
         slow = run("pool_exhaustion", variant)
@@ -138,6 +139,7 @@ def test_pool_throughput_depends_on_its_size_and_not_on_the_checkout_timeout() -
         ("bulkhead_in_front", "BulkheadFull", 0),
     ],
 )
+@pytest.mark.slow
 def test_requests_without_a_connection_fail_after_the_maximum_wait(
     variant: str | None, error: str, seconds: float
 ) -> None:
@@ -158,6 +160,7 @@ def test_expired_hot_key_causes_a_stampede_without_single_flight() -> None:
     assert latency(single, 0.9, "search") < 2
 
 
+@pytest.mark.slow
 def test_hedging_cuts_p99_latency_by_30_percent_for_5_percent_more_requests() -> None:
     plain, hedged = run("hedging_at_the_tail"), run("hedging_at_the_tail", "hedged")
     at_once = run("hedging_at_the_tail", "at_once")
@@ -208,6 +211,7 @@ def test_load_aware_algorithms_avoid_the_slow_host(
 # -- metastable failure: a run of 300 s; the database serves nothing from 30 s to 40 s -------------
 
 
+@pytest.mark.slow
 def test_metastable_failure_persists_after_its_trigger() -> None:
     failure = run("metastable_failure")
     assert success(failure, 0, 30) > 0.999
@@ -220,17 +224,19 @@ def test_metastable_failure_persists_after_its_trigger() -> None:
 @pytest.mark.parametrize(
     ("cure", "seconds"),
     [
-        ("no_retries", 150),  # a backlog of 560 requests shrinks by 4 per second
-        ("budget_of_successes", 160),
-        ("newest_first", 25),
+        pytest.param("no_retries", 150, marks=pytest.mark.slow),
+        pytest.param("budget_of_successes", 160, marks=pytest.mark.slow),
+        pytest.param("newest_first", 25, marks=pytest.mark.slow),
         ("short_line", 5),
         ("drop_the_expired", 20),
     ],
 )
 def test_metastable_failure_ends_within_the_expected_time(cure: str, seconds: float) -> None:
+    # Without retries, a backlog of 560 requests shrinks by 4 per second.
     assert success(run("metastable_failure", cure), 40 + seconds, 300) > 0.985
 
 
+@pytest.mark.slow
 def test_dropping_expired_requests_does_not_help_with_too_long_deadlines() -> None:
     late = lab.run(
         FOLDER / "metastable_failure.yaml",
@@ -240,6 +246,7 @@ def test_dropping_expired_requests_does_not_help_with_too_long_deadlines() -> No
     assert success(late, 60, 300) < 0.25
 
 
+@pytest.mark.slow
 def test_ratio_retry_budget_does_not_end_the_metastable_failure() -> None:
     assert success(run("metastable_failure", "budget_of_a_ratio"), 200, 300) < 0.01
 

@@ -10,6 +10,7 @@ import numpy as np
 from plotly.colors import sample_colorscale
 
 from foundation_lab.reporting.palette import BLACK
+from foundation_lab.reporting.units import number_text
 from foundation_lab.reporting.views.drawing import DASHES, safe
 
 if TYPE_CHECKING:
@@ -98,7 +99,7 @@ class Marks:
             levels = zip(
                 self._shades()[:: _SHADES // 2], np.linspace(*self._limits(), 3), strict=True
             )
-            return [(swatch(shade), f"{level:.3g}") for shade, level in levels]
+            return [(swatch(shade), number_text(level)) for shade, level in levels]
         if trace["type"] == "bar" or trace.get("fill"):
             shape = swatch(trace.get("fillcolor", self.colour))
         elif "lines" in trace.get("mode", "lines"):
@@ -156,7 +157,7 @@ class Marks:
             path = "".join(box(xs[n : n + 2], ys[m : m + 2]) for m, n in cells)
             yield f'<path d="{path}" fill="{shade}"/>'
         for (m, n), each in np.ndenumerate(self.trace["text"]) if "text" in self.trace else ():
-            yield text(each, xs[n : n + 2].mean(), ys[m : m + 2].mean())
+            yield text(each, xs[n : n + 2].mean(), ys[m : m + 2].mean(), bgcolor="#fffc")
 
     def _limits(self) -> tuple[float, float]:
         values = np.array(self.trace["z"], dtype=float)

@@ -122,7 +122,8 @@
       span = Math.max(width, 4 * share);
       from = clamp(middle - span / 2, 1 - span);
       view.style = `--left:${(-100 * from) / span}%;--width:${100 / span}%`;
-      const step = Math.ceil(span / share / 5), isTick = (n) => n % step === 0 && Math.abs(place(n) - 0.5) <= 0.5;
+      const step = [1, 2, 5, 10, 20, 30, 60].find((each) => 6 * each * share > span);
+      const isTick = (n) => n % step === 0 && Math.abs(place(n) - 0.5) <= 0.5;
       const ticks = clock.map((text, n) => (isTick(n) ? `<span style="left:${100 * place(n)}%">${text}</span>` : ""));
       axis.innerHTML = (out.hidden = span === 1) ? whole : ticks.join("");
       tip.remove();
