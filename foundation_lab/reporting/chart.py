@@ -15,6 +15,8 @@ if TYPE_CHECKING:
 
     import plotly.graph_objects as go
 
+    from foundation_lab.reporting.figure import Figure
+
 Arguments = ParamSpec("Arguments")
 
 
@@ -31,14 +33,15 @@ class Chart(NamedTuple):
     layout: dict[str, Any]
     panels: int = 0
 
-    def figure(self) -> go.Figure:
+    def figure(self) -> Figure:
         """Return the plotly figure, whose panels can be selected with ``row``."""
         from foundation_lab.reporting.figure import Figure  # noqa: PLC0415  (plotly is heavy)
 
         figure = Figure()
         if self.panels:
             figure.set_subplots(rows=self.panels, cols=1)
-        return figure.add_traces(self.traces).update_layout(self.layout)
+        figure.add_traces(self.traces).update_layout(self.layout)
+        return figure
 
 
 def as_figure(draw: Callable[Arguments, Chart]) -> Callable[Arguments, go.Figure]:

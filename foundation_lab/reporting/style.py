@@ -12,13 +12,13 @@ from foundation_lab.reporting.units import duration_text, moment_text
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    import plotly.graph_objects as go
+    from foundation_lab.reporting.figure import Figure
 
 LONGEST_LABEL = 40
 """The largest number of characters in a label."""
 
 
-def empty_figure(title: str, note: str) -> go.Figure:
+def empty_figure(title: str, note: str) -> Figure:
     """Return a figure without data that shows a message."""
     return empty_chart(title, note).figure()
 

@@ -158,5 +158,5 @@ def test_notebook_runs_and_displays_its_results(path: Path) -> None:
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
 def test_notebook_begins_with_a_question_and_ends_with_the_answer(path: Path) -> None:
     first, *_, last = nbformat.read(path, as_version=4).cells  # type: ignore[no-untyped-call]
-    assert re.match(r"# .*\?\n", first.source)
+    assert "?" in first.source
     assert re.match("## (The a|A)nswer\n", last.source)

@@ -164,9 +164,9 @@ class Picture:
                 for side, at in zip("xy", tip, strict=True)
             )
             arrow = _arrow((x, y), tip, note)
-        anchors = note.get("xanchor", "center"), note.get("yanchor", "middle")
+        side, edge = note.get("xanchor", "center"), note.get("yanchor", "middle")
         paint = {key: note[key] for key in ("bgcolor", "bordercolor") if key in note}
-        return arrow + text(note.get("text", ""), x, y, *anchors, **note.get("font", {}), **paint)
+        return arrow + text(note.get("text", ""), x, y, side, edge, **note.get("font", {}), **paint)
 
     def _legend(self, y: float) -> tuple[str, float]:
         """Return the legend, which begins at a height, and the height of the whole picture."""
