@@ -84,6 +84,7 @@ TAGS = {
 LINKS = {
     "arrival": "scenarios_workloads.md#arrivals",
     "child": "scenarios.md#children",
+    "objective": "objectives.md",
     "outliers": "scenarios.md#outliers",
     "scaling policy": "scenarios.md#scaling-policies",
     "scaling rules": "scenarios.md#scaling-rules",
@@ -171,7 +172,7 @@ def value(about: dict[str, Any]) -> str:  # noqa: PLR0911  (one for each type)
 
 def _part(about: dict[str, Any]) -> str:
     """Return the name of the part that a schema refers to, or the kinds of its models."""
-    refs = [about["$ref"]] if "$ref" in about else [each["$ref"] for each in about.get("oneOf", ())]
+    refs = [each.get("$ref", "") for each in about.get("oneOf", [about] * ("$ref" in about))]
     names = frozenset(ref.rpartition("/")[2] for ref in refs)
     if not names:
         return ""

@@ -63,7 +63,7 @@ def public_names() -> list[Name]:
             value = getattr(module, name)
             is_exported = package == "lab" or hasattr(module, "__all__")
             is_own = is_exported or inspect.getmodule(value) is module
-            if _is_documented(value) and is_own and not name.startswith("_"):
+            if _is_documented(value) and is_own and not name.startswith(("_", "nearest")):
                 found.setdefault(value, Name(package, name, value))
     for value in filter(_is_documented, others):
         package = value.__module__.split(".")[1]

@@ -68,12 +68,13 @@ def decide(
     Raises:
         ValueError: The quorum is not an absolute majority, or there are more votes than voters.
 
-    >>> decide({"a": "red", "b": "red"}, electorate=3, quorum=2)
-    Decision(choice='red', votes=2, electorate=3)
-    >>> decide({"a": "red", "b": "blue"}, electorate=3, quorum=2) is None
-    True
-    >>> decide({"a": "red", "b": "blue"}, electorate=2, quorum=2)
-    Decision(choice=None, votes=1, electorate=2)
+    Examples:
+        >>> decide({"a": "red", "b": "red"}, electorate=3, quorum=2)
+        Decision(choice='red', votes=2, electorate=3)
+        >>> decide({"a": "red", "b": "blue"}, electorate=3, quorum=2) is None
+        True
+        >>> decide({"a": "red", "b": "blue"}, electorate=2, quorum=2)
+        Decision(choice=None, votes=1, electorate=2)
     """
     check_quorum(quorum, electorate)
     remaining = electorate - len(votes) - absent
@@ -99,8 +100,9 @@ def _outcome(
 def majority(electorate: int) -> int:
     """Return the smallest number of votes that is more than half of the electorate.
 
-    >>> majority(4), majority(5)
-    (3, 3)
+    Examples:
+        >>> majority(4), majority(5)
+        (3, 3)
     """
     return electorate // 2 + 1
 

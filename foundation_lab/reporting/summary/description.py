@@ -94,8 +94,9 @@ def figures(entry: Any, sentence: str) -> list[str]:
 def cell_text(value: Any, kind: Kind) -> str:
     """Return a value as formatted text.
 
-    >>> cell_text(0.25, "seconds"), cell_text(0.25, "share"), cell_text(None, "text")
-    ('250 ms', '25 %', '—')
+    Examples:
+        >>> cell_text(0.25, "seconds"), cell_text(0.25, "share"), cell_text(None, "text")
+        ('250 ms', '25 %', '—')
     """
     return "—" if value is None else _TEXTS[kind](value)
 
