@@ -26,6 +26,7 @@ NO_MODEL = {
     "Impairment",  # base class
     "Loss",  # base class
     "QueueState",  # base class
+    "QueueingResponder",  # base class
     "RequestFault",  # base class
     "Responder",  # base class
     "Server",  # its own tests compare random graphs in several units

@@ -6,7 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from foundation_lab.distributions.distribution import as_distribution
-from foundation_lab.errors import BackendError, ConnectionReset, LoadShed, QueueFull, ServiceDown
+from foundation_lab.errors import BackendError, ConnectionReset, LoadShed, ServiceDown
 from foundation_lab.faults import EVERY, Impairments
 from foundation_lab.quantities import (
     Duration,
@@ -16,12 +16,11 @@ from foundation_lab.quantities import (
     WholeOrZero,
     converts_arguments,
 )
+from foundation_lab.services.backend.responder import QueueingResponder
 from foundation_lab.services.backend.warm_up import Warming, WarmUp
 from foundation_lab.services.lease import evict
-from foundation_lab.services.service import Health, Service
 from foundation_lab.services.timeout import AbandonedWork
 from foundation_lab.simulation.arguments import one_of, renamed, share, whole, whole_or_none
-from foundation_lab.simulation.component import Held
 from foundation_lab.simulation.invocation import error_name
 from foundation_lab.simulation.process import Process
 from foundation_lab.simulation.queue_disciplines import ticket_for
@@ -29,61 +28,15 @@ from foundation_lab.simulation.slots import Slots, Waiter
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
+    from collections.abc import Collection, Generator
 
-    from foundation_lab.errors import ServiceError
     from foundation_lab.faults import Fault
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.queue_disciplines import QueueDiscipline
 
 
-class Responder(Service):
-    """Base class of services that answer requests: their slots and their availability."""
-
-    impairments: Impairments
-    _slots: Slots
-
-    @property
-    def concurrency(self) -> int:
-        """Maximum number of requests served, or of computations run, at the same time."""
-        return self._slots.capacity
-
-    @property
-    def serving(self) -> int:
-        """Number of slots in use."""
-        return self._slots.used
-
-    @property
-    def waiting(self) -> int:
-        """Number of requests that wait for a slot."""
-        return self._slots.waiting
-
-    @property
-    def available(self) -> bool:
-        """Whether the service accepts requests: it is up and not in an outage."""
-        return self.up and not self.impairments.down
-
-    @property
-    def status(self) -> str:
-        """``up``, ``impaired`` or ``down``."""
-        if not self.available:
-            return "down"
-        return "impaired" if self.impairments else "up"
-
-    def health(self) -> Health:
-        """Return unhealthy if down, degraded if a fault is active or requests are queued."""
-        if not self.available:
-            return Health.UNHEALTHY
-        busy = self._slots.free <= 0 and self.waiting > 0
-        return Health.DEGRADED if self.impairments or busy else Health.HEALTHY
-
-    def metrics(self) -> dict[str, float]:
-        """Return the metrics of a health check."""
-        return {"serving": self.serving, "waiting": self.waiting}
-
-
 @renamed(line="discipline")
-class Backend(Responder):
+class Backend(QueueingResponder):
     """Serves up to `concurrency` requests at a time and queues the others.
 
     - A request that finds a free slot and an empty queue is served at once. Only a discipline with
@@ -155,7 +108,7 @@ class Backend(Responder):
             sim,
             whole("concurrency", concurrency),
             f"a slot of backend {name!r}",
-            holders=lambda: self._serving,
+            holders=self._holders,
             discipline=discipline,
         )
         self._capacity = concurrency
@@ -228,22 +181,6 @@ class Backend(Responder):
             message = f"backend {self.name!r} answered with an error"
             raise BackendError(message)
 
-    @property
-    def ghosts(self) -> int:
-        """Number of abandoned requests that are still in the backend."""
-        return len(self._abandoned_work)
-
-    def held(self) -> list[Held]:
-        """Return the slots in use, each with the process that holds it."""
-        return [Held(self._slots.description, process) for process in self._serving]
-
-    def violations(self) -> list[str]:
-        """Return a message for each invariant that does not hold."""
-        broken = self._slots.violations()
-        if self.serving < len(self._serving):
-            broken.append(f"{len(self._serving)} requests run in {self.serving} slots")
-        return broken + self._abandoned_work.violations()
-
     def requests(self) -> list[Process]:
         """Return the processes whose requests are in service, then those in the queue."""
         return [*self._serving, *self._slots.waiters()]
@@ -254,10 +191,6 @@ class Backend(Responder):
         self.impairments.hold(self._serving)
         if self.impairments.down:
             self._drop_work("is in an outage")
-
-    def on_exit(self, reason: str) -> None:
-        """Fail all requests in service and in the queue with `ServiceDown`."""
-        self._drop_work(f"went down ({reason})")
 
     def on_restart(self) -> None:
         """Start the warm-up again."""
@@ -283,16 +216,7 @@ class Backend(Responder):
         return self._abandoned_work.wait_for(lambda: work, f"{self.name}.request")
 
     def _admit(self) -> None:
-        refusal: ServiceError | None = None
-        if not self.available:
-            refusal = ServiceDown(f"backend {self.name!r} is down")
-        elif (
-            self.queue_limit is not None
-            and self._slots.free <= 0
-            and self.waiting >= self.queue_limit
-        ):
-            refusal = QueueFull(f"the queue of backend {self.name!r} is full ({self.queue_limit})")
-        if refusal is not None:
+        if (refusal := self._refusal()) is not None:
             self._emit(events.backend.Rejected(self.name, error_name(refusal), self.waiting))
             raise refusal
 
@@ -323,6 +247,9 @@ class Backend(Responder):
         except BaseException:
             self._abandoned("waiting", arrived)
             raise
+
+    def _holders(self) -> Collection[Process]:
+        return self._serving
 
     def _drop_work(self, why: str) -> None:
         message = f"backend {self.name!r} {why}"

@@ -20,7 +20,7 @@ from foundation_lab.quantities import (
     convert_fields,
     converts_arguments,
 )
-from foundation_lab.services.backend.backend import Responder
+from foundation_lab.services.backend.responder import Responder
 from foundation_lab.services.lease import evict
 from foundation_lab.services.service import Health
 from foundation_lab.simulation.arguments import positive, share, whole, whole_or_none

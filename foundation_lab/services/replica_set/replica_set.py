@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
     import simpy
 
-    from foundation_lab.services.backend.backend import Responder
+    from foundation_lab.services.backend.responder import Responder
     from foundation_lab.services.load_balancer.algorithm import Key
     from foundation_lab.services.replica_set.replicas import Replica
     from foundation_lab.simulation.engine import Simulation

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.distributions.distribution import Distribution
-    from foundation_lab.services.backend.backend import Responder
+    from foundation_lab.services.backend.responder import Responder
     from foundation_lab.services.load_balancer.load_balancer import LoadBalancer
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.telemetry.event import Event

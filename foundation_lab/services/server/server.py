@@ -15,16 +15,14 @@ from foundation_lab.errors import (
     BackendError,
     DeadlinePassed,
     LoadShed,
-    QueueFull,
     ServiceDown,
 )
 from foundation_lab.faults import EVERY, Impairments
 from foundation_lab.quantities import converts_arguments
-from foundation_lab.services.backend.backend import Responder
+from foundation_lab.services.backend.responder import QueueingResponder
 from foundation_lab.services.server.call import Eviction, ServerCall
 from foundation_lab.services.timeout import AbandonedWork
 from foundation_lab.simulation.arguments import one_of, share, whole, whole_or_none
-from foundation_lab.simulation.component import Held
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.simulation.process import Process
 from foundation_lab.simulation.queue_disciplines import ticket_for
@@ -41,15 +39,27 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.queue_disciplines import QueueDiscipline
 
 
-class Server(Responder):
+class Server(QueueingResponder):
     """Serves requests to its endpoints, which work and call other services, with limited workers.
+
+    - A call that fails, and that the handler does not catch, fails the request with `BackendError`.
+    - When the caller gives up, the request and its calls are cancelled, down to a service with
+      ``abandoned="served"``.
+    - When a time limit of the caller expires, `DeadlinePassed` is raised in the handler. A handler
+      that catches every `ServiceError` must raise this one again.
+    - A crash or an outage fails requests with `ServiceDown` wherever they wait. Their retries stop,
+      and their calls are cancelled.
+    - Slow-downs, pauses and the warm-up affect own work only. Hangs and resets are drawn once for
+      a request, at its first work.
+    - Random streams: ``server.<name>.work`` and ``server.<name>.errors``.
 
     Args:
         sim: The simulation.
         name: Name of the server; `service_id` in its events.
         workers: Maximum number of requests served at the same time. A request holds its worker
             while it waits for other services.
-        asynchronous: Whether a request holds a worker only during its own work.
+        asynchronous: Whether a request holds a worker only during its own work. It then queues
+            again for each step of work.
         queue_limit: Maximum number of requests that wait for a worker; by default there is no
             limit.
         discipline: Order of the queue and the requests that it drops; by default first in, first
@@ -61,16 +71,18 @@ class Server(Responder):
         health_interval: Seconds between health checks; by default there are none.
 
     Examples:
-        >>> from foundation_lab import Backend, Simulation
-        >>> sim = Simulation()
-        >>> db, orders = Backend(sim, "db", service_time=2), Server(sim, "orders", workers=32)
+        >>> from foundation_lab import Backend, Server, Simulation
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=2, concurrency=8)
+        >>> orders = Server(sim, "orders", workers=1)
         >>> @orders.endpoint
-        ... def create(call):
+        ... def create(call):  # holds a worker until it returns
         ...     yield from call.work(1)
-        ...     yield from db.request()
-        ...     return sim.now
-        >>> sim.run(sim.process(create()))
-        3.0
+        ...     yield from call.parallel(db.request, db.request)
+        >>> requests = [sim.process(create()) for _ in range(2)]
+        >>> sim.run()
+        >>> sim.recording.frame(Server.Finished).select("wait", "work", "duration").rows()
+        [(0.0, 1.0, 3.0), (3.0, 1.0, 6.0)]
     """
 
     kind: ClassVar[str] = "server"
@@ -125,7 +137,8 @@ class Server(Responder):
             name: Name of the endpoint; by default that of the handler.
 
         Returns:
-            A function that makes a request to the endpoint, with the keywords of `request`.
+            A function that makes a request to the endpoint, with the keywords of `request`. Behind
+            a load balancer or a replica set, use ``balancer.request(endpoint="name")`` instead.
 
         Raises:
             TypeError: The handler is not a function, or has no name and `name` is missing.
@@ -188,22 +201,6 @@ class Server(Responder):
             return work
         return self._abandoned_work.wait_for(lambda: work, f"{self.name}.{endpoint}")
 
-    @property
-    def ghosts(self) -> int:
-        """Number of abandoned requests that are still in the server."""
-        return len(self._abandoned_work)
-
-    def held(self) -> list[Held]:
-        """Return the workers in use, each with the process that holds it."""
-        return [Held(self._slots.description, process) for process in self._holders()]
-
-    def violations(self) -> list[str]:
-        """Return a message for each invariant that does not hold."""
-        broken = self._slots.violations()
-        if self.serving < len(self._holders()):
-            broken.append(f"{len(self._holders())} requests run on {self.serving} workers")
-        return broken + self._abandoned_work.violations()
-
     def requests(self) -> list[Process]:
         """Return the processes whose requests are in service, then those in the queue."""
         queued = [] if self.asynchronous else self._slots.waiters()
@@ -215,10 +212,6 @@ class Server(Responder):
         self.impairments.hold(self._working)
         if self.impairments.down:
             self._drop_work("is in an outage")
-
-    def on_exit(self, reason: str) -> None:
-        """Fail all requests with `ServiceDown`, and cancel their calls."""
-        self._drop_work(f"went down ({reason})")
 
     def on_restart(self) -> None:
         """Start the warm-up again."""
@@ -253,8 +246,9 @@ class Server(Responder):
             try:
                 if impairments.active:
                     yield from impairments.arrive()
-                if not self.up or impairments.down or self.queue_limit is not None:
-                    self._admit()
+                may_refuse = not self.up or impairments.down or self.queue_limit is not None
+                if may_refuse and (refusal := self._refusal()) is not None:
+                    raise refusal  # noqa: TRY301  (recorded below)
                 if holds:
                     waiter = slots.claim() if self.discipline is None else self._enqueue(call)
                     if waiter is not None:
@@ -300,15 +294,6 @@ class Server(Responder):
             return result
 
         return request
-
-    def _admit(self) -> None:
-        if not self.available:
-            message = f"server {self.name!r} is down"
-            raise ServiceDown(message)
-        limit = self.queue_limit
-        if limit is not None and self._slots.free <= 0 and self.waiting >= limit:
-            message = f"the queue of server {self.name!r} is full ({limit})"
-            raise QueueFull(message)
 
     def _enqueue(self, call: ServerCall) -> Waiter | None:
         ticket = ticket_for(call.priority, call.deadline)
