@@ -27,6 +27,7 @@ _SIDES: Final = {
 
 class _Endpoint(msgspec.Struct, rename="camel"):
     service_name: str | None = None
+    ipv4: str | None = None
 
 
 class _Annotation(msgspec.Struct):
@@ -45,6 +46,7 @@ class _Span(msgspec.Struct, rename="camel"):
     timestamp: int | None = None
     duration: int | None = None
     local_endpoint: _Endpoint | None = None
+    remote_endpoint: _Endpoint | None = None
     tags: dict[str, Any] | None = None
     annotations: list[_Annotation] | None = None
     binary_annotations: list[_Annotation] | None = None
@@ -145,6 +147,8 @@ def _add(span: _Span, found: _Found, spans: Spans) -> None:
         nearest = max(ended, key=lambda each: (each.service == span.service, each.kind == "SERVER"))
         parent = _unique_id(nearest, found)
     tags = dict(span.tags or {})
+    if span.kind == "CLIENT" and span.remote_endpoint and span.remote_endpoint.service_name:
+        tags.setdefault("peer.service", span.remote_endpoint.service_name)
     error = str(tags.pop("error", "false"))  # any other value marks a failure, also an empty one
     spans.add(
         Span(
@@ -160,5 +164,5 @@ def _add(span: _Span, found: _Found, spans: Spans) -> None:
             message="" if error.lower() in {"true", "false"} else error,
         ),
         tags,
-        {},
+        {"host.name": span.local_endpoint and span.local_endpoint.ipv4},
     )
