@@ -1,1 +1,5 @@
-"""Learns a scenario from traces; start reading at `model.Model`."""
+"""Learns a scenario from traces; `foundation_lab.lab.learn` returns a `Model`."""
+
+from foundation_lab.learning.model import Model
+
+__all__ = ["Model"]

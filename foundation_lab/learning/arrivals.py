@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import pairwise
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
@@ -12,6 +11,36 @@ from foundation_lab.recording.traces import NANO
 if TYPE_CHECKING:
     from foundation_lab.learning.workers import Numbers
     from foundation_lab.recording.traces import Request
+
+_MAX_GAPS: Final = 10
+_FEWEST_REQUESTS: Final = 30
+"""Among fewer requests, a long gap may be chance."""
+
+
+def close_gaps(requests: list[Request]) -> list[float]:
+    """Let the first request from outside start at 0; remove gaps, and return their seconds.
+
+    A gap is a time without requests that is longer than all others together, as between files of
+    different days, or after one span with a wrong date.
+    """
+    roots = [each for each in requests if each.is_root]
+    start, end = np.array([(each.start, each.end) for each in roots]).T
+    idle = np.maximum(start - np.maximum.accumulate(np.r_[start[0], end[:-1]]), 0)
+    longest = np.sort(idle)[::-1][: _MAX_GAPS if len(roots) >= _FEWEST_REQUESTS else 0]
+    gaps = longest[longest > end.max() - start[0] - longest.cumsum()]
+    idle[idle < gaps.min(initial=idle.max() + 1)] = 0
+    shifts = dict(
+        zip((each.trace for each in roots), (start[0] + idle.cumsum()).tolist(), strict=True)
+    )
+    for each in requests:
+        if shift := shifts[each.trace]:
+            each.start, each.begin, each.end = (
+                each.start - shift,
+                each.begin - shift,
+                each.end - shift,
+            )
+            each.sent, each.received = each.sent - shift, each.received - shift
+    return (idle[idle > 0] * NANO).tolist()  # type: ignore[no-any-return]
 
 
 def entries_of(endpoints: dict[str, list[Request]]) -> dict[str, list[Request]]:
@@ -39,11 +68,19 @@ def rates_of(requests: list[Request], horizon: float, sample_rate: float) -> dic
     changes = _changes(counts, 0)
     if not changes:
         return {"kind": "poisson", "rate": mean}
-    table = [
-        [float(edges[begin]), float(counts[begin:end].mean() / edges[1] / sample_rate)]
-        for begin, end in pairwise([0, *changes, len(counts)])
-    ]
-    return {"kind": "piecewise", "table": [*table, [horizon, mean]]}
+    rates, bounds = counts / edges[1] / sample_rate, np.array([0, *changes, len(counts)])
+    steps = np.add.reduceat(rates, bounds[:-1]) / np.diff(bounds)
+    # Steps would cut off the peak of a load that changes smoothly, and the peak decides p99.
+    knots = np.r_[0, (bounds[1:] + bounds[:-1]) / 2, len(counts)]
+    hats = np.array([np.interp(np.arange(len(counts)) + 0.5, knots, k) for k in np.eye(len(knots))])
+    corners = np.maximum(np.linalg.lstsq(hats.T, rates, rcond=None)[0], 0)
+    # The places of the steps were fitted, too, which lets them follow the noise.
+    allowed = np.var(rates - steps.repeat(np.diff(bounds))) * (1 + 4 * len(changes) / len(counts))
+    if np.var(rates - corners @ hats) < allowed:
+        table = [*np.c_[knots * edges[1], corners].tolist(), [1.01 * horizon, mean]]
+        return {"kind": "piecewise", "between": "linear", "table": table}
+    table = [*np.c_[edges[bounds[:-1]], steps].tolist(), [horizon, mean]]
+    return {"kind": "piecewise", "table": table}
 
 
 def _changes(counts: Numbers, offset: int) -> list[int]:

@@ -57,9 +57,9 @@ def services_of(system: System) -> pl.DataFrame:
     for name, requests in system.services.items():
         workers = system.workers[name]
         begin, end = np.array([(each.begin, each.end) for each in requests]).T * NANO
-        edges = np.linspace(0, system.horizon, 11)
+        edges = begin.min() + np.linspace(0, system.horizon, 11)  # by the clock of the service
         done = [(np.clip(edge, begin, end) - begin).sum() for edge in edges]
-        busy = float(np.diff(done).max() / edges[1] / system.sample_rate)
+        busy = float(np.diff(done).max() / (system.horizon / 10) / system.sample_rate)
         known = (
             max(workers.least, math.ceil(busy)) if workers.basis == "unknown" else workers.number
         )

@@ -13,6 +13,7 @@ import polars as pl
 
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.formats import read
+from foundation_lab.learning.arrivals import close_gaps
 from foundation_lab.learning.assessment import MORE_LOAD, PERCENTILES, fit_of, services_of
 from foundation_lab.learning.correlation import correlations
 from foundation_lab.learning.scenario_text import HEADER, scenario_text
@@ -35,12 +36,40 @@ Form = Literal["exact", "readable"]
 _LEAST_REQUESTS: Final = 100_000
 """The number of requests with which the readable form is judged."""
 
+_FEW_TRACES: Final = 200
+
 _MAX_WORDS: Final = 70_000
 """Keeps the readable form within the limits of scenario files."""
 
 
 class Model:
     """A scenario learned from a recording; see `foundation_lab.lab.learn`.
+
+    What is learned, and from what:
+
+    - Services and endpoints: the outermost span of each visit to a service. Ids in paths are
+      merged, and a name that had to change is kept in a comment. The operations of a service beyond
+      its 50 most frequent become one endpoint.
+    - Workers: which request began when another ended; for each host, then added up.
+      `queue_limit`: rejections that happen only at the longest queue.
+    - Order: two calls are parallel if they overlap in more than 5 % of the requests.
+    - Own work: the time between calls. `delay`: the client's span without the server's. If spans
+      begin after the queue and clients have no spans, the wait also counts as the caller's work.
+    - Retries: calls repeated after a failure. Time limits: attempts given up after equal times. A
+      simulated client with such policies becomes a service.
+    - Errors: failures that no failed call explains; `ignore_errors` if the request succeeds anyway.
+    - `background`: messages, and calls that go on after their caller or after their answer. A
+      consumer whose spans have no parent gets a workload of its own.
+    - `correlation`, in the readable form: how much a slow request is slow throughout.
+
+    Flaws of traces:
+
+    - A client's span with nothing inside is a call to the endpoint that others of its name reach.
+      Otherwise its `peer.service`, `db.system` or `server.address` becomes a service.
+    - A request whose parent span is missing gets a caller from its trace, by times.
+    - A constant offset of a host's clock is removed. Hosts without names count as one.
+    - A gap that is longer than the rest of the traces is left out.
+    - Of more than a million spans, those of the busiest period are used.
 
     Attributes:
         name: The name of the scenario.
@@ -50,6 +79,19 @@ class Model:
             the bound `at_least`. `utilisation` refers to `at_least` and the busiest tenth of the
             time; `work_share` is the share of all own work. A service `decides` a forecast if half
             as much load again takes it above 80 %, or if it does a fifth or the most of the work.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation, Workload, lab, poisson
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", service_time=0.3, concurrency=4)
+        >>> web = Workload(sim, "web", poisson(10), db.request)
+        >>> sim.run(until=20)
+        >>> model = lab.learn(sim.recording)  # or a file of traces
+        >>> model.services.select("service", "workers", "basis").rows()
+        [('db', 4, 'observed')]
+        >>> slower = lab.run(model, variant="slow_db")  # model.save("db.yaml") writes the file
+        >>> slower.frame("server.finished")["work"].round(3).max()
+        0.6
     """
 
     def __init__(self, recording: Recording | str | Path, form: Form, sample_rate: float) -> None:
@@ -65,6 +107,11 @@ class Model:
         self.name = valid_name(recording.facts.name, set())
         self.form = form
         self._traces = traces_of(recording)
+        if recording.facts.files and (gaps := close_gaps(self._traces.requests)):
+            self._traces.notes.append(
+                f"Left out: {duration_text(sum(gaps))} without requests, "
+                f"in {count_text(len(gaps), 'gap')}."
+            )
         self._system = System(self._traces.requests, sample_rate)
         self.services = services_of(self._system)
         if form == "exact":
@@ -138,6 +185,11 @@ class Model:
         if unsure := ", ".join(deciding.filter(pl.col("basis") != "observed")["service"]):
             remarks.append(
                 f"The traces do not show the workers of {unsure}; enter the real numbers."
+            )
+        if (traces := sum(map(len, self._system.entries.values()))) < _FEW_TRACES:
+            remarks.append(
+                f"The model rests on only {count_text(traces, 'trace')}: it lacks the rare cases "
+                "that decide p99. If they are a sample, give the sample rate."
             )
         return [*remarks, *self._traces.notes]
 

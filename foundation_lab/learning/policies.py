@@ -6,13 +6,15 @@ from collections import defaultdict
 from statistics import fmean, median
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+import numpy as np
+
 from foundation_lab.recording.traces import NANO, TOLERANCE
 
 if TYPE_CHECKING:
     from foundation_lab.recording.traces import Request
 
 _ENOUGH: Final = 3
-"""The number of cases from which a time limit is inferred."""
+"""The number of cases from which a time limit or a background call is inferred."""
 
 
 class Policy(NamedTuple):
@@ -63,17 +65,28 @@ def attempts_of(request: Request, policies: dict[str, Policy] | None = None) -> 
 
 def _policy(calls: list[tuple[Request, list[Request]]]) -> Policy:
     failed = [caller.outcome == "ok" for caller, each in calls if each[-1].answer != "ok"]
-    late = [
-        each[-1].received > caller.end + TOLERANCE
-        for caller, each in calls
-        if caller.outcome == "ok"
-    ]
     return Policy(
         _retry(calls),
         _timeout([attempt for _, attempts in calls for attempt in attempts]),
         ignore_errors=2 * sum(failed) > len(failed),
-        background=2 * sum(late) > len(late),
+        background=_in_background([(a, each[-1]) for a, each in calls if a.outcome == "ok"]),
     )
+
+
+def _in_background(calls: list[tuple[Request, Request]]) -> bool:
+    """Return whether callers do not wait for their calls, even if many of these end in time."""
+    if 2 * sum(call.is_detached for _, call in calls) > len(calls):
+        return True
+    excess = np.array([call.received - caller.end for caller, call in calls])
+    late = excess > TOLERANCE
+    if late.sum() < _ENOUGH or 2 * late.sum() > len(calls):
+        return bool(2 * late.sum() > len(calls))
+    # A wrong clock makes short calls as late as long ones.
+    lengths = np.array([call.received - call.sent for _, call in calls])
+    are_long = lengths[late].mean() > lengths.mean() + 3 * lengths.std() / np.sqrt(late.sum())
+    # If callers wait and sometimes give up, far more calls end just before them than just after.
+    just_before = ~late & (excess > -np.median(excess[late]))
+    return bool(are_long and just_before.sum() < 2 * late.sum() + _ENOUGH)
 
 
 def _retry(calls: list[tuple[Request, list[Request]]]) -> dict[str, Any] | None:

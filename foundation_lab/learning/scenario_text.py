@@ -28,14 +28,18 @@ def _block(data: Any, path: tuple[str, ...], comments: Mapping[Any, str]) -> Ite
     is_list = isinstance(data, list)
     for key, value in (("", each) for each in data) if is_list else data.items():
         head, line, place = "-" if is_list else f"{_flow(key)}:", _flow(value, key), (*path, key)
-        # As JSON, a recorded name cannot end the comment or control a terminal.
-        note = f"  # {json.dumps(comments[place][:200])[1:-1]}" if place in comments else ""
+        note = f"  # {_printable(comments[place][:200])}" if place in comments else ""
         if not _is_block(key, value, 2 * len(path) + len(head) + len(line)):
             yield f"{head} {line}{note}"
             continue
         lines = _block(value, place, comments)
         yield f"- {next(lines)}" if is_list else f"{head}{note}"
         yield from (f"  {each}" for each in lines)
+
+
+def _printable(text: str) -> str:
+    """Escape the characters that could end a comment or control a terminal."""
+    return "".join(each if each.isprintable() else json.dumps(each)[1:-1] for each in text)
 
 
 def _is_block(key: str, value: Any, width: int) -> bool:

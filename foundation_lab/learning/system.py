@@ -47,7 +47,7 @@ class System:
             request.row = len(self.endpoints[request.target])
             self.endpoints[request.target].append(request)
         self.entries = entries_of(self.endpoints)
-        length = max(max(each.end for each in requests) * NANO, 0.001)
+        length = max(max(each.end for each in requests if each.is_root) * NANO, 0.001)
         unit = 10.0 ** (math.floor(math.log10(length)) - 3)
         self.horizon = (math.floor(length / unit) + 2) * unit
         roots = np.array([each.start for each in requests if each.is_root])

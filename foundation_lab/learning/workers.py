@@ -34,7 +34,7 @@ _HINT: Final = 3.5
 
 _MICROSECOND: Final = 1000
 _CANDIDATES: Final = 16
-_GOLDEN: Final = (math.sqrt(5) - 1) / 2
+GOLDEN: Final = (math.sqrt(5) - 1) / 2
 _KERNEL: Final = np.exp(-0.5 * (np.arange(-24, 25) / 8) ** 2)
 """A Gaussian kernel with 8 bins per standard deviation."""
 
@@ -59,7 +59,7 @@ class Workers(NamedTuple):
 def workers_of(requests: list[Request]) -> Workers:
     """Return the workers of all instances of a service together, and set `Request.begin`."""
     instances: dict[str | None, list[Request]] = defaultdict(list)
-    for request in requests:
+    for request in [each for each in requests if each.has_span] or requests:
         instances[request.instance].append(request)
     lives = [(own[0].start, own[-1].start, _of_instance(own)) for own in instances.values()]
     # Instances that replaced each other do not add up.
@@ -69,7 +69,7 @@ def workers_of(requests: list[Request]) -> Workers:
     if all(each.basis == "observed" for each in found):
         number = sum(each.number for each in found)
         return Workers(number, number, "observed")
-    number = max(sum(each.number for each in found), ample(int(_Queue(requests).present.max()) + 1))
+    number = max(sum(each.number for each in found), ample(int(Visits(requests).present.max()) + 1))
     return Workers(number, sum(each.least for each in found), "unknown")
 
 
@@ -80,15 +80,15 @@ def ample(peak: float) -> int:
 
 def lower_bound(requests: list[Request]) -> int:
     """Return the smallest number of workers that the requests do not contradict."""
-    return _Queue(requests).least()
+    return Visits(requests).least()
 
 
 def _of_instance(requests: list[Request]) -> Workers:
     admitted = [each for each in requests if each.outcome != "rejected" or each.calls] or requests
-    queue = _Queue(admitted)
+    queue = Visits(admitted)
     least, peak = queue.least(), int(queue.present.max()) + 1
     likelihood = queue.likelihood()
-    best = _maximum(likelihood, least, peak)
+    best = maximum(likelihood, least, peak)
     is_full = queue.rejects_when_full([each for each in requests if each.outcome == "rejected"])
     evidence = likelihood(best) - likelihood(peak)
     if evidence >= _HINT:
@@ -102,6 +102,8 @@ def _of_instance(requests: list[Request]) -> Workers:
         return Workers(peak, peak, "observed", 0)
     queued = queue.handed_over()
     if not queued.any():
+        queued = queue.delayed(np.array([each.sent for each in admitted]))
+    if not queued.any():
         return Workers(ample(peak), least, "unknown")
     # The spans leave out the queue, so the spans of clients must not count it as network.
     network = int(np.median(np.array([each.start - each.sent for each in admitted])[~queued]))
@@ -110,7 +112,7 @@ def _of_instance(requests: list[Request]) -> Workers:
     return Workers(peak, peak, "observed")
 
 
-def _maximum(value: Callable[[int], float], low: int, high: int) -> int:
+def maximum(value: Callable[[int], float], low: int, high: int) -> int:
     """Return the number with the largest value, searching most finely near the lower limit."""
     while high - low >= _CANDIDATES:
         tried = sorted({low - 1 + round(n) for n in np.geomspace(1, high - low + 1, _CANDIDATES)})
@@ -136,7 +138,7 @@ def _likelihood(logs: Numbers, width: float) -> float:
     return best
 
 
-class _Queue:
+class Visits:
     """The requests to one instance, in order of arrival."""
 
     def __init__(self, requests: list[Request]) -> None:
@@ -150,13 +152,13 @@ class _Queue:
         self.left = np.searchsorted(self.departures, self.start + TOLERANCE, side="right")
         self.present = np.maximum(np.arange(len(requests)) - self.left, 0)
 
-    def begins(self, workers: int) -> Numbers:
+    def begins(self, workers: int, arrivals: Numbers | None = None) -> Numbers:
         """Return when each request would have got a worker."""
-        latest, free = [0] * workers, []
+        latest, free = [-(2**62)] * workers, []
         for end in self.ends:
             free.append(latest[0])
             heappushpop(latest, end)
-        return np.maximum(self.start, free)  # type: ignore[no-any-return]
+        return np.maximum(self.start if arrivals is None else arrivals, free)  # type: ignore[no-any-return]
 
     def least(self) -> int:
         """Return the smallest number of workers that hardly any request contradicts."""
@@ -173,7 +175,7 @@ class _Queue:
         first = self.sign - self.start
         ticks = (1000 * _MICROSECOND, 100 * _MICROSECOND, 10 * _MICROSECOND)
         tick = next((t for t in ticks if not (self.start.round(-1) % t).any()), _MICROSECOND)
-        dither = tick * (1 + np.arange(len(first)) * _GOLDEN % 1)
+        dither = tick * (1 + np.arange(len(first)) * GOLDEN % 1)
         groups = []
         for endpoint in np.unique(self.endpoints[self.was_served]):
             rows = self.was_served & (self.endpoints == endpoint)
@@ -205,4 +207,15 @@ class _Queue:
         found: Numbers = at_peak & at_once
         by_chance = max(at_once[~at_peak].mean() if self.present.max() else 1, 0.02)
         is_shown = found.sum() >= max(2 * EVIDENCE, 5 * by_chance * at_peak.sum())
+        return found & bool(is_shown)
+
+    def delayed(self, sent: Numbers) -> Numbers:
+        """Return which requests waited before their spans, as the times of their senders show.
+
+        Waiting for the most workers that were seen must explain most of the delays.
+        """
+        arrivals = np.minimum(sent + int(np.quantile(self.start - sent, 0.05)), self.start)
+        waits = self.begins(int(self.present.max()) + 1, arrivals) - arrivals
+        found: Numbers = waits > TOLERANCE
+        is_shown = found.sum() >= 2 * EVIDENCE and 2 * waits.sum() > (self.start - arrivals).sum()
         return found & bool(is_shown)

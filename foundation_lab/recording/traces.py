@@ -8,6 +8,7 @@ is one, gives the time in the network, whatever the clocks of the two services s
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Any, Final
 
@@ -17,6 +18,8 @@ import polars as pl
 
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.quantities import as_seconds
+from foundation_lab.recording.clock_offsets import correct_clocks
+from foundation_lab.recording.missing_spans import adopt_orphans, usual_target
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -34,12 +37,14 @@ MAX_ENDPOINTS: Final = 50
 """Further operations of a service, the rarest, become one endpoint."""
 
 _SERVING: Final = {"server", "consumer", "backend", "event_loop"}
+_SENDING: Final = {"client", "producer"}
 _POLICIES: Final = {
     "bulkhead", "circuit_breaker", "connection", "hedge", "load_shed", "retry", "timeout",
 }  # fmt: skip
 _PEERS: Final = ("peer.service", "db.system.name", "db.system", "server.address", "net.peer.name")
 """Attributes of a client's span that name a service which has no spans of its own."""
 
+_COARSEST_TICK: Final = 1_000_000
 _MAX_NAME: Final = 35
 _ID: Final = r"/(?:\d+|[0-9a-fA-F-]{16,})\b"
 
@@ -58,6 +63,9 @@ class Request(msgspec.Struct, eq=False, gc=False):
         is_root: Whether it has no recorded caller.
         row: Its place among the requests to its endpoint.
         sequence: That of its span in `Recording.calls`.
+        is_timed_by_caller: Whether `sent` and `received` come from a span of its caller.
+        is_detached: Whether its spans show that its caller did not wait for its end.
+        has_span: Whether its own service recorded it, and not only its caller.
     """
 
     service: str
@@ -75,6 +83,9 @@ class Request(msgspec.Struct, eq=False, gc=False):
     is_root: bool = True
     row: int = 0
     sequence: int = -1
+    is_timed_by_caller: bool = False
+    is_detached: bool = False
+    has_span: bool = True
 
     @property
     def target(self) -> str:
@@ -108,15 +119,23 @@ def traces_of(recording: Recording, *, whole: bool = False) -> Traces:
     """
     notes = [f"Not read: {each}" for each in recording.facts.unread[:3]]
     spans = [_Span(*row) for row in _spans(recording, notes, whole=whole).iter_rows()]
-    inside: dict[int | None, list[_Span]] = defaultdict(list)
+    inside: _Tree = defaultdict(list)
     known = {span.sequence for span in spans}
     for span in spans:
         inside[span.parent if span.parent in known else None].append(span)
+    _find_targets(spans, inside)
     requests = _requests(inside, _workloads(inside))
     if not requests:
         message = f"{recording.facts.name!r} has no calls with durations; give traces"
         raise InvalidRecording(message)
-    _correct_clocks(requests)
+    if recording.facts.files:
+        if adopted := adopt_orphans(
+            requests, {each.sequence: each.correlation_id for each in spans}
+        ):
+            notes.append(
+                f"Requests whose parent span is missing: {adopted:,}; times gave a caller."
+            )
+        correct_clocks(requests)
     for request in requests:
         request.calls.sort(key=lambda call: (call.sent, call.received))
     # With a coarse clock, starts are often equal; the one that was served first arrived first.
@@ -130,7 +149,9 @@ def valid_name(text: str, taken: set[str]) -> str:
     >>> valid_name("GET /cart/{id}", {"GET_cart_id"})
     'GET_cart_id_2'
     """
-    stem = re.sub(r"[^A-Za-z0-9_-]+", "_", text).strip("_-") or "root"
+    plain = re.sub("[\u0300-\u036f]", "", unicodedata.normalize("NFKD", text))  # without accents
+    stem = re.sub(r"[^A-Za-z0-9_-]+", "_", plain).strip("_-")
+    stem = stem or ("root" if text.isascii() else "unnamed")
     if len(stem) > _MAX_NAME:  # the end of a path says most
         stem = re.sub(r"^[^_-]*[_-]+", "", stem[-_MAX_NAME:])
     name = stem = stem if as_seconds(stem) is None else f"n{stem}"
@@ -156,6 +177,12 @@ class _Span(msgspec.Struct, gc=False):
     start: int
     time: int
     outcome: str
+    correlation_id: str | None
+    target: tuple[str, str] | None = None  # of a client's span that stands for its request
+
+
+_Tree = dict[int | None, list[_Span]]
+"""The spans by the `sequence` of their parent."""
 
 
 def _spans(recording: Recording, notes: list[str], *, whole: bool) -> pl.DataFrame:
@@ -178,11 +205,11 @@ def _spans(recording: Recording, notes: list[str], *, whole: bool) -> pl.DataFra
             ((pl.col("start", "time") - calls["start"].min()) / NANO).round().cast(pl.Int64),
             pl.col("operation").str.replace(r"\?\w+=.*", "").str.replace_all(_ID, "/{id}"),
         )
-        .select(_Span.__struct_fields__)
+        .select(_Span.__struct_fields__[:-1])
     )
 
 
-def _workloads(inside: dict[int | None, list[_Span]]) -> set[str]:
+def _workloads(inside: _Tree) -> set[str]:
     """Return the simulated clients that make one plain call; others are learned as services."""
     plain: dict[str, bool] = {}
     for span in inside[None]:
@@ -193,26 +220,39 @@ def _workloads(inside: dict[int | None, list[_Span]]) -> set[str]:
     return {name for name, is_plain in plain.items() if is_plain}
 
 
-def _requests(inside: dict[int | None, list[_Span]], workloads: set[str]) -> list[Request]:
+def _requests(inside: _Tree, workloads: set[str]) -> list[Request]:
     """Return the requests in the trees of spans, each after its caller."""
     requests: list[Request] = []
     waiting: list[tuple[_Span, Any, Request | None]] = [(s, None, None) for s in inside[None][::-1]]
+    # The span of a client is a step of its service even if its parent is lost.
+    steps = {
+        (span.service, span.operation)
+        for parent, spans in inside.items()
+        for span in (spans if parent is not None else ())
+        if span.kind in _SENDING and span.operation
+    }
     while waiting:
         span, client, caller = waiting.pop()
         inner = inside.get(span.sequence, ())
-        service = span.peer if span.peer and not inner else span.service
+        service, operation = span.target or (span.service, span.operation)
         is_workload = span.kind == "client" and service in workloads
-        is_step = caller is not None and service == caller.service and span.kind not in _SERVING
+        if caller is None:
+            is_step = span.kind in _SENDING and (service, operation) in steps
+        else:
+            is_step = service == caller.service and span.kind not in _SERVING and not span.target
         if is_workload or is_step or span.kind in _POLICIES:
-            is_client = is_step and span.kind == "client" and len(inner) == 1
-            waiting += [(each, span if is_client else None, caller) for each in inner[::-1]]
+            sends = is_step and (
+                span.kind == "producer" or (span.kind, len(inner)) == ("client", 1)
+            )
+            waiting += [(each, span if sends else None, caller) for each in inner[::-1]]
             continue
         seen = client or span
         request = Request(
-            service, span.operation or "request", span.node if service == span.service else None,
+            service, operation or "request", None if span.target else span.node,
             span.start, span.time, span.outcome, seen.start, seen.time,
             span.outcome if seen.outcome == "ok" else seen.outcome, [], span.start, len(requests),
-            sequence=span.sequence,
+            sequence=span.sequence, is_timed_by_caller=bool(client or span.target),
+            is_detached=_is_detached(span, seen), has_span=not span.target,
         )  # fmt: skip
         if caller is not None:
             request.trace, request.is_root = caller.trace, False
@@ -222,28 +262,34 @@ def _requests(inside: dict[int | None, list[_Span]], workloads: set[str]) -> lis
     return requests
 
 
-def _correct_clocks(requests: list[Request]) -> None:
-    """Move the calls between two hosts into their callers, if one offset of the clocks does so."""
-    pairs: dict[Any, list[tuple[Request, Request]]] = defaultdict(list)
-    for caller in requests:
-        for call in caller.calls:
-            pairs[caller.service, caller.instance, call.service, call.instance].append(
-                (caller, call)
-            )
-    for found in pairs.values():
-        least = np.quantile([caller.start - call.sent for caller, call in found], 0.99)
-        most = np.quantile([caller.end - call.received for caller, call in found], 0.01)
-        # The end of a caller follows the end of a call that it waits for, and the start of one in
-        # the background.
-        before_end = [
-            (caller.end - call.sent, caller.end - call.received) for caller, call in found
-        ]
-        of_starts, of_ends = np.std(before_end, axis=0)
-        is_awaited = most >= 0 or of_ends + TOLERANCE < of_starts
-        if is_awaited and least <= most and (offset := int(np.clip(0, least, most))):
-            for _, call in found:
-                call.sent += offset
-                call.received += offset
+def _is_detached(span: _Span, client: _Span) -> bool:
+    """Return whether a span handles a message, or goes on long after its client had an answer."""
+    outlasts = span.time - span.start > 1.5 * (client.time - client.start) + _COARSEST_TICK
+    is_message = span.kind == "consumer" or client.kind == "producer"
+    return is_message or (outlasts and client.outcome == "ok")
+
+
+def _find_targets(spans: list[_Span], inside: _Tree) -> None:
+    """Set the target of the spans of clients that have nothing inside.
+
+    It is the endpoint that others of their name reach, or else their peer.
+    """
+    operations: dict[int | None, str | None] = {span.sequence: span.operation for span in spans}
+    reached: dict[Any, Counter[tuple[str, str]]] = defaultdict(Counter)
+    empty: dict[Any, list[_Span]] = defaultdict(list)
+    for span in spans:
+        if span.kind == "client" and (span.operation or span.peer):
+            key = span.service, span.operation, span.peer, operations.get(span.parent)
+            for inner in inside.get(span.sequence, ()):
+                if inner.service != span.service or inner.kind in _SERVING:
+                    reached[key][inner.service, inner.operation or "request"] += 1
+            if span.sequence not in inside:
+                empty[key].append(span)
+    for key, own in empty.items():
+        _, operation, peer, _ = key
+        usual = usual_target(reached[key]) if peer or reached[key].total() > len(own) else None
+        for span in own:
+            span.target = usual or ((peer, operation or "request") if peer else None)
 
 
 def _rename(requests: list[Request]) -> dict[str, str]:

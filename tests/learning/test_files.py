@@ -145,3 +145,9 @@ def test_command_saves_a_scenario_and_prints_its_fit(traces, tmp_path):
     assert json.loads(invoke(app, [*command, "--json"]).stdout)["fit"][0]["requests"] == 60
     assert "nothing was saved" in invoke(app, command).output
     assert invoke(app, [*command, "--sample-rate", "10"]).exit_code == 2
+
+
+def test_names_lose_their_accents_and_stay_legible_in_comments(traces):
+    text = lab.learn(traces([("café", "订单", SERVER, 0, 0, 30)])).text
+    assert "  cafe:  # café\n" in text
+    assert "  unnamed:  # 订单\n" in text

@@ -90,6 +90,8 @@ def _recorded(path: Path, key: str | None, _version: object) -> Recorded:
             arrival.target, arrival.row = request.target, rows[request.target] - 1
         if request.outcome != "rejected" and request.sequence not in unserved:
             arrival.visits.append((request.service, _seconds(request, served)))
+    # A call whose parent span is missing, but whose caller was found, is no arrival.
+    arrivals = [each for each in arrivals if is_simulated or each.target or not each.visits]
     for sequence, text in keys.items():  # the outermost call ends last, and decides
         if sequence in of_call:
             of_call[sequence].key = text
