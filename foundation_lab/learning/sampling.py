@@ -1,19 +1,21 @@
 """Workers and waiting times from a sample of the traces.
 
-A sample does not show which request waited for which. It does show how the time to the first sign
-of life rises with the load. For each number of workers, the M/M/c formula predicts that rise; the
-best fit gives the waiting time to take out of the own times. Under a constant load, waiting and
-working cannot be told apart, and the own times keep the wait.
+A request waits for recorded requests, which is visible for each number of workers, and for others
+that are hidden. The M/M/c queue gives the chance and the mean of a hidden wait from the load and
+from the recorded requests that were present. The time to the first sign of life is then the visible
+wait, perhaps a hidden one, and an own time of any distribution, which is fitted by expectation
+maximisation. The most likely number of workers decides which waits are taken out.
 """
 
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final
+from collections import defaultdict
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.learning.workers import Numbers, Workers, ample, lower_bound
+from foundation_lab.learning.workers import GOLDEN, Numbers, Visits, Workers, ample, maximum
 
 if TYPE_CHECKING:
     from foundation_lab.recording.traces import Request
@@ -24,6 +26,21 @@ _NEIGHBOURS: Final = 150
 _EVIDENCE: Final = 2.0
 """The logarithm of the likelihood ratio from which waiting is taken out of own times."""
 
+_BINS: Final = 40
+_RATES: Final = 12
+_ROUNDS: Final = 25
+_SMOOTHING: Final = (0.2, 0.6, 0.2)
+_MAX_JUDGED: Final = 3000
+"""The number of requests to an endpoint by which a number of workers is judged."""
+
+
+class _Waits(NamedTuple):
+    """For each request: its visible wait, and the chance and the mean length of a hidden one."""
+
+    visible: Numbers
+    chance: Numbers
+    mean: Numbers
+
 
 def sampled_workers(requests: list[Request], sample_rate: float, arrivals: Numbers) -> Workers:
     """Return the workers of a service, and set `Request.begin`.
@@ -33,36 +50,119 @@ def sampled_workers(requests: list[Request], sample_rate: float, arrivals: Numbe
         sample_rate: The share of the traces that were recorded.
         arrivals: The starts of all recorded traces, in order.
     """
-    start = np.array([each.start for each in requests])
-    first = np.array([each.sign_of_life for each in requests]) - start
-    duration = np.array([each.end for each in requests]) - start
-    rate = _rates(arrivals, start) * len(requests) / len(arrivals) / sample_rate
-    endpoint = np.unique([each.endpoint for each in requests], return_inverse=True)[1]
-    least = lower_bound(requests)
-    busy = min(float(rate.max() * duration.mean()), len(requests) / sample_rate)
+    sample = _Sample(requests, sample_rate, arrivals)
+    least = sample.visits.least()
+    busy = min(float(sample.rates[-1] * sample.durations.mean()), len(requests) / sample_rate)
     most = max(least, math.ceil(busy + 3 * math.sqrt(busy)))
-
-    def own_times(waits: Numbers) -> Numbers:
-        """Return the mean own time of each request's endpoint; noisy busy periods count less."""
-        weights = (first.mean() + 3 * waits + 1) ** -2.0
-        means = np.bincount(endpoint, weights * (first - waits)) / np.bincount(endpoint, weights)
-        return np.maximum(means[endpoint], 1)
-
-    def likelihood(waits: Numbers) -> float:
-        means = own_times(waits) + waits
-        return float(-(np.log(means) + first / means).sum())  # that of exponential times
-
     if len(requests) >= _NEIGHBOURS and busy:
-        tried = np.unique(np.linspace(least, most, 40).astype(int)).tolist()
-        waits = {number: _waits(number, rate, duration) for number in tried}
-        best = max(tried, key=lambda number: likelihood(waits[number]))
-        if likelihood(waits[best]) - likelihood(0 * rate) >= _EVIDENCE:
-            own = own_times(waits[best])
-            for each in range(endpoint.max() + 1):
-                rows = np.flatnonzero(endpoint == each)
-                _shorten([requests[row] for row in rows], first[rows], rate[rows], own[rows[0]])
+        best = maximum(lambda number: sample.likelihood(sample.waits(number)), least, most)
+        waits, none = sample.waits(best), np.zeros(len(requests))
+        if sample.likelihood(waits) - sample.likelihood(_Waits(none, none, none + 1)) >= _EVIDENCE:
+            for request, time in zip(requests, sample.own_times(waits).tolist(), strict=True):
+                request.begin = max(request.sign_of_life - round(time), request.start)
             return Workers(best, least, "estimated")
     return Workers(ample(most), least, "unknown")
+
+
+class _Sample:
+    """The recorded requests to a service, with the load at their arrival."""
+
+    def __init__(self, requests: list[Request], sample_rate: float, arrivals: Numbers) -> None:
+        self.visits = visits = Visits(requests)
+        self.durations = visits.ends - visits.start
+        self._sample_rate = sample_rate
+        self._first = visits.sign - visits.start
+        self._endpoints = [
+            np.flatnonzero(visits.endpoints == e) for e in np.unique(visits.endpoints)
+        ]
+        rate = _rates(arrivals, visits.start) * len(requests) / len(arrivals) / sample_rate
+        self.rates = np.linspace(rate.min(), rate.max(), _RATES)
+        self._level = np.abs(rate[:, None] - self.rates).argmin(axis=1)
+        quiet = self.durations[rate <= np.median(rate)] + 1
+        self._variability = (1 + quiet.var() / quiet.mean() ** 2) / 2
+        # Calls of one trace are recorded together, so they say nothing about the hidden requests.
+        ends: dict[int, list[int]] = defaultdict(list)
+        siblings = []
+        for each in requests:
+            ends[each.trace] = [end for end in ends[each.trace] if end > each.start] + [each.end]
+            siblings.append(len(ends[each.trace]) - 1)
+        states = np.c_[self._level, visits.present, np.maximum(visits.present - siblings, 0)]
+        self._states, self._state = np.unique(states, axis=0, return_inverse=True)
+
+    def waits(self, workers: int) -> _Waits:
+        """Return the waits with a number of workers."""
+        from scipy.special import gammaln  # noqa: PLC0415  (heavy)
+
+        visible = np.minimum(self.visits.begins(workers), self.visits.sign) - self.visits.start
+        service = self._service_time(workers, float((self.durations - visible).mean()))
+        level, present, others = self._states.T[:, :, None]
+        load = np.clip(self.rates[level] * service / workers, 1e-9, 0.97)
+        hidden = np.arange(
+            max(workers - int(present.max()) - 10 * math.isqrt(workers), 0), workers + 100
+        )
+        # The chance of each number of hidden requests: that of the total in M/M/c, thinned.
+        total = hidden + others
+        served = np.minimum(total, workers)
+        logs = total * np.log(load) + served * math.log(workers) - gammaln(served + 1)
+        logs += gammaln(total + 1) - gammaln(hidden + 1) + hidden * math.log1p(-self._sample_rate)
+        chances = np.exp(logs - logs.max(axis=1, keepdims=True))
+        chances /= chances.sum(axis=1, keepdims=True)
+        ahead = np.clip(hidden + present - workers + 1, 0, hidden)
+        chance = (chances * (ahead > 0)).sum(axis=1)
+        mean = (chances * ahead).sum(axis=1) / np.maximum(chance, 1e-300)
+        mean = np.maximum(mean * service / workers * self._variability, 1)
+        return _Waits(visible, np.minimum(chance, 0.99)[self._state], mean[self._state])
+
+    def likelihood(self, waits: _Waits) -> float:
+        """Return the log-likelihood of the times to the first sign of life."""
+        judged = (rows[:: 1 + len(rows) // _MAX_JUDGED] for rows in self._endpoints)
+        return sum(
+            float(np.log(sum(self._fitted(rows, waits)[1:]).sum(axis=1)).sum()) for rows in judged
+        )
+
+    def own_times(self, waits: _Waits) -> Numbers:
+        """Return an own time for each request, drawn from those that it may have had."""
+        own = (self._first - waits.visible).astype(float)
+        for rows in self._endpoints:
+            edges, at_once, after_wait = self._fitted(rows, waits)
+            sums = np.c_[after_wait, at_once.sum(axis=1)].cumsum(axis=1)
+            draws = np.arange(1, len(rows) + 1) * GOLDEN % 1  # evenly spread, without a seed
+            place = (sums < draws[:, None] * sums[:, -1:]).sum(axis=1)
+            own[rows] = np.minimum(own[rows], np.r_[(edges[1:] + edges[:-1]) / 2, np.inf][place])
+        return own
+
+    def _service_time(self, workers: int, duration: float) -> float:
+        """Return the mean service time that, with the hidden waits, explains a mean duration.
+
+        The wait is that of M/M/c times (1 + CV**2) / 2, the approximation of Allen and Cunneen.
+        """
+        from scipy.special import pdtr  # noqa: PLC0415  (heavy)
+
+        service = np.linspace(0, duration, 200)[1:, None]
+        load = np.minimum(self.rates * service / workers, 0.97)
+        blocked = 1 - pdtr(workers - 1, load * workers) / pdtr(workers, load * workers)
+        waits = blocked / (1 - load + load * blocked) * service / workers / (1 - load)
+        shares = np.bincount(self._level, minlength=_RATES) / len(self._level)
+        hidden = waits @ shares * self._variability * (1 - self._sample_rate)
+        return float(np.interp(duration, service[:, 0] + hidden, service[:, 0]))
+
+    def _fitted(self, rows: Numbers, waits: _Waits) -> tuple[Numbers, Numbers, Numbers]:
+        """Fit a histogram of own times to the requests of an endpoint.
+
+        Returns:
+            Its edges; then the density of each request and bin, without and with a hidden wait.
+        """
+        low, high = np.quantile(self._first[rows], [0.02, 1]) + 1000
+        edges = np.r_[0, np.geomspace(low / 2, high, _BINS)]
+        times = (self._first - waits.visible)[rows, None]
+        chance, mean = waits.chance[rows, None], waits.mean[rows, None]
+        at_once = (1 - chance) * np.diff(edges > times, axis=1) / np.diff(edges)
+        after_wait = chance * np.diff(np.exp(np.minimum(edges - times, 0) / mean)) / np.diff(edges)
+        both, shares = at_once + after_wait, np.full(_BINS, 1 / _BINS)
+        for _ in range(_ROUNDS):
+            shares *= (1 / (both @ shares)) @ both / len(rows)
+            shares = np.convolve(np.r_[shares[0], shares, shares[-1]], _SMOOTHING, "valid")
+        return edges, at_once * shares, after_wait * shares
 
 
 def _rates(arrivals: Numbers, times: Numbers) -> Numbers:
@@ -70,35 +170,3 @@ def _rates(arrivals: Numbers, times: Numbers) -> Numbers:
     width = min(max(_NEIGHBOURS, len(arrivals) // 20), len(arrivals) - 1)
     low = np.clip(np.searchsorted(arrivals, times) - width // 2, 0, len(arrivals) - 1 - width)
     return width / np.maximum(arrivals[low + width] - arrivals[low], 1)  # type: ignore[no-any-return]
-
-
-def _waits(workers: int, rate: Numbers, duration: Numbers) -> Numbers:
-    """Return the mean wait at each rate, for the service time that explains the mean duration.
-
-    The wait is that of M/M/c times (1 + CV**2) / 2, the approximation of Allen and Cunneen.
-    """
-    from scipy.special import pdtr  # noqa: PLC0415  (heavy)
-
-    quiet = duration[rate <= np.median(rate)] + 1
-    variability = (1 + quiet.var() / quiet.mean() ** 2) / 2
-    grid = np.linspace(rate.min(), rate.max(), 30)
-    low, high = 0.0, float(duration.mean())
-    for _ in range(20):
-        service = (low + high) / 2
-        load = np.minimum(grid * service / workers, 0.97)
-        blocked = 1 - pdtr(workers - 1, load * workers) / pdtr(workers, load * workers)
-        queued = blocked / (1 - load + load * blocked)
-        waits: Numbers = np.interp(
-            rate, grid, queued * service / workers / (1 - load) * variability
-        )
-        low, high = (low, service) if service + waits.mean() > duration.mean() else (service, high)
-    return waits
-
-
-def _shorten(requests: list[Request], first: Numbers, rate: Numbers, mean: float) -> None:
-    """Give the first own times the distribution of quiet periods, with at most a given mean."""
-    quiet = first[rate <= np.quantile(rate, 0.4)]
-    own = np.quantile(quiet, (first.argsort().argsort() + 0.5) / len(first))
-    own *= min(1, mean / max(own.mean(), 1))
-    for request, time in zip(requests, own.tolist(), strict=True):
-        request.begin = request.sign_of_life - round(time)

@@ -11,6 +11,11 @@ from tests.learning.random_systems import imported, one_in_ten, random_system, s
 WORK = {"work": {"kind": "gamma", "mean": 0.1, "shape": 2}}
 
 
+@pytest.fixture(autouse=True)
+def shorter_fits(monkeypatch):
+    monkeypatch.setattr("foundation_lab.learning.model._LEAST_REQUESTS", 20_000)
+
+
 def server(*steps, workers=999, **more):
     return {"kind": "server", "workers": workers, "endpoints": {"get": [*steps]}, **more}
 
@@ -28,6 +33,7 @@ def steps(recording):
     return readable(recording)["services"]["api"]["endpoints"]["get"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["exact", "readable"])
 def test_model_of_a_random_system_has_its_workers_and_latencies(form):
     truth = random_system(4, requests=15_000, most=8)
@@ -168,12 +174,26 @@ def test_rate_that_changes_becomes_a_table():
     assert table == pytest.approx([0, 10, 50, 40, 100, 25], rel=0.1)
 
 
+def test_rate_that_changes_smoothly_keeps_its_peak():
+    arrivals = {"kind": "piecewise", "table": [[0, 5], [50, 60], [100, 5]], "between": "linear"}
+    (web,) = readable(run(arrivals, api=server(0.1)))["workloads"].values()
+    assert web["arrivals"]["between"] == "linear"
+    assert max(rate for _, rate in web["arrivals"]["table"]) == pytest.approx(60, rel=0.05)
+
+
 def test_waiting_is_taken_out_of_sampled_traces():
     ramp = {"kind": "ramp", "start_rate": 5, "end_rate": 26, "duration": 1500}
     recording = run(ramp, 1500, api=server(WORK, workers=3))
     assert recording.calls["duration"].mean() > 0.13
     api = lab.learn(one_in_ten(recording), sample_rate=0.1).scenario().services["api"]
     assert (api.workers, own_seconds(api.endpoints["get"])) == (3, pytest.approx(0.1, rel=0.1))
+
+
+def test_sampled_calls_that_wait_for_each_other_show_the_workers_under_a_constant_load():
+    api = server({"call": "db", "fan_out": 2})
+    recording = run({"kind": "poisson", "rate": 2}, 600, api=api, db=server(WORK, workers=1))
+    db = lab.learn(one_in_ten(recording), sample_rate=0.1).scenario().services["db"]
+    assert (db.workers, own_seconds(db.endpoints["get"])) == (1, pytest.approx(0.1, rel=0.15))
 
 
 def test_sampled_traces_give_the_full_load():
