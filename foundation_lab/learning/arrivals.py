@@ -29,18 +29,24 @@ def close_gaps(requests: list[Request]) -> list[float]:
     longest = np.sort(idle)[::-1][: _MAX_GAPS if len(roots) >= _FEWEST_REQUESTS else 0]
     gaps = longest[longest > end.max() - start[0] - longest.cumsum()]
     idle[idle < gaps.min(initial=idle.max() + 1)] = 0
-    shifts = dict(
-        zip((each.trace for each in roots), (start[0] + idle.cumsum()).tolist(), strict=True)
-    )
-    for each in requests:
-        if shift := shifts[each.trace]:
-            each.start, each.begin, each.end = (
-                each.start - shift,
-                each.begin - shift,
-                each.end - shift,
-            )
-            each.sent, each.received = each.sent - shift, each.received - shift
+    _move(requests, roots, -start[0] - idle.cumsum())
     return (idle[idle > 0] * NANO).tolist()  # type: ignore[no-any-return]
+
+
+def spread_seconds(requests: list[Request]) -> bool:
+    """Spread requests at random within their seconds, if a log has no finer times; say whether.
+
+    Otherwise all requests of a second would start or end together.
+    """
+    roots = [each for each in requests if each.is_root]
+    for times in np.array([(each.start, each.end) for each in roots]).T:
+        microseconds = ((times - times[0]) / 1000).round()
+        if not (microseconds % 10**6).any() and len(np.unique(microseconds)) < 0.98 * len(roots):
+            random = np.random.default_rng(0)  # noqa: TID251  (a fixed seed; no simulation runs here)
+            _move(requests, roots, random.integers(10**9, size=len(roots)))
+            requests.sort(key=lambda each: each.start)
+            return True
+    return False
 
 
 def entries_of(endpoints: dict[str, list[Request]]) -> dict[str, list[Request]]:
@@ -94,3 +100,11 @@ def _changes(counts: Numbers, offset: int) -> list[int]:
     if surprise.max() < 12:  # 3.5 standard deviations
         return []
     return [*_changes(counts[:cut], offset), offset + cut, *_changes(counts[cut:], offset + cut)]
+
+
+def _move(requests: list[Request], roots: list[Request], offsets: Numbers) -> None:
+    """Add nanoseconds to all times in the trace of each root."""
+    by_trace = dict(zip((each.trace for each in roots), offsets.tolist(), strict=True))
+    for each in requests if offsets.any() else ():
+        for name in ("start", "begin", "end", "sent", "received"):
+            setattr(each, name, getattr(each, name) + by_trace[each.trace])

@@ -13,7 +13,7 @@ import polars as pl
 
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.formats import read
-from foundation_lab.learning.arrivals import close_gaps
+from foundation_lab.learning.arrivals import close_gaps, spread_seconds
 from foundation_lab.learning.assessment import MORE_LOAD, PERCENTILES, fit_of, services_of
 from foundation_lab.learning.correlation import correlations
 from foundation_lab.learning.scenario_text import HEADER, scenario_text
@@ -48,8 +48,8 @@ class Model:
     What is learned, and from what:
 
     - Services and endpoints: the outermost span of each visit to a service. Ids in paths are
-      merged, and a name that had to change is kept in a comment. The operations of a service beyond
-      its 50 most frequent become one endpoint.
+      merged, and a name that had to change is kept in a comment. If a service has more than 50
+      operations, the rare ones become one endpoint.
     - Workers: which request began when another ended; for each host, then added up.
       `queue_limit`: rejections that happen only at the longest queue.
     - Order: two calls are parallel if they overlap in more than 5 % of the requests.
@@ -68,6 +68,7 @@ class Model:
       Otherwise its `peer.service`, `db.system` or `server.address` becomes a service.
     - A request whose parent span is missing gets a caller from its trace, by times.
     - A constant offset of a host's clock is removed. Hosts without names count as one.
+    - Times in whole seconds, as in access logs, give arrivals and own times, but no workers.
     - A gap that is longer than the rest of the traces is left out.
     - Of more than a million spans, those of the busiest period are used.
 
@@ -107,12 +108,16 @@ class Model:
         self.name = valid_name(recording.facts.name, set())
         self.form = form
         self._traces = traces_of(recording)
-        if recording.facts.files and (gaps := close_gaps(self._traces.requests)):
-            self._traces.notes.append(
-                f"Left out: {duration_text(sum(gaps))} without requests, "
-                f"in {count_text(len(gaps), 'gap')}."
+        requests, notes = self._traces.requests, self._traces.notes
+        is_imported = bool(recording.facts.files)
+        if is_coarse := is_imported and spread_seconds(requests):
+            notes.append(
+                "Times are whole seconds, which hide queues; arrivals were spread within them."
             )
-        self._system = System(self._traces.requests, sample_rate)
+        if is_imported and (gaps := close_gaps(requests)):
+            length, number = duration_text(sum(gaps)), count_text(len(gaps), "gap")
+            notes.append(f"Left out: {length} without requests, in {number}.")
+        self._system = System(requests, sample_rate, is_coarse=is_coarse)
         self.services = services_of(self._system)
         if form == "exact":
             self._table = self._system.table()

@@ -15,7 +15,7 @@ from foundation_lab.learning.plans import plans_of
 from foundation_lab.learning.policies import policies_of
 from foundation_lab.learning.readable import Readable
 from foundation_lab.learning.sampling import sampled_workers
-from foundation_lab.learning.workers import workers_of
+from foundation_lab.learning.workers import unknown_workers, workers_of
 from foundation_lab.recording.traces import NANO, TOLERANCE, valid_name
 from foundation_lab.scenario.recorded import COLUMNS
 
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from foundation_lab.learning.plans import Call, Plan
     from foundation_lab.learning.policies import Policy
     from foundation_lab.learning.readable import Own
+    from foundation_lab.learning.workers import Workers
     from foundation_lab.recording.traces import Request
 
 
@@ -38,7 +39,7 @@ class System:
         horizon: The length of the traces in seconds.
     """
 
-    def __init__(self, requests: list[Request], sample_rate: float) -> None:
+    def __init__(self, requests: list[Request], sample_rate: float, *, is_coarse: bool) -> None:
         self.sample_rate = sample_rate
         self.services: dict[str, list[Request]] = defaultdict(list)
         self.endpoints: dict[str, list[Request]] = defaultdict(list)
@@ -51,10 +52,14 @@ class System:
         unit = 10.0 ** (math.floor(math.log10(length)) - 3)
         self.horizon = (math.floor(length / unit) + 2) * unit
         roots = np.array([each.start for each in requests if each.is_root])
-        self.workers = {
-            name: workers_of(own) if sample_rate == 1 else sampled_workers(own, sample_rate, roots)
-            for name, own in self.services.items()
-        }
+        self.workers: dict[str, Workers] = {}
+        for name, own in self.services.items():
+            if is_coarse:
+                self.workers[name] = unknown_workers(own, sample_rate)
+            elif sample_rate < 1:
+                self.workers[name] = sampled_workers(own, sample_rate, roots)
+            else:
+                self.workers[name] = workers_of(own)
         self.plans: dict[str, list[Plan]] = {}
         self._policies: dict[str, dict[str, Any]] = {}
         self._calls: dict[str, dict[str, Any]] = {}

@@ -78,9 +78,9 @@ def ample(peak: float) -> int:
     return math.ceil(1.5 * peak) + 1
 
 
-def lower_bound(requests: list[Request]) -> int:
-    """Return the smallest number of workers that the requests do not contradict."""
-    return Visits(requests).least()
+def unknown_workers(requests: list[Request], sample_rate: float) -> Workers:
+    """Return the workers of a service whose times are too coarse to show a queue."""
+    return Workers(ample((int(Visits(requests).present.max()) + 1) / sample_rate), 1, "unknown")
 
 
 def _of_instance(requests: list[Request]) -> Workers:

@@ -34,7 +34,9 @@ MAX_SPANS: Final = 1_000_000
 """Of more spans, only those of the busiest period are used."""
 
 MAX_ENDPOINTS: Final = 50
-"""Further operations of a service, the rarest, become one endpoint."""
+"""If a service has more operations, the rare ones become one endpoint."""
+
+_FEW: Final = 5
 
 _SERVING: Final = {"server", "consumer", "backend", "event_loop"}
 _SENDING: Final = {"client", "producer"}
@@ -126,7 +128,8 @@ def traces_of(recording: Recording, *, whole: bool = False) -> Traces:
     _find_targets(spans, inside)
     requests = _requests(inside, _workloads(inside))
     if not requests:
-        message = f"{recording.facts.name!r} has no calls with durations; give traces"
+        name = recording.facts.name
+        message = f"{name!r} has no calls with durations; give traces, or a log with response times"
         raise InvalidRecording(message)
     if recording.facts.files:
         if adopted := adopt_orphans(
@@ -302,9 +305,12 @@ def _rename(requests: list[Request]) -> dict[str, str]:
     for recorded, operations in counts.items():
         service, endpoints = valid_name(recorded, services), set[str]()
         originals[service] = recorded
+        kept = len(operations)
+        if kept > MAX_ENDPOINTS:  # their names probably contain ids
+            kept = min(sum(number >= _FEW for number in operations.values()), MAX_ENDPOINTS)
         for rank, (operation, _) in enumerate(operations.most_common()):
-            if rank <= MAX_ENDPOINTS:
-                text = operation if rank < MAX_ENDPOINTS else "other operations"
+            if rank <= kept:
+                text = operation if rank < kept else "other operations"
                 endpoint = valid_name(re.sub(r"^/?[\w.]+\.\w+/(?=\w+\.?$)", "", text), endpoints)
                 originals[f"{service}.{endpoint}"] = text
             names[recorded, operation] = service, endpoint

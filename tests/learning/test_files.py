@@ -82,7 +82,17 @@ def test_any_recorded_name_gives_a_valid_scenario(traces, name):
 
 def test_rare_operations_become_one_endpoint(traces):
     found = endpoints(traces([("web", "page{}", SERVER, 0, 0, 30)]))
-    assert (len(found), list(found)[-1]) == (51, "other_operations")
+    assert list(found) == ["other_operations"]
+
+
+def test_access_log_with_whole_seconds_shows_no_queue(tmp_path):
+    line = '::1 - - [10/Oct/2024:13:00:{:02} +0000] "GET / HTTP/1.1" 200 9 "-" "curl" rt=0.{:03}\n'
+    path = tmp_path / "access.log"
+    path.write_text("".join(line.format(n // 20, 20 + n * 37 % 100) for n in range(600)))
+    model = lab.learn(path)
+    assert model.services["basis"].item() == "unknown"
+    assert model.fit["p95_model"].item() == pytest.approx(model.fit["p95"].item(), rel=0.01)
+    assert lab.run(model).frame("request.started")["time"].diff().max() < 0.5
 
 
 def test_limits_of_size_are_reported(traces, monkeypatch):
