@@ -119,14 +119,16 @@ def traces_of(recording: Recording, *, whole: bool = False) -> Traces:
     Raises:
         InvalidRecording: The recording has no calls.
     """
-    notes = [f"Not read: {each}" for each in recording.facts.unread[:3]]
+    notes = [
+        each if "not read" in each else f"Not read: {each}" for each in recording.facts.unread[:3]
+    ]
     spans = [_Span(*row) for row in _spans(recording, notes, whole=whole).iter_rows()]
     inside: _Tree = defaultdict(list)
     known = {span.sequence for span in spans}
     for span in spans:
         inside[span.parent if span.parent in known else None].append(span)
     _find_targets(spans, inside)
-    requests = _requests(inside, _workloads(inside))
+    requests = _requests(inside, _workloads(inside), _usual_steps(spans, inside))
     if not requests:
         name = recording.facts.name
         message = f"{name!r} has no calls with durations; give traces, or a log with response times"
@@ -223,17 +225,24 @@ def _workloads(inside: _Tree) -> set[str]:
     return {name for name, is_plain in plain.items() if is_plain}
 
 
-def _requests(inside: _Tree, workloads: set[str]) -> list[Request]:
+def _usual_steps(spans: list[_Span], inside: _Tree) -> set[tuple[str, str | None]]:
+    """Return the operations that are steps of a service, even where their parent span is lost."""
+    nested = Counter(
+        (each.service, each.operation)
+        for span in spans
+        for each in inside.get(span.sequence, ())
+        if each.service == span.service and each.operation not in {span.operation, None}
+    )
+    alone = Counter((each.service, each.operation) for each in inside[None])
+    return {name for name, number in alone.items() if nested[name] > 2 * number}
+
+
+def _requests(
+    inside: _Tree, workloads: set[str], steps: set[tuple[str, str | None]]
+) -> list[Request]:
     """Return the requests in the trees of spans, each after its caller."""
     requests: list[Request] = []
     waiting: list[tuple[_Span, Any, Request | None]] = [(s, None, None) for s in inside[None][::-1]]
-    # The span of a client is a step of its service even if its parent is lost.
-    steps = {
-        (span.service, span.operation)
-        for parent, spans in inside.items()
-        for span in (spans if parent is not None else ())
-        if span.kind in _SENDING and span.operation
-    }
     while waiting:
         span, client, caller = waiting.pop()
         inner = inside.get(span.sequence, ())

@@ -143,6 +143,15 @@ def test_clock_that_is_ahead_is_not_mistaken_for_the_background_or_the_reverse()
     assert steps(imported(calls.with_columns(ahead))) == [{"work": "100ms"}, "db.get", later]
 
 
+def test_endpoint_in_a_table_without_kinds_is_called_from_inside_and_from_outside():
+    calls = run(horizon=20, api=server(0.01, "db", 0.01), db=server(0.1)).calls.filter(
+        kind="server"
+    )
+    direct = (pl.col("service") == "api") & (pl.col("start") > 16)
+    learned = lab.learn(imported(calls.filter(~direct).drop("kind", "client"))).scenario()
+    assert [each.call for each in learned.workloads.values()] == [["api.get"], ["db.get"]]
+
+
 def test_retries_of_a_client_are_not_taken_for_arrivals():
     learned = lab.learn(lab.run("first_run", until=20)).scenario()
     (workload,) = learned.workloads.values()
