@@ -117,8 +117,9 @@ def check_from_traces(notebook: nbformat.NotebookNode) -> None:
     _, findings, _, _, alerts = (str(each.get("text/plain")) for each in displayed(notebook))
     assert "All 7 workers of orders were busy" in findings
     assert "waited for payments.charge" in findings
-    assert "'today': []" in alerts
-    assert "'Black Friday': []" not in alerts
+    assert re.search(r"today +┆ 0\.05 +┆ 0 +┆ null", alerts)
+    assert re.search(r"Black Friday +┆ 2\d\.\d+ +┆ 0 +┆ 30\.0", alerts)
+    assert re.search(r"no queue at orders +┆ 0\.05 +┆ (5[7-9]|6[0-3]) +┆ null", alerts)
 
 
 def check_experiments(notebook: nbformat.NotebookNode) -> None:
