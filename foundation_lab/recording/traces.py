@@ -185,7 +185,12 @@ class _Span(msgspec.Struct, gc=False):
     correlation_id: str | None
     target: tuple[str, str] | None = None  # of a client's span that stands for its request
 
+    @property
+    def name(self) -> _Name:
+        return self.service, self.kind, self.operation
 
+
+_Name = tuple[str, str, str | None]
 _Tree = dict[int | None, list[_Span]]
 """The spans by the `sequence` of their parent."""
 
@@ -225,21 +230,19 @@ def _workloads(inside: _Tree) -> set[str]:
     return {name for name, is_plain in plain.items() if is_plain}
 
 
-def _usual_steps(spans: list[_Span], inside: _Tree) -> set[tuple[str, str | None]]:
-    """Return the operations that are steps of a service, even where their parent span is lost."""
+def _usual_steps(spans: list[_Span], inside: _Tree) -> set[_Name]:
+    """Return the spans of senders that are steps of a service, even where their parent is lost."""
     nested = Counter(
-        (each.service, each.operation)
+        each.name
         for span in spans
         for each in inside.get(span.sequence, ())
-        if each.service == span.service and each.operation not in {span.operation, None}
+        if each.kind in _SENDING and each.service == span.service and each.name != span.name
     )
-    alone = Counter((each.service, each.operation) for each in inside[None])
+    alone = Counter(each.name for each in inside[None] if each.operation)
     return {name for name, number in alone.items() if nested[name] > 2 * number}
 
 
-def _requests(
-    inside: _Tree, workloads: set[str], steps: set[tuple[str, str | None]]
-) -> list[Request]:
+def _requests(inside: _Tree, workloads: set[str], steps: set[_Name]) -> list[Request]:
     """Return the requests in the trees of spans, each after its caller."""
     requests: list[Request] = []
     waiting: list[tuple[_Span, Any, Request | None]] = [(s, None, None) for s in inside[None][::-1]]
@@ -249,7 +252,7 @@ def _requests(
         service, operation = span.target or (span.service, span.operation)
         is_workload = span.kind == "client" and service in workloads
         if caller is None:
-            is_step = span.kind in _SENDING and (service, operation) in steps
+            is_step = span.name in steps
         else:
             is_step = service == caller.service and span.kind not in _SERVING and not span.target
         if is_workload or is_step or span.kind in _POLICIES:
