@@ -2,7 +2,7 @@
 
 The model is M/M/1 at a load of 0.8, with 10,000 requests in a run. The first figure needs
 `pip install simulsi`. Two workers can only be faster than one on a machine with two idle cores.
-An argument sets the number of runs for that comparison (120).
+An argument sets the number of runs for that comparison (300).
 """
 
 import os
@@ -78,7 +78,7 @@ if __name__ == "__main__":
     print(f"CPU time of a worker's start: {start:.2f} s")
     walls = []
     for workers in (1, 2):
-        work = partial(sweep, seeds=int(sys.argv[1]) if sys.argv[1:] else 120, workers=workers)
+        work = partial(sweep, seeds=int(sys.argv[1]) if sys.argv[1:] else 300, workers=workers)
         wall, parent, others = spent(work, time.perf_counter, time.process_time, of_workers)
         print(f"workers={workers}: {wall:.1f} s; CPU time {others:.1f} s, parent {parent:.1f} s")
         walls.append(wall)
