@@ -139,6 +139,14 @@ def test_an_older_pool_of_threads_waits_for_work_in_virtual_time():
         assert pool.submit(abs, -1).result() == 1
 
 
+def test_an_older_pool_with_a_real_worker_grows_with_virtual_ones():
+    with ThreadPoolExecutor(4) as pool:
+        pool.submit(int).result()
+        with virtual_time(Simulation()) as sim:
+            list(pool.map(time.sleep, [10] * 8))
+            assert sim.now == 20
+
+
 def test_a_real_thread_gets_a_real_event_loop():
     async def main():
         return type(asyncio.get_running_loop())
