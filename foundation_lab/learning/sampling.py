@@ -30,8 +30,8 @@ _BINS: Final = 40
 _RATES: Final = 12
 _ROUNDS: Final = 25
 _SMOOTHING: Final = (0.2, 0.6, 0.2)
-_MAX_JUDGED: Final = 3000
-"""The number of requests to an endpoint by which a number of workers is judged."""
+_MAX_FITTED: Final = 3000
+"""The number of requests to an endpoint to which one histogram is fitted."""
 
 
 class _Waits(NamedTuple):
@@ -115,15 +115,16 @@ class _Sample:
 
     def likelihood(self, waits: _Waits) -> float:
         """Return the log-likelihood of the times to the first sign of life."""
-        judged = (rows[:: 1 + len(rows) // _MAX_JUDGED] for rows in self._endpoints)
-        return sum(
-            float(np.log(sum(self._fitted(rows, waits)[1:]).sum(axis=1)).sum()) for rows in judged
-        )
+        total = 0.0
+        for rows in self._endpoints:
+            _, at_once, after_wait = self._fitted(_parts(rows)[0], waits)
+            total += np.log((at_once + after_wait).sum(axis=1)).sum()
+        return total
 
     def own_times(self, waits: _Waits) -> Numbers:
         """Return an own time for each request, drawn from those that it may have had."""
-        own = (self._first - waits.visible).astype(float)
-        for rows in self._endpoints:
+        own: Numbers = (self._first - waits.visible).astype(float)
+        for rows in (part for each in self._endpoints for part in _parts(each)):
             edges, at_once, after_wait = self._fitted(rows, waits)
             sums = np.c_[after_wait, at_once.sum(axis=1)].cumsum(axis=1)
             draws = np.arange(1, len(rows) + 1) * GOLDEN % 1  # evenly spread, without a seed
@@ -163,6 +164,12 @@ class _Sample:
             shares *= (1 / (both @ shares)) @ both / len(rows)
             shares = np.convolve(np.r_[shares[0], shares, shares[-1]], _SMOOTHING, "valid")
         return edges, at_once * shares, after_wait * shares
+
+
+def _parts(rows: Numbers) -> list[Numbers]:
+    """Divide rows into parts of a limited size, each from the whole time."""
+    number = 1 + len(rows) // _MAX_FITTED
+    return [rows[first::number] for first in range(number)]
 
 
 def _rates(arrivals: Numbers, times: Numbers) -> Numbers:

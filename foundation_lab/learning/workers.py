@@ -158,7 +158,7 @@ class Visits:
         for end in self.ends:
             free.append(latest[0])
             heappushpop(latest, end)
-        return np.maximum(self.start if arrivals is None else arrivals, free)  # type: ignore[no-any-return]
+        return np.maximum(self.start if arrivals is None else arrivals, free)
 
     def least(self) -> int:
         """Return the smallest number of workers that hardly any request contradicts."""
