@@ -39,11 +39,18 @@ def process_patches() -> Iterator[Patch]:
 
 
 def terminate_pool(thread: Any) -> bool:
-    """Terminate the `multiprocessing.Pool` whose results a thread reads; return whether it has one.
+    """Terminate the pool of processes whose results a thread reads; return whether it has one.
 
     A pool needs its threads to stop its processes. Without them it would wait forever: in a
     finalizer, which ignores the exceptions of timeouts, or at the exit of the interpreter.
     """
+    if hasattr(thread, "executor_reference"):  # of a `ProcessPoolExecutor`
+        for process in list(thread.processes.values()):
+            process.kill()
+        if (executor := thread.executor_reference()) is not None:
+            executor.shutdown(wait=False)
+        thread.join()
+        return True
     target = getattr(thread, "_target", None)
     if getattr(target, "__qualname__", None) != "Pool._handle_results":
         return False

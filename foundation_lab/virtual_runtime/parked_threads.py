@@ -7,6 +7,7 @@ it gets work, so it leaves no trace in tests that do not use it.
 
 from __future__ import annotations
 
+import os
 from contextlib import nullcontext, suppress
 from typing import TYPE_CHECKING, Any, Final
 
@@ -43,12 +44,16 @@ def is_parked(thread: threading.Thread) -> bool:
 def end_needless(scheduler: ThreadScheduler) -> None:
     """End the parked threads that cannot continue, and the oldest ones above `MOST`."""
     for ident, parked in list(PARKED.items()):
-        if parked.home == running_thread() and (parked.is_stranded or len(PARKED) > MOST):
+        if parked.home == _here() and (parked.is_stranded or len(PARKED) > MOST):
             del PARKED[ident]
             parked.wait.on_release = None
             parked.body.scheduler = scheduler
             with suppress(StopIteration):
                 parked.body.throw(scheduler.greenlet.GreenletExit())
+
+
+def _here() -> tuple[int, int]:
+    return os.getpid(), running_thread()
 
 
 class ParkedThread:
@@ -59,7 +64,7 @@ class ParkedThread:
         thread: The thread.
 
     Attributes:
-        home: Identifier of the real thread in which it can run.
+        home: The process and the real thread in which it can run.
         is_stranded: Whether it got its lock where it could not continue.
     """
 
@@ -67,7 +72,7 @@ class ParkedThread:
         self.thread = thread
         self.body: ThreadBody = process._generator
         self.wait: EndlessWait = process._target
-        self.home = running_thread()
+        self.home = _here()
         self.is_stranded = False
         self.body.detach()
         self.wait.on_release = self._resume
@@ -77,7 +82,7 @@ class ParkedThread:
     def _resume(self) -> None:
         scheduler = VirtualLock.scheduler
         is_ending = scheduler is not None and scheduler.is_ending
-        if is_ending or running_thread() != self.home or is_finalizing():
+        if is_ending or _here() != self.home or is_finalizing():
             self.is_stranded = True
             return
         del PARKED[self.body.ident]

@@ -232,6 +232,7 @@ def test_clock_reads_in_separate_blocks_do_not_add_up_to_a_busy_wait() -> None:
                 time.monotonic()
 
 
+@pytest.mark.slow
 def test_runs_of_a_determinism_check_start_at_the_same_time(
     pytester: pytest.Pytester,
 ) -> None:

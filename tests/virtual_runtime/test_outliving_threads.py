@@ -8,7 +8,7 @@ import multiprocessing
 import queue
 import threading
 import time
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future, ProcessPoolExecutor, ThreadPoolExecutor
 
 import pytest
 
@@ -127,6 +127,18 @@ def test_a_pool_of_processes_that_is_left_open_ends_with_its_block():
     was_alive = process.is_alive()
     process.kill()
     pool._terminate.cancel()  # it would hang if the block had not called it
+    assert not was_alive
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_an_executor_of_processes_that_a_daemon_has_used_ends_with_its_block():
+    with virtual_time(Simulation()):
+        pool = ProcessPoolExecutor(1, multiprocessing.get_context("fork"))
+        Worker(__file__).ask(lambda: pool.submit(abs, -1)).result()
+        (process,) = pool._processes.values()
+    process.join(20)  # the interpreter would wait for it at its exit
+    was_alive = process.is_alive()
+    process.kill()
     assert not was_alive
 
 
