@@ -19,9 +19,9 @@ if TYPE_CHECKING:
 PACKAGES = [
     "lab", "simulation", "recording", "services", "services.async_operation",
     "services.breaker_presets", "services.pool_presets", "workloads", "distributions", "faults",
-    "agents", "agents.protocols", "telemetry", "telemetry.metrics", "formats", "analytics",
-    "alerting", "alerting.slo", "reporting", "reporting.views", "reporting.charts", "learning",
-    "experiments", "testing", "sleep_audit", "errors",
+    "agents", "agents.protocols", "telemetry", "telemetry.metrics", "formats", "tables",
+    "analytics", "alerting", "alerting.slo", "reporting", "reporting.views", "reporting.charts",
+    "learning", "experiments", "testing", "sleep_audit", "errors",
 ]  # fmt: skip
 RESULTS = [
     "experiments.results:Results",
@@ -29,6 +29,10 @@ RESULTS = [
     "reporting.sequence_diagram:sequence_diagram",
     "reporting.sequence_diagram:mermaid",
     "scenario.load:load_scenario",
+    "simulation.asyncio_loop.pipe:Link",
+    "simulation.asyncio_loop.memory_network:MemoryNetwork",
+    "simulation.asyncio_loop.loop:VirtualLoop",
+    "telemetry.metrics.selector:Selector",
 ]
 """Names that users meet although no package exports them."""
 

@@ -40,8 +40,8 @@ def sensitivity(
 ) -> pl.DataFrame:
     """Return how much each setting changes metrics, the largest effect first.
 
-    A trajectory starts at a random point and changes one setting after the other, all with one
-    seed. This takes `trajectories` × (settings + 1) runs.
+    This is the method of Morris (1991). A trajectory starts at a random point and changes one
+    setting after the other, all with one seed. This takes `trajectories` × (settings + 1) runs.
 
     Args:
         model: A scenario or a function, as for `sweep`.

@@ -89,7 +89,7 @@ class PageSpec(Section):
         return Step(page, through(self.call, properties), think_time)
 
 
-class StepSpec(PageSpec):
+class SessionStepSpec(PageSpec):
     """A step that every user takes."""
 
     page: Name
@@ -100,7 +100,7 @@ class UserSessionsSpec(WorkloadSection, of=Sessions, without=("steps",)):
     """Users who arrive, take several steps with think time in between, and leave."""
 
     kind: Literal["sessions"]
-    steps: NonEmpty[StepSpec] | None = None
+    steps: NonEmpty[SessionStepSpec] | None = None
     """Steps that every user takes, in order; or give `pages` and `links`."""
     pages: Annotated[dict[Name, PageSpec], Field(min_length=1)] | None = None
     """Pages by name; users move between them at random."""

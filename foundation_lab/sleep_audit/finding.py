@@ -168,7 +168,14 @@ def _row(each: Sum) -> dict[str, object]:
 
 
 class Purpose(StrEnum):
-    """What a sleep waits for. The values are part of the JSON schema and never change."""
+    """What a sleep waits for. The values are part of the JSON schema and never change.
+
+    A sleep may wait for a ``process_restart``, an ``async_task``, a ``breaker``, a message
+    (``publish``), a ``pool``, a ``cleanup``, a ``retry``, a ``timer``, an ``expiry``, a condition
+    (``polling``) or an ``external_system``. It may also ``yield`` to other tasks, stand for
+    ``simulated_work``, give an unwanted event time to happen (``negative_wait``), or separate the
+    steps of the test (``pacing``). Otherwise its purpose is ``unknown``.
+    """
 
     PROCESS_RESTART = "process_restart"
     ASYNC_TASK = "async_task"

@@ -47,11 +47,11 @@ class ModelServer:
 
     The paths under ``/v1`` are ``chat/completions``, ``responses``, ``conversations``, ``messages``
     (Anthropic), ``embeddings`` and ``models``; Azure's paths work, too. They have streaming,
-    function tools, limits of tokens, stop sequences and stored responses. With ``n``, the script
-    answers once for each choice. Embeddings are close if their texts share words; the script is not
-    asked. Options that steer the content, such as ``temperature``, ``tool_choice`` and
-    ``response_format``, have no effect. There are no ``logprobs``, built-in tools, WebSockets or
-    background responses.
+    function tools, limits of tokens, stop sequences, ``count_tokens`` and stored responses
+    (``previous_response_id``). With ``n``, the script answers once for each choice. Embeddings are
+    close if their texts share words; the script is not asked. Options that steer the content, such
+    as ``temperature``, ``tool_choice`` and ``response_format``, have no effect. There are no
+    ``logprobs``, built-in tools, WebSockets or background responses.
 
     Quotas are token buckets, full at the start; beyond them, the answer is an error 429 with
     ``retry-after``. Errors below 500 come at once, the others instead of the first token. A call
@@ -161,7 +161,7 @@ class ModelServer:
 
     @property
     def environment(self) -> dict[str, str]:
-        """The environment variables that lead clients without a `base_url` to this model."""
+        """``OPENAI_BASE_URL``, ``ANTHROPIC_BASE_URL`` and keys: they lead clients to this model."""
         return {
             "OPENAI_BASE_URL": self.base_url,
             "OPENAI_API_BASE": self.base_url,
