@@ -76,8 +76,8 @@ def messages(
         - `truth`: the beginning of the original body, if the sender lied
         - `after`: the message whose arrival led to this one
         - `round`: the number of messages in this chain, 1 for the first
-        - `correlation_id`, `sequence` of the sending, and `began`, the number of events that were
-          recorded before the receiver began its work
+        - `correlation_id`, and the `sequence` of the sending
+        - `began`: the number of events that were recorded before the receiver began its work
 
     Raises:
         ValueError: No message has this agent or request.

@@ -14,8 +14,8 @@ class Call(Event, frozen=True):
     `agent_id` is the `user` of the request, or else the agent with a mailbox, the caller, or the
     task. `outcome` is ``ok``, ``rejected`` (status 429), ``error`` or ``cancelled`` (the caller
     gave up). `reason` is the finish reason of an answer or the code of an error. `attempt` rises
-    while a caller repeats a request without success. `question` is the beginning of the last
-    message, `answer` that of the answer or of the error message.
+    while a caller repeats a request without success. `question` has the first 80 characters of the
+    last message, `answer` those of the answer or of the error message.
     """
 
     event_name: ClassVar[str] = "foundation.model.call"
