@@ -51,7 +51,8 @@ def test_commands_of_the_alert_tutorial_run(tmp_path):
 def test_reference_has_every_public_class_and_function():
     listed = [each.value for each in reference.public_names()]
     values = [getattr(foundation_lab, name) for name in foundation_lab.__all__]
-    assert [each for each in values if callable(each) and each not in listed] == []
+    defined = [each for each in values if inspect.isclass(each) or inspect.isroutine(each)]
+    assert [each for each in defined if each not in listed] == []
 
 
 def test_most_public_names_have_an_example():

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import inspect
+import json
 from importlib import import_module
+from itertools import takewhile
 from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -84,7 +86,7 @@ def pages(names: list[Name]) -> Iterator[tuple[str, str]]:
     for package in PACKAGES:
         own = [each for each in names if each.package == package]
         rows = [f"| [`{e.name}`]({e.page.rpartition('/')[2]}) | {_summary(e.value)} |" for e in own]
-        about = _directive(_module(package).__name__, members=False)
+        about = _directive(_module(package).__name__, members=False, show_root_heading=False)
         table = "\n".join(["| name | summary |", "|---|---|", *rows])
         yield f"reference/{package}/index.md", f"# {package}\n\n{about}\n{table}\n"
     for each in names:
@@ -94,8 +96,10 @@ def pages(names: list[Name]) -> Iterator[tuple[str, str]]:
             each.value.__module__,
         ]
         home = next(h for h in homes if getattr(import_module(h), each.name, None) is each.value)
-        source = f"```python\nfrom {home} import {each.name}\n```"
-        yield each.page, f"# {each.name}\n\n{source}\n\n{_directive(each.definition)}"
+        source = f"[{each.package}](index.md) · `from {home} import {each.name}`"
+        members = _inherited(each.value, [other.value for other in names])
+        body = _directive(each.definition, inherited_members=members)
+        yield each.page, f"---\ntitle: {each.name}\n---\n{source}\n\n{body}"
     sections = [f"## {family}\n\n{markers.events(family)}" for family in sorted(markers.families())]
     yield "reference/events.md", "\n".join([_EVENTS, *sections])
     yield "reference/commands.md", "\n".join(_commands())
@@ -114,8 +118,14 @@ def _summary(value: object) -> str:
     return " ".join((inspect.getdoc(value) or "").partition("\n\n")[0].split())
 
 
-def _directive(path: str, *, members: bool = True) -> str:
-    return f"::: {path}\n" + ("" if members else "    options: {members: false}\n")
+def _inherited(value: object, listed: list[object]) -> list[str]:
+    """Return the members that a class inherits from bases without a page of their own."""
+    bases = takewhile(lambda base: base not in listed, getattr(value, "__mro__", ())[1:])
+    return [name for base in bases if _is_documented(base) for name in vars(base) if name[0] != "_"]
+
+
+def _directive(path: str, **options: object) -> str:
+    return f"::: {path}\n    options: {json.dumps(options)}\n"
 
 
 def _commands() -> Iterator[str]:

@@ -56,14 +56,16 @@ nav:
       - project/CONTRIBUTING.md
 theme:
   font: false  # nothing is loaded from other sites
-  features: [content.code.copy, navigation.footer, navigation.tabs, search.highlight]
+  features: [content.code.copy, navigation.footer, navigation.indexes, navigation.tabs, search.highlight]
   palette:
+    - media: "(prefers-color-scheme)"
+      toggle: {icon: lucide/sun-moon, name: Switch to light mode}
     - media: "(prefers-color-scheme: light)"
       scheme: default
       toggle: {icon: lucide/sun, name: Switch to dark mode}
     - media: "(prefers-color-scheme: dark)"
       scheme: slate
-      toggle: {icon: lucide/moon, name: Switch to light mode}
+      toggle: {icon: lucide/moon, name: Follow the system}
 markdown_extensions:
   - admonition
   - pymdownx.highlight
@@ -75,13 +77,17 @@ plugins:
       handlers:
         python:
           options:
-            docstring_options: {warn_missing_types: false, warn_unknown_params: false}
+            docstring_options:
+              returns_multiple_items: false
+              returns_named_value: false
+              warn_missing_types: false
+              warn_unknown_params: false
             docstring_section_style: list
             filters: ["!^_"]
-            inherited_members: true
+            heading_level: 1
             members_order: source
             merge_init_into_class: true
             separate_signature: true
-            show_bases: false
-            show_root_toc_entry: false
+            show_root_full_path: false
+            show_root_heading: true
             show_source: false
