@@ -8,17 +8,17 @@ it gets work, so it leaves no trace in tests that do not use it.
 from __future__ import annotations
 
 import os
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.simulation.asyncio_loop.finalizers import is_finalizing
-from foundation_lab.simulation.engine import Simulation
 from foundation_lab.virtual_runtime.locks import EndlessWait, VirtualLock
 from foundation_lab.virtual_runtime.originals import running_thread
 from foundation_lab.virtual_runtime.thread_body import mark_as_ended
 
 if TYPE_CHECKING:
     import threading
+    from collections.abc import Callable
 
     from foundation_lab.virtual_runtime.thread_body import ThreadBody
     from foundation_lab.virtual_runtime.thread_scheduler import ThreadScheduler
@@ -62,14 +62,18 @@ class ParkedThread:
     Args:
         process: The thread's process; see `can_be_parked`.
         thread: The thread.
+        run_alone: Resumes it outside of virtual time, until it waits again.
 
     Attributes:
         home: The process and the real thread in which it can run.
         is_stranded: Whether it got its lock where it could not continue.
     """
 
-    def __init__(self, process: Any, thread: threading.Thread) -> None:
+    def __init__(
+        self, process: Any, thread: threading.Thread, run_alone: Callable[..., None]
+    ) -> None:
         self.thread = thread
+        self._run_alone = run_alone
         self.body: ThreadBody = process._generator
         self.wait: EndlessWait = process._target
         self.home = _here()
@@ -86,13 +90,4 @@ class ParkedThread:
             self.is_stranded = True
             return
         del PARKED[self.body.ident]
-        if scheduler is not None:
-            scheduler.adopt(self.body, self.thread)
-            return
-        # Outside of virtual time, as in the teardown of a session, the thread works at once.
-        from foundation_lab.virtual_runtime.threads import virtual_threads  # noqa: PLC0415  (imports this module)
-
-        with virtual_threads(Simulation(), clock=lambda *_, **__: nullcontext()):
-            borrowed: Any = VirtualLock.scheduler
-            borrowed.adopt(self.body, self.thread)
-            borrowed.block(0.0)
+        (self._run_alone if scheduler is None else scheduler.adopt)(self.body, self.thread)

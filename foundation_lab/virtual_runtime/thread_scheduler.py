@@ -258,8 +258,8 @@ class ThreadScheduler:
         for pool in in_use:
             pool._shutdown = False  # the ended threads have set it
 
-    def end_all(self) -> None:
-        """Terminate the remaining threads, except those that outlive the block."""
+    def end_all(self, run_alone: Callable[..., None]) -> None:
+        """Terminate the remaining threads, except those that outlive the block or are parked."""
         self.is_closing = True
         try:
             for process, thread in list(self._processes.items()):
@@ -272,9 +272,9 @@ class ThreadScheduler:
                 ):
                     ENDED.append(process.name)
         finally:
-            self._end_threads()
+            self._end_threads(run_alone)
 
-    def _end_threads(self) -> None:
+    def _end_threads(self, run_alone: Callable[..., None]) -> None:
         self.is_ending = True
         self._lasting = {each: body for each, body in self._lasting.items() if each.is_alive}
         kept = {*self._lasting, *filter(_is_idle, self._processes if self.keeps_idle else ())}
@@ -282,7 +282,7 @@ class ThreadScheduler:
             if not process.is_alive or process in kept:
                 continue
             if thread is not None and parked_threads.can_be_parked(process):
-                parked_threads.ParkedThread(process, thread)
+                parked_threads.ParkedThread(process, thread, run_alone)
                 continue
             self._refusals = 0
             self._terminate(process)
