@@ -204,7 +204,8 @@ def _times(
     if "duration" in found:
         column = table.column(found["duration"], "duration")
         known = has_number(column)
-        if not edited:  # servers log -1 for a time that they could not measure
+        if not edited and (column.dtype.is_numeric() or column.dtype == pl.String):
+            # Servers log -1 for a time that they could not measure.
             known &= column.cast(pl.Float64, strict=False).ne_missing(-1)
         if known.any():
             lengths = _durations(table.where(known), found["duration"], unit, edited=edited)

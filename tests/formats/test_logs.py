@@ -333,6 +333,13 @@ def test_objects_may_be_indented_or_wrapped(read):
     assert_both_requests(read("\n".join(json.dumps({"log": each}) for each in lines)))
 
 
+def test_json_in_a_message_adds_keys_but_replaces_none(read):
+    lines = LOGS["Caddy"].splitlines()
+    assert_both_requests(read("\n".join(json.dumps({"message": each}) for each in lines)))
+    body = {"message": '{"status": 500}'}
+    assert_both_requests(read("\n".join(json.dumps(json.loads(each) | body) for each in lines)))
+
+
 def test_log_without_durations_keeps_its_requests(read):
     recording = read(log(NGINX))
     assert recording.calls.select("time", "duration", "outcome").rows() == [

@@ -105,7 +105,7 @@ class JsonColumns:
         lines = pl.int_range(numbers.start, numbers.stop, eager=True).alias(LINE)
         frame = _frame(lines, self._fields(objects, "", self._seen))
         inner = [frame[key] for key in _WRAPPING if frame.schema.get(key) == pl.String]
-        return None if any(each.str.contains(r"^[\[{]").any() for each in inner) else frame
+        return None if any(each.str.starts_with("{").any() for each in inner) else frame
 
     def _leads_to_wanted(self, above: str, key: str) -> bool:
         return bool(letters(key)) and letters(above + key) in self._prefixes
@@ -188,5 +188,7 @@ def _opened(record: _Record) -> _Record:
             if key == "MESSAGE" and isinstance(inner, list):  # a text with control characters
                 record[key] = bytes(inner).decode(errors="replace")
             elif isinstance(inner, str) and inner.startswith("{"):
-                record |= _RECORDS.decode(inner)
+                # Any log has a "message"; its text must not replace the log's own values.
+                own = record if key == "message" else {}
+                record = record | _RECORDS.decode(inner) | own
     return record
