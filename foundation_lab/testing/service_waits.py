@@ -54,18 +54,7 @@ def wait_for_service_ready(
         (True, 4.0)
     """
     __tracebackhide__ = True
-
-    def ready() -> Service | None:
-        service = find_service(sim, name, kind)
-        return service if service is not None and service.up else None
-
-    wait = Wait(
-        predicate=ready,
-        within=within,
-        what=f"service {name!r} to be ready",
-        seen=what_is_there(sim, name, kind),
-        held_before=_held(sim, ready, since, lambda seen: seen.up),
-    )
+    wait = _state(sim, name, kind, since, within, what="ready", good=lambda up, _: up)
     return until(sim, "wait_for_service_ready", wait, block=block)
 
 
@@ -101,18 +90,7 @@ def wait_for_service_health(
     """
     __tracebackhide__ = True
     health = _health(expected)
-
-    def as_expected() -> Service | None:
-        service = find_service(sim, name, kind)
-        return service if service is not None and service.health() is health else None
-
-    wait = Wait(
-        predicate=as_expected,
-        within=within,
-        what=f"service {name!r} to be {health}",
-        seen=what_is_there(sim, name, kind),
-        held_before=_held(sim, as_expected, since, lambda seen: seen.health == str(health)),
-    )
+    wait = _state(sim, name, kind, since, within, what=health, good=lambda _, now: now is health)
     return until(sim, "wait_for_service_health", wait, block=block)
 
 
@@ -159,17 +137,11 @@ def wait_for_health_improvement(
         message = f"{name!r} was healthy, which cannot improve; say what it was with than=..."
         raise ValueError(message)
 
-    def improved() -> Service | None:
-        return service if _RANK[service.health()] > _RANK[before] else None
+    def is_better(_up: object, now: Health) -> bool:
+        return _RANK[now] > _RANK[before]
 
-    wait = Wait(
-        predicate=improved,
-        within=within,
-        what=f"service {name!r} to be better than {before}",
-        seen=what_is_there(sim, name, kind),
-        held_before=_held(
-            sim, improved, since, lambda seen: _RANK[Health(seen.health)] > _RANK[before]
-        ),
+    wait = _state(
+        sim, name, service.kind, since, within, what=f"better than {before}", good=is_better
     )
     return until(sim, "wait_for_health_improvement", wait, block=block)
 
@@ -234,27 +206,40 @@ def wait_for_process_restart(
     return until(sim, "wait_for_process_restart", wait, block=block)
 
 
-def _held(
+def _state(
     sim: Simulation,
-    predicate: Callable[[], object],
+    name: str,
+    kind: str | None,
     since: Mark | int | None,
-    was_so: Callable[[Seen], bool],
-) -> Callable[[], bool] | None:
-    """Return a function that tests whether a state existed at a mark and has not changed since."""
-    if since is None:
-        return None
-    sequence_at(sim, since)
+    within: float,
+    *,
+    what: str,
+    good: Callable[[bool, Health], bool],
+) -> Wait:
+    """Return the wait for a service; `good` judges whether it is up, and its health."""
 
-    def held() -> bool:
-        service = predicate()
-        if not service:
+    def found() -> Service | None:
+        service = find_service(sim, name, kind)
+        return service if service is not None and good(service.up, service.health()) else None
+
+    def held_at_the_mark() -> bool:
+        service = found()
+        if service is None or since is None:
             return False
-        seen = _seen(since, service) if isinstance(service, Service) else None
+        seen = _seen(since, service)
         if seen is None:
             return nothing_since(sim, since)
-        return was_so(seen) and seen.restart_count == service.restart_count  # type: ignore[attr-defined]
+        return good(seen.up, Health(seen.health)) and seen.restart_count == service.restart_count
 
-    return held
+    if since is not None:
+        sequence_at(sim, since)  # refuses the mark of another simulation
+    return Wait(
+        predicate=found,
+        within=within,
+        what=f"service {name!r} to be {what}",
+        seen=what_is_there(sim, name, kind),
+        held_before=None if since is None else held_at_the_mark,
+    )
 
 
 def _health(name: Health | str) -> Health:
