@@ -84,11 +84,11 @@ def slo(
         ValueError: `objective` is not between 0 and 1.
 
     Examples:
-        >>> requests = selector("requests_total")
-        >>> good = selector("requests_total", {"outcome": "ok"})
-        >>> [rule.name for rule in slo("checkout", good=good, total=requests, objective=0.999).rules]
-        ['checkout_burn_rate_1h', 'checkout_burn_rate_6h', 'checkout_burn_rate_1d', 'checkout_burn_rate_3d']
-    """  # noqa: E501  (a list is one line)
+        >>> from foundation_lab.alerting import selector, slo
+        >>> good, total = selector("requests_total", {"outcome": "ok"}), selector("requests_total")
+        >>> [rule.name for rule in slo("shop", good=good, total=total, objective=0.999).rules]
+        ['shop_burn_rate_1h', 'shop_burn_rate_6h', 'shop_burn_rate_1d', 'shop_burn_rate_3d']
+    """
     budget = _budget(objective)
     rules = []
     for burn in burn_rates:
