@@ -28,6 +28,7 @@ _MANY_ERRORS: Final = 0.05
 _SOME_ERRORS: Final = 0.005
 _SIGNIFICANT: Final = 0.05
 _MOST_SERVICES: Final = 30
+_MOST_LABELS: Final = 12
 
 
 def correlations(pairs: pl.DataFrame, _groups: Sequence[str] = ()) -> go.Figure:
@@ -100,12 +101,16 @@ def service_map(pairs: pl.DataFrame, _groups: Sequence[str] = ()) -> go.Figure:
             places[name] = (level, (row + 0.5) * tallest / len(names))
     sheet = Sheet("Services", panel_height=60 + (110 if "utilisation" in pairs else 80) * tallest)
     sheet.notes.append("calls, errors and median duration")
+    is_crowded = len(pairs) > _MOST_LABELS
+    if is_crowded:
+        sheet.notes.append("point at a dot for those of calls with few errors")
     most = max(pairs["count"].to_list(), default=1)
     for pair in pairs.iter_rows(named=True):
         if pair["caller"] in places:
-            _add_arrow(sheet, pair, places, most)
+            place, above = _add_arrow(sheet, pair, places, most), 14
         else:
-            _add_figures(sheet, pair, *places[pair["service"]], above=32)
+            place, above = places[pair["service"]], 32
+        _add_figures(sheet, pair, place, above, is_crowded=is_crowded)
     names = list(places)
     busy = {
         pair["service"]: f"<br>{share_text(round(pair['utilisation'], 2))} busy"
@@ -240,7 +245,8 @@ def _levels(pairs: pl.DataFrame) -> dict[str, int]:
 
 def _add_arrow(
     sheet: Sheet, pair: dict[str, Any], places: dict[str, tuple[int, float]], most: int
-) -> None:
+) -> tuple[float, float]:
+    """Draw an arrow, and return the place of its figures."""
     start, end = places[pair["caller"]], places[pair["service"]]
     errors = pair["errors"]
     colour = RED if errors > _MANY_ERRORS else ORANGE if errors > _SOME_ERRORS else GREEN
@@ -262,12 +268,18 @@ def _add_arrow(
     # Arrows that leave one service are further apart near their ends.
     share = 1 - 0.5 / max(abs(end[0] - start[0]), 1)
     x, y = (first + share * (last - first) for first, last in zip(start, end, strict=True))
-    _add_figures(sheet, pair, x, y, above=14)
+    return x, y
 
 
-def _add_figures(sheet: Sheet, pair: dict[str, Any], x: float, y: float, above: int) -> None:
-    errors = pair["errors"]
+def _add_figures(
+    sheet: Sheet, pair: dict[str, Any], place: tuple[float, float], above: int, *, is_crowded: bool
+) -> None:
+    (x, y), errors = place, pair["errors"]
     text = f"{number_text(pair['count'])} · {share_text(errors)} · {duration_text(pair['p50'])}"
+    if is_crowded and errors <= _MANY_ERRORS:
+        dot = {"mode": "markers", "marker": {"color": BLACK, "size": 5}, "showlegend": False}
+        sheet.add(go.Scatter(x=[x], y=[y], hovertext=text, hoverinfo="text", **dot))
+        return
     sheet.figure.add_annotation(
         x=x,
         y=y,
