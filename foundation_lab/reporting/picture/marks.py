@@ -117,12 +117,13 @@ class Marks:
                 other = self._earlier[-1]
                 back = self.x.pixels(other.xs[0, ::-1]), self.y.pixels(other.ys[0, ::-1])
             outline = np.array([np.append(xs[0], back[0]), np.append(ys[0], back[1])])
-            path = _path(*outline[:, np.isfinite(outline).all(axis=0)], line)
+            known = np.isfinite(outline).all(axis=0)
+            path = _path(outline[0, known], outline[1, known], line)
             paint = f'fill="{safe(trace.get("fillcolor", self.colour))}"'
             yield f'<path d="{path}" {paint} opacity="{1 if "fillcolor" in trace else 0.5}"/>'
         if "lines" in mode:
             yield stroke(_path(xs[0], ys[0], line), line)
-        for n in np.flatnonzero(np.isfinite(xs[0] + ys[0])) if mode != "lines" else ():
+        for n in np.flatnonzero(np.isfinite(xs[0] + ys[0])).tolist() if mode != "lines" else ():
             if "error_x" in trace or "error_y" in trace:
                 yield stroke(_path(xs[1:, n], ys[1:, n], {}), {"color": self.colour})
             if "markers" in mode:
