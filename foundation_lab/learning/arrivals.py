@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
@@ -74,19 +75,11 @@ def rates_of(requests: list[Request], horizon: float, sample_rate: float) -> dic
     changes = _changes(counts, 0)
     if not changes:
         return {"kind": "poisson", "rate": mean}
-    rates, bounds = counts / edges[1] / sample_rate, np.array([0, *changes, len(counts)])
-    steps = np.add.reduceat(rates, bounds[:-1]) / np.diff(bounds)
-    # Steps would cut off the peak of a load that changes smoothly, and the peak decides p99.
-    knots = np.r_[0, (bounds[1:] + bounds[:-1]) / 2, len(counts)]
-    hats = np.array([np.interp(np.arange(len(counts)) + 0.5, knots, k) for k in np.eye(len(knots))])
-    corners = np.maximum(np.linalg.lstsq(hats.T, rates, rcond=None)[0], 0)
-    # The places of the steps were fitted, too, which lets them follow the noise.
-    allowed = np.var(rates - steps.repeat(np.diff(bounds))) * (1 + 4 * len(changes) / len(counts))
-    if np.var(rates - corners @ hats) < allowed:
-        table = [*np.c_[knots * edges[1], corners].tolist(), [1.01 * horizon, mean]]
-        return {"kind": "piecewise", "between": "linear", "table": table}
-    table = [*np.c_[edges[bounds[:-1]], steps].tolist(), [horizon, mean]]
-    return {"kind": "piecewise", "table": table}
+    table = [
+        [float(edges[begin]), float(counts[begin:end].mean() / edges[1] / sample_rate)]
+        for begin, end in pairwise([0, *changes, len(counts)])
+    ]
+    return {"kind": "piecewise", "table": [*table, [horizon, mean]]}
 
 
 def _changes(counts: Numbers, offset: int) -> list[int]:

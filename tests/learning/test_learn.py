@@ -183,13 +183,6 @@ def test_rate_that_changes_becomes_a_table():
     assert table == pytest.approx([0, 10, 50, 40, 100, 25], rel=0.1)
 
 
-def test_rate_that_changes_smoothly_keeps_its_peak():
-    arrivals = {"kind": "piecewise", "table": [[0, 5], [50, 60], [100, 5]], "between": "linear"}
-    (web,) = readable(run(arrivals, api=server(0.1)))["workloads"].values()
-    assert web["arrivals"]["between"] == "linear"
-    assert max(rate for _, rate in web["arrivals"]["table"]) == pytest.approx(60, rel=0.05)
-
-
 def test_waiting_is_taken_out_of_sampled_traces():
     ramp = {"kind": "ramp", "start_rate": 5, "end_rate": 26, "duration": 1500}
     recording = run(ramp, 1500, api=server(WORK, workers=3))
