@@ -141,6 +141,7 @@ def render(
     from jinja2 import Environment, PackageLoader, StrictUndefined
 
     from foundation_lab.reporting.evidence import Evidence
+    from foundation_lab.reporting.template_cache import template_cache
     from foundation_lab.reporting.views.view import in_script, page
 
     if wall_clock:
@@ -156,6 +157,7 @@ def render(
     environment = Environment(
         loader=PackageLoader("foundation_lab.reporting"),
         autoescape=True,
+        bytecode_cache=template_cache(),
         undefined=StrictUndefined,
         trim_blocks=True,
         lstrip_blocks=True,

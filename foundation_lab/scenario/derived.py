@@ -4,7 +4,7 @@ Names, types, limits, defaults and descriptions of the keys come from the argume
 each annotation is evaluated with `FILE_TYPES`, which maps type names to types of values in a file.
 """
 
-from __future__ import annotations
+# No postponed annotations: pydantic would evaluate those of a base class for each subclass.
 
 import re
 from collections.abc import Callable

@@ -1,8 +1,9 @@
 """Faults in a scenario file, with their schedules and targets."""
 
-from __future__ import annotations
+# No postponed annotations: pydantic would evaluate those of a base class for each subclass.
 
 from abc import abstractmethod
+from collections.abc import Iterator
 from inspect import get_annotations
 from math import inf
 from types import new_class
@@ -16,7 +17,7 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.scenario.deferred import by_kind
 from foundation_lab.scenario.derived import Derived, ValueSection, one_of
 from foundation_lab.scenario.distributions import PositiveDuration
-from foundation_lab.scenario.documents.diagnostics import refuse
+from foundation_lab.scenario.documents.diagnostics import DataPath, refuse
 from foundation_lab.scenario.section import (
     Name,
     PositiveSeconds,
@@ -24,15 +25,8 @@ from foundation_lab.scenario.section import (
     Target,
 )
 from foundation_lab.scenario.table_section import tables_in
-from foundation_lab.telemetry.event import catalogue, fields_of
+from foundation_lab.telemetry.event import Event, catalogue, fields_of
 from foundation_lab.telemetry.pattern import matcher
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.scenario.documents.diagnostics import DataPath
-    from foundation_lab.telemetry.event import Event
-
 
 # -- Schedules -------------------------------------------------------------------------------------
 
