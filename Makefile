@@ -67,7 +67,7 @@ docs:  ## build the manual as a site; warnings are errors
 	$(BIN)python -m docs.site
 	@echo 'To read it: python3 -m http.server --bind 127.0.0.1 --directory build/docs/site'
 
-gallery:  ## draw the figures of the gallery and of docs/analytics.md (needs chromium)
+gallery:  ## draw the figures of the gallery and of docs/analytics.md
 	$(BIN)python docs/gallery/draw.py
 
 notebooks:  ## run every notebook from top to bottom

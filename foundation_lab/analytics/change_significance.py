@@ -69,7 +69,8 @@ class Split:
         if is_about_normal(_innovations(residuals, likeness)):
             values, margin = self._values, 1 + 15 * alike / self._count
         else:  # such noise jumps and stays, as waits do: the change may be a part of it
-            values, margin = np.searchsorted(np.sort(self._values), self._values), 4 / 3
+            ranks = np.searchsorted(np.sort(self._values), self._values)
+            values, margin = ranks.astype(float), 4 / 3
             likeness = max(least, likeness_within(values - values.mean(), 1))
         step, values = _innovations(self._step, likeness), _innovations(values, likeness)
         sudden = self._permuted(step, values) / margin

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import fields, is_dataclass
 from math import inf
-from typing import TYPE_CHECKING, Any, ClassVar, Literal
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeAlias
 
 from pydantic import ConfigDict, Field, model_validator
 
@@ -138,7 +138,10 @@ class PagerDutySpec(NotifierSpec):
         )
 
 
-AnyNotifier = by_kind((WebhookSpec, SlackSpec, PagerDutySpec))
+if TYPE_CHECKING:
+    AnyNotifier: TypeAlias = WebhookSpec | SlackSpec | PagerDutySpec
+else:
+    AnyNotifier = by_kind((WebhookSpec, SlackSpec, PagerDutySpec))
 
 
 class _RoutingSection(ValueSection):
