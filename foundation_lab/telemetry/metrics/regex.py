@@ -26,10 +26,10 @@ _POSIX: Final = {
     "xdigit": "0-9A-Fa-f",
 }
 _ESCAPE: Final = r"\\[pPx]\{[^}]*\}|\\[pP]\w|\\."
-_IN_CLASS = re.compile(rf"\[:\^?\w+:\]|{_ESCAPE}|[\[&|~]", re.DOTALL)
+_IN_CLASS = re.compile(rf"\[:\^?\w+:\]|\\[dDsSwW]-|{_ESCAPE}|[\[&|~]", re.DOTALL)
 _TOKEN = re.compile(
     rf"\\Q.*?(?:\\E|\Z)|{_ESCAPE}|\[\^?\]?(?:\[:\^?\w+:\]|\\.|[^\]])*+\]"
-    r"|\(\?[ims-]+\)|\(\?<(?=\w)|.",
+    r"|\(\?[ims-]+\)|\(\?<(?=\w)|\{,|.",
     re.DOTALL,
 )
 
@@ -94,12 +94,16 @@ def _atom(text: str) -> str:
         return "[" + _IN_CLASS.sub(lambda found: _characters(found[0]), text[1:])
     if text.startswith((r"\p", r"\P", r"\x{")):
         return f"[{_characters(text)}]"
+    if text == "{,":  # no repetition in RE2
+        return r"\{,"
     return r"\Z" if text == r"\z" else text
 
 
 @lru_cache(maxsize=2**6)
 def _characters(text: str) -> str:
     """Return a member of a character class as Python writes it."""
+    if text[2:] == "-":  # a hyphen after a class such as \w begins no range
+        return rf"{text[:2]}\-"
     name = text[2:].strip("{}^:]")
     if text.startswith(r"\x{"):
         return re.escape(chr(int(name, 16)))

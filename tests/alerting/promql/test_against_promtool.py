@@ -190,6 +190,8 @@ QUERIES = (
     'absent({host="none"})',
     'depth{host=~"x|(?i)y|DB", zone=~"[[:lower:]][[:^digit:]]"}',
     r"depth{host=~`\Qd\E\x{62}\z|\p{Ll}[e&]b`}",
+    r"depth{host=~`[\w-.]+`, zone=~`[\d-e][^\s-a]`}",
+    'depth{host=~"d{,2}b|web"}',  # no repetition in RE2
     "-2 ^ 2 * depth - 0x10 - 010 % 3 ^ 2 ^ 0.5",
     'label_replace(depth, "where", "$1-$2", "zone", "(.)(.*)")',
     'label_join(depth, "where", "-", "host", "zone")',
