@@ -199,8 +199,8 @@ def headline(notification: Notification) -> str:
     if notification.key:
         about += f"/{notification.key}"
     if alerts:
-        firing = sum(each.state == "firing" for each in alerts)
-        about += f", {firing or len(alerts)} alerts"
+        count = sum(each.state == "firing" for each in alerts) or len(alerts)
+        about += f", {count} alert{'' if count == 1 else 's'}"
     facts = [notification.description] if notification.description else []
     if notification.value is not None:
         facts.append(f"value {notification.value:g}")

@@ -85,6 +85,10 @@ def test_slack_message_lists_the_alerts_of_a_group() -> None:
     ]
 
 
+def test_a_group_of_one_alert_is_named_in_the_singular() -> None:
+    assert ", 1 alert (critical)" in SlackNotifier(UNUSED).body(group(1))["text"]
+
+
 def test_slack_message_is_shortened_to_one_message() -> None:
     slack = SlackNotifier("https://127.0.0.1/services/T0")
     text = slack.body(group(200, description="&" * 1000))["text"]
