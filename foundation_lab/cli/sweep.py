@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import warnings
 from collections import Counter
 from contextlib import contextmanager
 from pathlib import Path
@@ -229,11 +230,13 @@ def sensitivity(
     """Rank settings by their effect on success and latency."""
     from foundation_lab import lab
     from foundation_lab.cli.sweep_tables import render_effects
+    from foundation_lab.experiments.sensitivity import RunsFailed
 
     given = _pairs("the argument", ranges)
     options = execution(context, scenario, overrides, seed, until, workers, scheduler, out)
     try:
-        with _refusals():
+        with _refusals(), warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always", RunsFailed)
             effects = lab.sensitivity(
                 scenario,
                 {key: _values(text.replace("..", ",")) for key, text in given.items()},
@@ -248,6 +251,10 @@ def sensitivity(
         print_json(effects.to_dicts())
     else:
         print_table(render_effects(effects))
+    for each in caught:
+        say(f"{'error' if each.category is RunsFailed else 'warning'}: {each.message}")
+    if any(each.category is RunsFailed for each in caught):
+        raise typer.Exit(FAILED)
 
 
 # -- Shared with compare ---------------------------------------------------------------------------

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any, Final
 
@@ -31,6 +32,10 @@ _SCHEMA: Final = {
 }
 
 
+class RunsFailed(UserWarning):
+    """Some runs failed, so the effects come from the other runs only."""
+
+
 def sensitivity(
     model: Source,
     ranges: Mapping[str, Sequence[Any]],
@@ -42,6 +47,7 @@ def sensitivity(
 
     This is the method of Morris (1991). A trajectory starts at a random point and changes one
     setting after the other, all with one seed. This takes `trajectories` × (settings + 1) runs.
+    Failed runs are left out, with a warning.
 
     Args:
         model: A scenario or a function, as for `sweep`.
@@ -87,6 +93,15 @@ def sensitivity(
         raise KeyboardInterrupt
     if "complete" not in results.frame["status"]:
         raise SimulationFailed(f"all runs failed, the first with {results.frame['error'][0]}")
+    errors = [
+        f"{label}: {run.error}"
+        for label, runs in zip(results.labels, results.runs, strict=True)
+        for run in runs.finished
+        if run.error
+    ]
+    if errors:
+        message = f"{len(errors)} of {len(results)} runs failed and are left out, the first with "
+        warnings.warn(message + errors[0], RunsFailed, stacklevel=2)
     steps = [step for path in paths for step in pairwise(path)]
     rows = []
     for metric in results.metrics():

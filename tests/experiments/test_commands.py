@@ -54,6 +54,18 @@ def test_sensitivity_ranks_the_setting_that_matters_first(run):
     assert json.loads(done.stdout)[0]["setting"] == "services.db.error_rate"
 
 
+def test_sensitivity_shows_its_table_and_exits_with_3_if_some_runs_fail(run, monkeypatch):
+    def fail_once(self, seed, **options):
+        monkeypatch.undo()
+        raise SimulationFailed("a bug")
+
+    pytest.importorskip("SALib")
+    monkeypatch.setattr(ScenarioModel, "run", fail_once)
+    done = run(f"sensitivity {SLOTS}=1..4 --trajectories 2 --json")
+    assert (done.returncode, json.loads(done.stdout)[0]["steps"]) == (3, 1)
+    assert re.search("error: 1 of 4 runs failed.*a bug", done.stderr)
+
+
 @pytest.mark.parametrize(
     "command",
     [

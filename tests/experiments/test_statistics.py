@@ -164,6 +164,13 @@ def test_effects_equal_the_analysis_of_salib():
         assert effects[own].to_list() == pytest.approx(list(expected[theirs]))
 
 
+def test_sensitivity_warns_of_the_failed_runs_that_it_leaves_out():
+    pytest.importorskip("SALib")
+    with pytest.warns(UserWarning, match=r"\d+ of 20 runs failed.* a=0: ZeroDivisionError"):
+        effects = sensitivity(lambda seed, a: 1 / a, {"a": (0, 3)})
+    assert 0 < effects["steps"].item() < 10
+
+
 def test_sensitivity_reports_why_it_has_no_result(monkeypatch):
     pytest.importorskip("SALib")
     for ranges in ({}, {"a": (2, 1)}, {"a": 3}):
