@@ -9,6 +9,7 @@ import queue
 import threading
 import time
 from concurrent.futures import Future, ProcessPoolExecutor, ThreadPoolExecutor
+from contextlib import nullcontext
 
 import pytest
 
@@ -17,6 +18,7 @@ from foundation_lab.simulation.asyncio_loop.poller import GRACE
 from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime import parked_threads
 from foundation_lab.virtual_runtime.real_loops import OlderThreads
+from foundation_lab.virtual_runtime.threads import locks_for_all_threads
 
 pytest.importorskip("greenlet")
 
@@ -151,12 +153,36 @@ def test_an_older_pool_of_threads_waits_for_work_in_virtual_time():
         assert pool.submit(abs, -1).result() == 1
 
 
-def test_an_older_pool_with_a_real_worker_grows_with_virtual_ones():
-    with ThreadPoolExecutor(4) as pool:
+@pytest.mark.parametrize("imports", [nullcontext, locks_for_all_threads])
+def test_an_older_pool_with_a_real_worker_grows_with_virtual_ones(imports):
+    with imports():
+        pool = ThreadPoolExecutor(4)
         pool.submit(int).result()
-        with virtual_time(Simulation()) as sim:
-            list(pool.map(time.sleep, [10] * 8))
-            assert sim.now == 20
+    with pool, virtual_time(Simulation()) as sim:
+        list(pool.map(time.sleep, [2] * 8))
+        assert sim.now == 4
+
+
+@pytest.mark.parametrize("timeout", [5, None])
+def test_the_clock_waits_for_an_older_pool_that_cannot_grow(timeout):
+    with ThreadPoolExecutor(1) as pool:
+        worker = pool.submit(threading.current_thread).result()
+        with virtual_time(Simulation()):
+            assert pool.submit(threading.current_thread).result(timeout) is worker
+
+
+def test_an_older_pool_works_after_its_real_worker_has_finished_late():
+    go = threading.Event()
+    with ThreadPoolExecutor(2) as pool:
+        late = pool.submit(go.wait)
+        with virtual_time(Simulation()):
+            pool.submit(int).result()
+        go.set()
+        late.result()
+        while not pool._idle_semaphore._value:
+            time.sleep(0.001)
+        with virtual_time(Simulation()):
+            assert pool.submit(abs, -1).result() == 1
 
 
 def test_a_real_thread_gets_a_real_event_loop():
