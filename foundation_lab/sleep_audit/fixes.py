@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from foundation_lab.errors import MissingExtra
+from foundation_lab.sleep_audit.costs import cost
 from foundation_lab.sleep_audit.module import argument, fixture_option, last_name, parameters
 from foundation_lab.sleep_audit.project import Project
 from foundation_lab.sleep_audit.sites import SLEEPERS
@@ -108,13 +109,17 @@ def _fix(place: Place, project: Project) -> Fix | None:
     if kind != "wrapper" and any(isinstance(each, _JUMPS) for each in before):
         return Fix(statement.lineno, None, "it is unreachable")
     if called == "time.sleep" and _is_alone(place):
-        if getattr(duration, "value", None) == 0:
+        seconds = cost(place, project).each.exact
+        # A call that gives the duration may be what the test checks.
+        calls = seconds is None and sum(isinstance(each, ast.Call) for each in ast.walk(node)) > 1
+        if seconds == 0:
             return Fix(statement.lineno, None, "it lets other threads run, and there are none")
-        if not after and module.parents[statement] is place.scope:
+        if not after and not calls and module.parents[statement] is place.scope:
             return Fix(statement.lineno, None, "nothing is checked after it")
     is_new = isinstance(getattr(vars(node)["func"], "value", None), ast.Call)
     is_pause = called == "select.select" or (called == "threading.Event().wait" and is_new)
-    if is_pause and isinstance(duration, ast.expr):
+    has_time = all(each == "time" for each in module.lookup("time", node))
+    if is_pause and has_time and isinstance(duration, ast.expr) and ast.unparse(duration) != "None":
         return Fix(statement.lineno, ast.unparse(duration), "it is the same pause")
     return None
 

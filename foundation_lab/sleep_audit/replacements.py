@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import ast
 import math
+import re
+from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from foundation_lab.sleep_audit.finding import Purpose, Replacement
-from foundation_lab.sleep_audit.module import argument, last_name
+from foundation_lab.sleep_audit.module import last_name
 from foundation_lab.sleep_audit.sites import only_queries
 
 if TYPE_CHECKING:
@@ -20,6 +22,11 @@ _FOR_A_STATE = {
 }  # fmt: skip
 """Purposes whose sleep guesses how long something takes."""
 _POLLS_PER_SECOND = 100
+_UNCHANGED = re.compile(
+    r"not (?!.*alive).*|(?!not ).*alive\(\)|.* (<=?|not in) .*|.* is (None|False)"
+    r"|(?!.*poll\(\))(.* == (0|False|None|\[\])|(0|False|None|\[\]) == .*)"
+)
+"""Conditions that may hold before the work has begun; a loop would end at once."""
 
 
 def replacement(place: Place, each: Bounds, purpose: Purpose) -> Replacement:
@@ -34,7 +41,7 @@ def replacement(place: Place, each: Bounds, purpose: Purpose) -> Replacement:
     is_plain = is_whole and site.kind == "sleep" and site.unit == 1 and site.duration is not None
     if is_plain and isinstance(site.node, ast.Call) and isinstance(site.duration, ast.expr):
         condition = _asserted_next(place) if purpose in _FOR_A_STATE else None
-        if _has_simulation(place):
+        if _has_simulation(place) and purpose is not Purpose.YIELD:
             code = f"sim.run(until=sim.now + {ast.unparse(site.duration)})"
             return Replacement("Advance the simulation, which takes no real time.", code)
         if condition and last_name(site.node.func) != "deferLater":
@@ -46,7 +53,9 @@ def replacement(place: Place, each: Bounds, purpose: Purpose) -> Replacement:
                 f"    if {condition}:\n        break\n    {sleep}",
             )
     is_simple = not hasattr(statement, "body") or site.kind == "busy_wait"
-    code = ast.unparse(statement if is_simple else site.node)
+    above = place.module.parents[site.node]
+    expression = above if isinstance(above, ast.Await) else site.node
+    code = ast.unparse(statement if is_simple else expression)
     if purpose is Purpose.YIELD:
         return Replacement(
             "Keep it: it takes no time.", f"{code}  # lab: allow-sleep takes no time"
@@ -66,14 +75,24 @@ def _has_simulation(place: Place) -> bool:
 
 
 def _asserted_next(place: Place) -> str | None:
-    """Return the condition of the assertion after a sleep, if repeated checks do no harm."""
-    match place.neighbours()[1]:
-        case [ast.Assert(test=test), *_] if only_queries(test):
-            return ast.unparse(test)
-        case [ast.Expr(value=ast.Call() as call), *_] if all(map(_is_harmless, call.args)):
-            one, other = (ast.unparse(argument(call, n) or ast.Constant(None)) for n in (0, 1))
-            forms = {"assertTrue": one, "assertEqual": f"({one}) == ({other})"}
-            return forms.get(last_name(call.func))
+    """Return the condition of the assertions after a sleep, if a loop can wait for it."""
+    found = [each for each in takewhile(bool, map(_condition, place.neighbours()[1])) if each]
+    if not found or any(_UNCHANGED.fullmatch(ast.unparse(each)) for each in found):
+        return None
+    return ast.unparse(ast.BoolOp(ast.And(), found) if len(found) > 1 else found[0])
+
+
+def _condition(statement: ast.stmt) -> ast.expr | None:
+    """Return the condition of an assertion, if repeated checks do no harm."""
+    match statement:
+        case ast.Assert(test=test) if only_queries(test):
+            return test
+        case ast.Expr(value=ast.Call(func=func, args=args)) if all(map(_is_harmless, args)):
+            match last_name(func), args:
+                case "assertTrue", [one, *_]:
+                    return one
+                case "assertEqual", [one, other, *_]:
+                    return ast.Compare(one, [ast.Eq()], [other])
     return None
 
 

@@ -202,3 +202,21 @@ def test_missing_libcst_raises_an_error_that_names_the_extra(
     monkeypatch.setitem(sys.modules, "libcst", None)
     with pytest.raises(MissingExtra, match=r"foundation-lab\[fix\]"):
         changes([tmp_path])
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "import select\nfrom time import time\ndef f():\n    select.select([], [], [], 1)\n",
+        "import select\ndef f(time):\n    select.select([], [], [], time)\n",
+        "import threading\ndef f():\n    threading.Event().wait(None)\n",
+        "import time\ndef test_it():\n    time.sleep(next_delay())\n",
+    ],
+)
+def test_sleep_stays_if_its_rewrite_would_fail_or_lose_a_call(tmp_path, code):
+    assert fixed(tmp_path, code) == code
+
+
+def test_constant_of_zero_seconds_is_removed(tmp_path):
+    code = "import time\nPAUSE = 0\ndef test_it():\n    time.sleep(PAUSE)\n    assert one()\n"
+    assert fixed(tmp_path, code) == code.replace("    time.sleep(PAUSE)\n", "")

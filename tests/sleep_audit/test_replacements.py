@@ -92,3 +92,46 @@ def test_replacement_uses_only_names_that_the_test_has(purpose):
         return {each.id for each in ast.walk(ast.parse(code)) if isinstance(each, ast.Name)}
 
     assert names(only(source).replacement.code) <= names(source) | {"_", "range"}
+
+
+def after_a_start(check):
+    """Return the replacement of a sleep between the start of a thread and a check."""
+    source = f"import time\ndef test_it(self):\n thread.start()\n time.sleep(1)\n {check}"
+    return only(source).replacement.code
+
+
+@pytest.mark.parametrize(
+    "check",
+    [
+        "assert not errors",
+        "assert errors == []",
+        "assert len(calls) <= 1",
+        "assert thread.is_alive()",
+        "assert not task.done()",
+        "assert process.poll() is None",
+        "self.assertTrue(thread.is_alive())",
+        "self.assertEqual(0, self.errors)",
+        "self.assertEqual(self.count, second=2)",
+    ],
+)
+def test_sleep_stays_if_a_loop_would_not_wait_for_the_assertion(check):
+    assert after_a_start(check).startswith("time.sleep(1)")
+
+
+@pytest.mark.parametrize("condition", ["not thread.is_alive()", "process.poll() == 0"])
+def test_end_of_a_thread_or_process_is_polled(condition):
+    assert f"if {condition}:" in after_a_start(f"assert {condition}")
+
+
+def test_loop_waits_for_all_assertions_that_follow():
+    assert "if (a or b) and c == 2:" in after_a_start("assert a or b\n assert c == 2")
+
+
+def test_sleep_in_the_head_of_a_block_stays_awaited():
+    found = only("import asyncio\nasync def test_it():\n if await asyncio.sleep(1, 2): pass")
+    assert found.replacement.code.startswith("await asyncio.sleep(1, 2)")
+
+
+def test_sleep_of_no_time_runs_in_a_test_with_a_simulation(sim):
+    replaced("def test_it(sim):\n    time.sleep(0)")(sim)
+    assert sim.now == 0
