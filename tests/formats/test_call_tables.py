@@ -235,3 +235,16 @@ def test_description_is_saved_and_shown_as_text(tmp_path):
 def test_report_says_what_was_understood(tmp_path, duration):
     recording = read_log(write(tmp_path / "log.csv", LOG), duration=duration)
     assert "failed: 2 of 3" in write_report(recording, tmp_path / "r.html").read_text("utf-8")
+
+
+def test_large_ids_in_json_stay_distinct_beside_a_decimal_one(tmp_path):
+    ids = [2**60 + 1, 2**60 + 2, 1.5]
+    lines = [f'{{"time": 1700000000, "duration_ms": 1, "trace_id": {each}}}\n' for each in ids]
+    calls = formats.read(write(tmp_path / "log.jsonl", "".join(lines))).calls
+    assert calls["correlation_id"].to_list() == [str(each) for each in ids]
+
+
+@pytest.mark.parametrize(("heading", "outcome"), [("http_code", "error"), ("area_code", "ok")])
+def test_only_codes_of_responses_are_statuses(tmp_path, heading, outcome):
+    text = f"time,duration_ms,{heading}\n1700000000,1,200\n1700000001,1,501\n"
+    assert formats.read(write(tmp_path / "log.csv", text)).calls["outcome"][1] == outcome

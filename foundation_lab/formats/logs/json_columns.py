@@ -155,7 +155,9 @@ def _series(heading: str, values: list[Any], types: set[type]) -> pl.Series:
     """Return values of some types as numbers if all of them are, else as text."""
     with suppress(OverflowError, TypeError):
         if types and types <= {int, float}:
-            return pl.Series(heading, values, pl.Float64 if float in types else pl.Int64)
+            numbers = pl.Series(heading, values, pl.Float64 if float in types else pl.Int64)
+            if types != {int, float} or not (numbers.abs() > 2**53).any():  # else digits are lost
+                return numbers
     texts = values if types == {str} else [v if v is None else str(v) for v in values]
     return pl.Series(heading, texts, pl.String)
 
