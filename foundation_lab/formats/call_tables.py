@@ -143,6 +143,7 @@ def _nested_text(value: object) -> str | None:
 
 def _statuses_by_value(table: Table) -> dict[str, str]:
     """Return the `outcome` if a column such as ``code`` has only statuses of HTTP."""
+    names = r"(.*(http|res\w*|reply|return|status))?code|.*status"
     for heading in table.headings:
         named = re.fullmatch(
             r"(.*(http|res\w*|reply|return|status))?code|.*status", letters(heading)
