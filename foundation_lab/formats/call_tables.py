@@ -145,10 +145,7 @@ def _statuses_by_value(table: Table) -> dict[str, str]:
     """Return the `outcome` if a column such as ``code`` has only statuses of HTTP."""
     names = r"(.*(http|res\w*|reply|return|status))?code|.*status"
     for heading in table.headings:
-        named = re.fullmatch(
-            r"(.*(http|res\w*|reply|return|status))?code|.*status", letters(heading)
-        )
-        if named and table.headings.count(heading) == 1:
+        if re.fullmatch(names, letters(heading)) and table.headings.count(heading) == 1:
             texts = texts_of(table, heading, "outcome").drop_nulls()
             if texts.str.contains(r"^(?:[1-5]\d\d|0+)$").all() and (texts == "200").any():
                 return {"outcome": heading}
