@@ -28,6 +28,7 @@ HEAVY = {
 Arrow = tuple[str, str]
 
 
+@pytest.mark.slow
 def test_import_contracts_are_satisfied() -> None:
     lint_imports = Path(sys.executable).with_name("lint-imports")
     run = subprocess.run(
@@ -40,6 +41,7 @@ def test_import_contracts_are_satisfied() -> None:
     assert run.returncode == 0, run.stdout + run.stderr
 
 
+@pytest.mark.slow
 def test_architecture_diagram_matches_the_imports() -> None:
     drawn = arrows_drawn(diagram((ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")))
     real = arrows_imported()
@@ -79,6 +81,7 @@ def test_module_names_are_specific() -> None:
     assert [str(path) for path in modules if path.stem in NAMES_WITHOUT_A_NOUN] == []
 
 
+@pytest.mark.slow
 def test_tests_do_not_sleep_on_the_wall_clock(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
     found = audit(["tests"])

@@ -69,6 +69,7 @@ def once_after(time: float) -> Callable[[Any], None]:
 # Run
 
 
+@pytest.mark.slow
 def test_run_is_complete_at_the_horizon(recording: Recording) -> None:
     facts = recording.facts
     assert (facts.name, facts.seed, facts.until, facts.status) == ("shop", 7, 60, "complete")
@@ -99,6 +100,7 @@ def test_seed_horizon_and_overrides_change_the_run(path: Path) -> None:
     assert changed.events.filter(pl.col("time") > 2).is_empty()
 
 
+@pytest.mark.slow
 def test_scenario_in_python_and_in_a_file_give_the_same_run(path: Path) -> None:
     scenario = load_scenario(path)
     assert lab.run(scenario, until=3).digest == lab.run(path, until=3).digest
@@ -118,6 +120,7 @@ def test_invalid_seed_or_horizon_raises(path: Path) -> None:
         lab.run(load_scenario(path), until=0)
 
 
+@pytest.mark.slow
 def test_digest_depends_on_the_seed(path: Path) -> None:
     first = lab.run(path, until=5)
     assert lab.run(path, until=5).digest == first.digest
@@ -125,6 +128,7 @@ def test_digest_depends_on_the_seed(path: Path) -> None:
     assert lab.run(path, until=5, seed=8).digest != first.digest
 
 
+@pytest.mark.slow
 def test_digest_is_independent_of_the_hash_seed(path: Path) -> None:
     program = "import sys\nfrom foundation_lab import lab\nprint(lab.run(sys.argv[1]).digest)\n"
     digests = {
@@ -149,6 +153,7 @@ def test_progress_function_receives_the_virtual_time(path: Path) -> None:
     assert times[-1] <= 60
 
 
+@pytest.mark.slow
 def test_escalation_to_a_notifier_that_the_run_lacks_is_undelivered(tmp_path: Path) -> None:
     path = shop(
         tmp_path,
@@ -230,6 +235,7 @@ def test_run_outside_of_the_main_thread_handles_no_signals(path: Path) -> None:
     assert recorded[0].facts.status == "complete"
 
 
+@pytest.mark.slow
 def test_interrupted_run_can_be_saved_and_reproduced(path: Path, tmp_path: Path) -> None:
     recorded = lab.run(path, progress=once_after(20))
     loaded = Recording.load(recorded.save(tmp_path / "run"))
@@ -239,6 +245,7 @@ def test_interrupted_run_can_be_saved_and_reproduced(path: Path, tmp_path: Path)
     assert len(again.recording) >= len(loaded)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["request.started", "fault.injected", "service.restarted"])
 def test_run_interrupted_within_an_instant_can_be_reproduced(tmp_path: Path, name: str) -> None:
     scenario = load_scenario(shop(tmp_path)).model_copy(update={"alerts": []})
@@ -253,6 +260,7 @@ def test_run_interrupted_within_an_instant_can_be_reproduced(tmp_path: Path, nam
 # Reproduce
 
 
+@pytest.mark.slow
 def test_reproduced_run_has_the_same_events(recording: Recording, tmp_path: Path) -> None:
     again = lab.reproduce(recording)
     assert again.identical
@@ -298,6 +306,7 @@ def test_failed_run_is_reproduced_with_its_failure(
     assert lab.reproduce(caught.value.recording).difference is not None
 
 
+@pytest.mark.slow
 def test_changed_scenario_shows_the_first_difference(recording: Recording, tmp_path: Path) -> None:
     manifest = recording.save(tmp_path / "run") / "manifest.json"
     content = json.loads(manifest.read_text())
@@ -357,6 +366,7 @@ def live(path: Path) -> tuple[Recording, list[Record]]:
     return recorded, seen
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("saved", [False, True], ids=["in memory", "saved"])
 def test_replayed_records_equal_the_live_ones(path: Path, tmp_path: Path, *, saved: bool) -> None:
     recorded, seen = live(path)
@@ -420,6 +430,7 @@ def test_alerts_in_replay_equal_the_live_ones(recording: Recording) -> None:
     )
 
 
+@pytest.mark.slow
 def test_run_with_custom_notifiers_can_be_reproduced(path: Path) -> None:
     recorded = lab.run(path, notifiers=[InMemoryNotifier("pager"), InMemoryNotifier("mail")])
     assert recorded.facts.notifiers == ("pager", "mail")
@@ -448,6 +459,7 @@ def test_finish_raises_without_running_if_no_events_are_kept() -> None:
     assert sim.now == 0
 
 
+@pytest.mark.slow
 def test_aggregate_equals_the_aggregates_of_the_recording(tmp_path: Path) -> None:
     path = shop(tmp_path)
     counted = lab.aggregate(path, until=25)

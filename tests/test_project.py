@@ -72,6 +72,7 @@ def test_constraints_contain_no_urls_or_options() -> None:
     assert not re.search(r"://|^-| @ ", text, re.MULTILINE)
 
 
+@pytest.mark.slow
 def test_imported_packages_match_the_declared_dependencies() -> None:
     core = {Requirement(line).name for line in PROJECT["dependencies"]}
     extras = PROJECT["optional-dependencies"]

@@ -39,6 +39,7 @@ CLASSES = {
 }
 
 
+@pytest.mark.slow
 def test_subpackages_load_lazily_as_attributes() -> None:
     program = (
         "import sys, foundation_lab\n"

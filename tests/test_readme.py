@@ -8,6 +8,7 @@ PYTHON = re.findall(r"```python\n(.*?)```", README, re.DOTALL)
 COMMANDS = re.findall(r"^foundation-lab (\w+)", README, re.MULTILINE)
 
 
+@pytest.mark.slow
 def test_readme_scenario_example_runs(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -32,6 +32,7 @@ def test_outage_tutorial_finds_the_database_and_a_better_setting():
     assert before < after
 
 
+@pytest.mark.slow
 def test_tests_of_the_tutorial_pass(tmp_path):
     (tmp_path / "test_client.py").write_text("\n\n".join(blocks("test_without_sleep", "python")))
     command = [sys.executable, "-m", "pytest", "-q", "test_client.py"]
@@ -62,6 +63,7 @@ def test_most_public_names_have_an_example():
     )
 
 
+@pytest.mark.slow
 def test_every_page_is_in_the_navigation(tmp_path):
     stage(tmp_path)
     navigation = str(YAML(typ="safe").load(tmp_path / "mkdocs.yml")["nav"])

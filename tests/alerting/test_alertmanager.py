@@ -258,6 +258,7 @@ def differences(interval: float, folder: Path) -> dict[str, Counter[Seen]]:
     return {"Alertmanager": found - sent, "Router": sent - found}
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(PROGRAM is None, reason="needs Debian's prometheus-alertmanager")
 def test_router_notifies_as_alertmanager_does(tmp_path: Path) -> None:
     for interval in INTERVALS:

@@ -101,6 +101,7 @@ def test_float_rounding_around_a_constant_is_no_anomaly() -> None:
     assert anomalies(series(steps), "value").is_empty()
 
 
+@pytest.mark.slow
 @given(st.floats(-1e6, 1e6), st.integers(2, 40))
 def test_a_constant_series_has_no_anomalies(value: float, rows: int) -> None:
     assert anomalies(series([value] * rows), "value", min_points=2).is_empty()

@@ -59,6 +59,7 @@ def calls():
     return lab.run("failing_database", until=90, overrides=["faults.0.start=60"]).calls
 
 
+@pytest.mark.slow
 def test_critical_path_steps_add_up_to_the_request_duration(calls):
     requests = calls.filter(kind="client").sort("duration", descending=True).head(20)
     for each in requests.iter_rows(named=True):

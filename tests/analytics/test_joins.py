@@ -18,6 +18,7 @@ def rows_with(ids: list[str | None], column: str) -> pl.DataFrame:
     return pl.DataFrame({"correlation_id": ids, column: range(len(ids))}, schema=schema)
 
 
+@pytest.mark.slow
 @given(left=IDS, right=IDS)
 def test_an_inner_join_agrees_with_pandas(left: list[str | None], right: list[str | None]) -> None:
     ours = correlate(rows_with(left, "x"), rows_with(right, "y"))

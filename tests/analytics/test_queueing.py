@@ -40,6 +40,7 @@ def test_erlang_b_does_not_overflow_with_many_servers() -> None:
     assert 0.0 < erlang_b(5000.0, 5000) < 0.02
 
 
+@pytest.mark.slow
 @given(arrivals=st.floats(0.01, 0.99), servers=st.integers(1, 10), rate=st.floats(0.1, 10.0))
 def test_mmc_agrees_with_its_markov_chain(arrivals: float, servers: int, rate: float) -> None:
     queue = mmc(arrivals * servers * rate, rate, servers)

@@ -55,6 +55,7 @@ def assert_rare(trial, level=0.05):
     assert np.max(shares(trial)) <= stats.binom.isf(0.005, TRIALS, level) / TRIALS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [*NOISE, "queue"])
 def test_equal_runs_rarely_differ(kind):
     def trial(chance):
@@ -64,6 +65,7 @@ def test_equal_runs_rarely_differ(kind):
     assert_rare(trial)
 
 
+@pytest.mark.slow
 def test_queues_with_different_loads_differ_at_p99():
     def trial(chance):
         runs = (frame(waits(chance, 5000, load)) for load in (0.5, 0.9))
@@ -79,6 +81,7 @@ def test_one_incident_makes_a_difference_in_the_tail(q, sign):
     assert analytics.quantile_difference(frame(before), frame(after), q=q).is_significant
 
 
+@pytest.mark.slow
 def test_interval_of_a_percentile_of_waits_holds_the_closed_form():
     def trial(chance):
         shuffled = frame(waits(chance, 5000, 0.8))[chance.permutation(5000)]
@@ -93,11 +96,13 @@ def test_noise_rarely_has_a_change_point(kind):
     assert_rare(lambda chance: bool(changes(NOISE[kind](chance, 200))))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [200, pytest.param(1000, marks=pytest.mark.slow)])
 def test_waits_of_a_busy_queue_rarely_have_a_change_point(count):
     assert_rare(lambda chance: bool(changes(waits(chance, count))))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "added", [60.0 * (ROWS >= 100), (ROWS - 100).clip(0)], ids=["step", "rise"]
 )
@@ -113,6 +118,7 @@ STEPS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", STEPS)
 def test_step_is_found_as_often_as_by_plain_least_squares(kind):
     def trial(chance):

@@ -105,6 +105,7 @@ def test_confidence_interval_agrees_with_scipy() -> None:
     assert confidence_interval(values, 0.9) == pytest.approx((values.mean(), low, high))
 
 
+@pytest.mark.slow
 def test_batch_intervals_cover_the_true_mean_at_the_confidence_level() -> None:
     rng = np.random.default_rng(SEED)
     hits, naive_hits = 0, 0

@@ -160,6 +160,7 @@ def test_light_commands_import_no_heavy_modules(arguments: tuple[str, ...], tmp_
 # run
 
 
+@pytest.mark.slow
 def test_run_prints_tables_and_saves_recording_and_report(path: Path, tmp_path: Path) -> None:
     done = command_line("run", path, "--until", 10, folder=tmp_path)
     assert done.returncode == 0, done.stderr
@@ -174,6 +175,7 @@ def test_run_prints_tables_and_saves_recording_and_report(path: Path, tmp_path: 
     assert Recording.load(folder).digest == lab.run(path, until=10).digest
 
 
+@pytest.mark.slow
 def test_folder_name_depends_on_the_whole_scenario(path: Path, tmp_path: Path) -> None:
     for options in ((), ("--seed", 8), ("--set", "services.db.concurrency=5")):
         done = command_line(
@@ -184,6 +186,7 @@ def test_folder_name_depends_on_the_whole_scenario(path: Path, tmp_path: Path) -
     assert [name.rsplit("-", 1)[0] for name in names] == ["shop-7", "shop-7", "shop-8"]
 
 
+@pytest.mark.slow
 def test_second_run_requires_force(path: Path, tmp_path: Path) -> None:
     options = ("run", path, "--until", 1, "--no-report", "--out", "r")
     assert command_line(*options, folder=tmp_path).returncode == 0
@@ -242,6 +245,7 @@ def test_write_error_is_reported_in_one_message(path: Path, tmp_path: Path) -> N
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.slow
 def test_run_is_saved_elsewhere_if_its_folder_was_created_meanwhile(
     path: Path, tmp_path: Path
 ) -> None:
@@ -259,6 +263,7 @@ def test_run_is_saved_elsewhere_if_its_folder_was_created_meanwhile(
     assert Recording.load(tmp_path / "r-2").facts.until == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("full", ["disk", "all"])
 def test_full_disk_is_reported_and_the_summary_printed(
     full: str, path: Path, tmp_path: Path
@@ -334,11 +339,13 @@ def test_ctrl_c_reports_saved_files(
     assert names(tmp_path) == kept
 
 
+@pytest.mark.slow
 def test_quiet_prints_nothing(path: Path, tmp_path: Path) -> None:
     done = command_line("run", path, "--until", 1, "--quiet", folder=tmp_path)
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
 
 
+@pytest.mark.slow
 def test_json_output_is_a_single_document(path: Path, tmp_path: Path) -> None:
     done = command_line("run", path, "--until", 5, "--json", "--out", "r", folder=tmp_path)
     assert (done.returncode, done.stderr) == (0, "")
@@ -349,6 +356,7 @@ def test_json_output_is_a_single_document(path: Path, tmp_path: Path) -> None:
     assert (summary["recording"], summary["report"]) == ("r", "r/report.html")
 
 
+@pytest.mark.slow
 def test_output_to_a_pipe_has_no_colours(path: Path, tmp_path: Path) -> None:
     for variables in ({}, {"NO_COLOR": "1"}):
         done = command_line(
@@ -357,6 +365,7 @@ def test_output_to_a_pipe_has_no_colours(path: Path, tmp_path: Path) -> None:
         assert "\x1b" not in done.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("columns", ["80", "120"])
 def test_tables_fit_the_width_of_the_terminal(columns: str, path: Path, tmp_path: Path) -> None:
     done = command_line(
@@ -369,6 +378,7 @@ def test_tables_fit_the_width_of_the_terminal(columns: str, path: Path, tmp_path
     assert any(client.search(line) for line in lines)
 
 
+@pytest.mark.slow
 def test_missed_objective_exits_with_1_and_keeps_the_recording(path: Path, tmp_path: Path) -> None:
     arguments = (
         "run", path, "--until", 2, "--out", "r", "--no-report",
@@ -397,6 +407,7 @@ def test_failing_model_exits_with_3_and_keeps_the_recording(path: Path, tmp_path
     assert (tmp_path / "r" / "report.html").is_file()
 
 
+@pytest.mark.slow
 def test_ctrl_c_exits_with_130_and_keeps_the_recording(path: Path, tmp_path: Path) -> None:
     # The model itself sends the signal at a virtual time, which avoids a race with the wall clock.
     program = (
@@ -435,6 +446,7 @@ def test_run_with_aggregates_prints_tables_and_saves_a_file(path: Path, tmp_path
     assert Aggregates.load(file).digest == lab.aggregate(path, until=10).digest
 
 
+@pytest.mark.slow
 def test_scenario_can_request_aggregates(tmp_path: Path) -> None:
     path = shop(tmp_path / "s", ("horizon: 60", "horizon: 3\nkeep: aggregates"))
     assert command_line("run", path, "-q", "--out", "a.json", folder=tmp_path).returncode == 0
@@ -540,6 +552,7 @@ def varied(tmp_path: Path) -> Path:
     return shop(tmp_path / "varied", ("objectives:\n", variants + "objectives:\n"))
 
 
+@pytest.mark.slow
 def test_compare_shows_the_baseline_and_every_variant(varied: Path, tmp_path: Path) -> None:
     done = command_line("compare", varied, "--until", 5, "--json", folder=tmp_path)
     assert done.returncode == 0
@@ -554,6 +567,7 @@ def test_compare_shows_the_baseline_and_every_variant(varied: Path, tmp_path: Pa
     assert "less" not in table.stdout
 
 
+@pytest.mark.slow
 def test_compare_needs_events_only_for_its_figure(varied: Path, tmp_path: Path) -> None:
     command = ("compare", varied, "--until", 5, "--workers", 0, "--set", "keep=aggregates")
     counted = command_line(*command, "--json", folder=tmp_path)
@@ -569,6 +583,7 @@ def test_compare_needs_events_only_for_its_figure(varied: Path, tmp_path: Path) 
     assert not (tmp_path / "figure.html").exists()
 
 
+@pytest.mark.slow
 def test_compare_writes_a_figure_and_requires_force_to_replace_it(
     varied: Path, tmp_path: Path
 ) -> None:
@@ -605,6 +620,7 @@ def test_help_lists_commands_in_order_of_use(tmp_path: Path) -> None:
     assert places == sorted(places)
 
 
+@pytest.mark.slow
 def test_run_accepts_a_variant(varied: Path, tmp_path: Path) -> None:
     wrong = command_line("run", varied, "--variant", "mor", folder=tmp_path)
     assert wrong.returncode == 2
@@ -738,6 +754,7 @@ def test_events_accepts_patterns_and_reports_those_without_match(tmp_path: Path)
     assert "empty segment" in refused(command_line("events", "a..b", folder=tmp_path))
 
 
+@pytest.mark.slow
 def test_pages_replace_only_earlier_pages(saved: Path, tmp_path: Path) -> None:
     test = tmp_path / "test_shop.py"
     test.write_text("import time\n\ndef test_it():\n    time.sleep(1)\n")
@@ -751,6 +768,7 @@ def test_pages_replace_only_earlier_pages(saved: Path, tmp_path: Path) -> None:
     assert test.read_text() == code
 
 
+@pytest.mark.slow
 def test_report_writes_a_page_and_prints_its_path(saved: Path, tmp_path: Path) -> None:
     done = command_line("report", saved, "--out", "page.html", folder=tmp_path)
     assert (done.returncode, done.stdout) == (0, "page.html\n")
@@ -759,6 +777,7 @@ def test_report_writes_a_page_and_prints_its_path(saved: Path, tmp_path: Path) -
     assert page.rstrip().endswith("</html>")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["parquet", "csv", "json"])
 def test_export_writes_a_folder_and_prints_its_path(form: str, saved: Path, tmp_path: Path) -> None:
     done = command_line("export", saved, "--format", form, "--out", "exported", folder=tmp_path)
@@ -787,6 +806,7 @@ def test_validate_reports_every_file(path: Path, tmp_path: Path) -> None:
     assert command_line("validate", path, folder=tmp_path).returncode == 0
 
 
+@pytest.mark.slow
 def test_fault_after_the_horizon_is_valid_with_a_note(tmp_path: Path) -> None:
     shop(tmp_path, ("start: 40", "when: {kind: periodic, every: 60}"), ("at: 50", "at: 59.9"))
     note = (
@@ -831,6 +851,7 @@ def test_list_prints_each_scenario_with_its_description(tmp_path: Path) -> None:
     assert message == "nowhere: no such folder\n"
 
 
+@pytest.mark.slow
 def test_reproduce_reports_whether_the_recordings_are_equal(copy: Path, tmp_path: Path) -> None:
     done = command_line("reproduce", "copy", folder=tmp_path)
     digest = Recording.load(copy).digest
@@ -868,6 +889,7 @@ def test_replay_prints_events_in_order(saved: Path, recording: Recording, tmp_pa
     assert (quiet.returncode, quiet.stdout) == (0, "")
 
 
+@pytest.mark.slow
 def test_alerts_evaluates_rules_on_a_recording(saved: Path, tmp_path: Path) -> None:
     done = command_line("alerts", saved, folder=tmp_path)
     assert done.returncode == 0
@@ -884,6 +906,7 @@ def test_alerts_evaluates_rules_on_a_recording(saved: Path, tmp_path: Path) -> N
     assert re.match(r"rules\.yaml:1:8: rules: ", message)
 
 
+@pytest.mark.slow
 def test_alerts_requires_a_rule_file_if_the_recording_has_none(path: Path, tmp_path: Path) -> None:
     lab.run(path, until=1, overrides=["alerts=[]"]).save(tmp_path / "r")
     message = refused(command_line("alerts", "r", folder=tmp_path))

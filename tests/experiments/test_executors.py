@@ -33,6 +33,7 @@ def repeated(folder):
     return {run: count for run, count in starts.items() if count > 1}
 
 
+@pytest.mark.slow
 def test_killed_worker_costs_only_its_run(serial, tmp_path):
     def in_a_cell(seed, slots):
         return troubled(tmp_path, "dies", seed, slots)
@@ -72,6 +73,7 @@ def test_executors_of_the_standard_library_work_and_stay_open(kind, serial):
         assert executor.submit(abs, -1).result() == 1
 
 
+@pytest.mark.slow
 def test_local_workers_replace_a_broken_executor(serial):
     class Broken(Executor):
         def submit(self, *_):
@@ -137,6 +139,7 @@ def started(program):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["killed", pytest.param("Ctrl-C", marks=pytest.mark.slow)])
 def test_sweep_resumes_without_repeating_a_finished_run(end, serial, tmp_path):
     program = f"""
@@ -171,6 +174,7 @@ def test_partial_run_after_ctrl_c_is_no_result():
     assert (results.interrupted, results.frame["value"].to_list()) == (True, [4, 4])
 
 
+@pytest.mark.slow
 def test_earlier_runs_are_freed_during_a_sweep(monkeypatch):
     alive = weakref.WeakSet()
 

@@ -24,6 +24,7 @@ find = partial(lab.find, workers=0, progress=False)
 sensitivity = partial(lab.sensitivity, workers=0, progress=False)
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("count", [20, pytest.param(1000 if FULL else 100, marks=pytest.mark.slow)])
 def test_intervals_cover_the_mean_and_p99_of_the_wait_in_mm1(count):
@@ -37,6 +38,7 @@ def test_intervals_cover_the_mean_and_p99_of_the_wait_in_mm1(count):
     assert shares == pytest.approx([0.95, 0.95], abs={20: 0.11, 100: 0.049, 1000: 0.02}[count])
 
 
+@pytest.mark.slow
 def test_difference_of_percentiles_covers_the_truth():
     draw, covered = np.random.default_rng(1).exponential, []
     for _ in range(100):

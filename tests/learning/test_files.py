@@ -144,6 +144,7 @@ def test_damaged_table_is_refused(traces, tmp_path, column, value, message):
         load_scenario(path)
 
 
+@pytest.mark.slow
 def test_command_saves_a_scenario_and_prints_its_fit(traces, tmp_path):
     command, path = ["learn", str(traces(PLAIN))], tmp_path / "shop.yaml"
     invoke = CliRunner().invoke

@@ -75,6 +75,7 @@ def test_workers_are_found_if_spans_begin_after_the_queue():
     assert lab.learn(imported(spans)).services["workers", "basis"].rows() == [(2, "observed")]
 
 
+@pytest.mark.slow
 def test_readable_form_has_order_loops_fan_out_and_chances():
     known = [
         {"work": "5ms"},
@@ -101,6 +102,7 @@ def test_calls_that_depend_on_each_other_become_kinds_of_requests():
     assert [*(each["steps"] for each in good["choose"]), bad] == ways
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["exact", "readable"])
 def test_retries_and_time_limits_are_learned_from_exported_traces(form, tmp_path):
     recording = run(
@@ -170,6 +172,7 @@ def test_workers_are_found_with_a_clock_of_milliseconds():
     )
 
 
+@pytest.mark.slow
 def test_readable_form_keeps_the_tail_that_decides_a_fan_out():
     recording = run(horizon=50, api=server({"call": "db", "fan_out": 20}), db=server(WORK))
     fit = lab.learn(recording, form="readable").fit
@@ -183,6 +186,7 @@ def test_rate_that_changes_becomes_a_table():
     assert table == pytest.approx([0, 10, 50, 40, 100, 25], rel=0.1)
 
 
+@pytest.mark.slow
 def test_waiting_is_taken_out_of_sampled_traces():
     ramp = {"kind": "ramp", "start_rate": 5, "end_rate": 26, "duration": 1500}
     recording = run(ramp, 1500, api=server(WORK, workers=3))
@@ -203,6 +207,7 @@ def test_sampled_traces_give_the_full_load():
     assert len(lab.run(model).frame("request.finished")) == pytest.approx(3000, rel=0.15)
 
 
+@pytest.mark.slow
 def test_readable_form_keeps_that_slow_requests_are_slow_throughout():
     times = {"kind": "quantiles", "p50": 0.01, "p99": 0.2}
     alike = {"work": times, "correlation": 0.95}

@@ -133,6 +133,7 @@ def slow(service, factor):
     return f"faults=[{{kind: slow_down, service: {service}, factor: {factor}, start: 0}}]"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("extra", "service"), [(publish, "mail"), (answer_early, "audit"), (forget, "audit")]
 )
@@ -146,6 +147,7 @@ def test_queue_before_a_consumer_shows_its_workers(zipkin):
     assert workers(model) == {"cart": 2, "pay": 2, "mail": 1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "ahead", [{"cart": 0.3, "pay": -0.04}, {"pay": -0.02}, {"cart": -3600, "pay": 7200}]
 )
@@ -166,6 +168,7 @@ def test_refused_connections_are_failed_attempts_at_the_usual_endpoint(zipkin):
     assert workers(model) == {"cart": 2, "pay": 2}
 
 
+@pytest.mark.slow
 def test_traces_that_lost_spans_keep_their_calls(zipkin, tmp_path):
     draw = random.Random(2)
     path = zipkin([each for each in Shop().spans if draw.random() > 0.08])
@@ -181,6 +184,7 @@ def test_traces_that_lost_spans_keep_their_calls(zipkin, tmp_path):
     )
 
 
+@pytest.mark.slow
 def test_days_between_traces_are_not_taken_for_low_load(zipkin):
     spans = Shop().spans
     whole = lab.learn(zipkin(spans)).scenario().horizon

@@ -57,6 +57,7 @@ def test_export_is_the_same_with_any_size_of_batches(form, tmp_path, monkeypatch
     assert content(tmp_path / "small") == whole
 
 
+@pytest.mark.slow
 def test_saving_and_reporting_never_build_all_events_at_once(tmp_path, monkeypatch):
     whole = lab.run("first_run", until=3)
     expected, calls = summarise(whole), whole.calls

@@ -29,6 +29,7 @@ def digest_of(*labels: dict[str, Any], row_limit: int | None = None) -> str:
     return sim.recording.digest
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(120)
 def test_digest_is_independent_of_the_hash_seed() -> None:
     digests = set()
@@ -63,6 +64,7 @@ def test_row_limit_changes_neither_digest_nor_frames(row_limit: int) -> None:
     assert spilled.wide().equals(plain.wide())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row_limit", [None, 7, 64])
 def test_reading_during_the_run_changes_nothing(row_limit: int | None) -> None:
     plain = busy(steps=12).recording

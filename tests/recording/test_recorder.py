@@ -135,6 +135,7 @@ def test_rows_in_memory_stay_below_the_limit() -> None:
     assert most == 9  # the tenth row triggers the write to disk
 
 
+@pytest.mark.slow
 def test_rows_on_disk_are_removed_with_the_simulation_and_its_recordings(
     tmp_path: Path,
 ) -> None:
@@ -150,6 +151,7 @@ def test_rows_on_disk_are_removed_with_the_simulation_and_its_recordings(
     assert [path.name for path in tmp_path.iterdir()] == ["mine.txt"]
 
 
+@pytest.mark.slow
 def test_two_simulations_can_share_a_spill_folder(tmp_path: Path) -> None:
     first = busy(row_limit=50, spill_folder=tmp_path)
     second = busy(row_limit=50, spill_folder=tmp_path)

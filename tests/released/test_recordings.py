@@ -20,6 +20,7 @@ def saved(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
     return folder
 
 
+@pytest.mark.slow
 def test_released_recordings_load_with_unchanged_columns(saved: Path) -> None:
     released: dict[str, Fingerprints] = json.loads((saved / "columns.json").read_bytes())
     assert released

@@ -28,6 +28,7 @@ def test_answer_says_when_what_and_which_service():
     assert re.fullmatch(OUTAGE, sentence(incident()))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("until", [240, 400])  # before and after the new replicas had usual times
 def test_replicas_that_are_all_slow_are_named_by_their_set(until):
     assert sentence(lab.run("slow_start", until=until)).endswith("the cause is probably app.")
@@ -94,6 +95,7 @@ def test_excerpt_has_the_same_calls_and_parents_as_the_recording():
     assert described(excerpt(incident(), ids).calls).equals(described(expected))
 
 
+@pytest.mark.slow
 def test_long_run_is_explained_without_computing_all_its_calls(monkeypatch):
     slowest = Evidence(incident()).examples[0].spent
     for name, value in {"MOST_EVENTS": 0, "SAMPLED_EVENTS": 1, "LEAST_SAMPLE": 500}.items():

@@ -75,6 +75,7 @@ def test_saved_recording_gives_the_same_page(shop: Recording, tmp_path: Path) ->
     ]
 
 
+@pytest.mark.slow
 def test_page_shows_the_run_and_its_key_figures(shop: Recording, page: Page) -> None:
     for expected in (
         "checkout-under-outage",
@@ -96,6 +97,7 @@ def test_page_shows_the_answer_then_views_then_charts(page: Page) -> None:
     assert sections[:11] == ["answer", "playback", "explore", "distribution", *charts]
 
 
+@pytest.mark.slow
 def test_charts_and_tables_show_the_wall_clock_unless_it_is_turned_off(shop, page) -> None:
     began = shop.clock.text(summarise(shop).faults[0].start)
     assert began in page.text.partition("Requests by client")[2]
@@ -157,6 +159,7 @@ def test_empty_recording_has_a_page() -> None:
     assert "Not shown, because there is no data: latency of requests" in page.text
 
 
+@pytest.mark.slow
 def test_page_of_a_partial_recording_shows_its_end_and_error(shop: Recording) -> None:
     facts = msgspec.structs.replace(shop.facts, status="failed", error="DeadlockError: <stuck>")
     page = Page(render(Recording(shop._parts, facts)))

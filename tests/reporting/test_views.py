@@ -56,6 +56,7 @@ def test_requests_that_never_end_are_in_progress_to_the_end():
     assert [found[name].busy[-1] for name in ("web", "api")] == pytest.approx([2, 2])
 
 
+@pytest.mark.slow
 def test_queue_that_never_drains_grows_to_the_end():
     recording = lab.run("metastable_failure", until=70)
     counts = recording.counts

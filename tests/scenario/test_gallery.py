@@ -88,6 +88,7 @@ def opened(recording: Recording) -> list[float]:
     return changes.filter(pl.col("to") == "open", pl.col("from") == "closed")["time"].to_list()
 
 
+@pytest.mark.slow
 def test_breaker_with_consecutive_failure_threshold_flaps() -> None:
     flaps = opened(run("breaker_flapping"))
     assert len(flaps) > 30
@@ -95,12 +96,14 @@ def test_breaker_with_consecutive_failure_threshold_flaps() -> None:
     assert max(flaps) < 361
 
 
+@pytest.mark.slow
 def test_breaker_with_failure_rate_threshold_does_not_flap() -> None:
     assert opened(run("breaker_flapping", "tolerant")) == []
     assert len(opened(run("breaker_flapping", "strict"))) == 1
     assert success(run("breaker_flapping", "strict"), 415, 420) == 1
 
 
+@pytest.mark.slow
 def test_nested_checkouts_deadlock_after_a_burst() -> None:
     stuck = run("nested_checkout")
     assert success(stuck, 0, 60) == 1
@@ -114,6 +117,7 @@ def test_nested_checkout_deadlock_is_prevented(cure: str) -> None:
     assert latency(run("nested_checkout", cure), 0.99) < 1
 
 
+@pytest.mark.slow
 def test_larger_pool_does_not_prevent_the_nested_checkout_deadlock() -> None:
     assert success(run("nested_checkout", "twice_the_pool"), 75, 300) < 0.25
 
@@ -150,6 +154,7 @@ def test_requests_without_a_connection_fail_after_the_maximum_wait(
     assert turned_away["duration"].to_numpy() == pytest.approx(seconds)
 
 
+@pytest.mark.slow
 def test_expired_hot_key_causes_a_stampede_without_single_flight() -> None:
     stampede, single = run("cache_stampede"), run("cache_stampede", "single_flight")
     loads = [each.counts["foundation.cache.put"] for each in (stampede, single)]
@@ -189,6 +194,7 @@ def share_of(recording: Recording, host: str) -> float:
     return float((during["host"] == host).to_numpy().mean())
 
 
+@pytest.mark.slow
 def test_slow_host_that_passes_health_checks_dominates_tail_latency() -> None:
     gray = run("gray_failure")
     assert share_of(gray, "c") == pytest.approx(0.2, abs=0.001)
@@ -197,6 +203,7 @@ def test_slow_host_that_passes_health_checks_dominates_tail_latency() -> None:
     assert latency(gray, 0.99) > 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("algorithm", "share", "p99"),
     [("power_of_two", 0.08, 0.5), ("least_loaded", 0.08, 0.5), ("peak_ewma", 0.02, 0.15)],
@@ -221,6 +228,7 @@ def test_metastable_failure_persists_after_its_trigger() -> None:
     assert served.height == pytest.approx(60 * 100, rel=0.01)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("cure", "seconds"),
     [
@@ -314,6 +322,7 @@ def test_gallery_page_shows_every_scenario_with_variants() -> None:
             assert (FOLDER.parent / "docs" / "gallery" / f"{path.stem}.svg").is_file()
 
 
+@pytest.mark.slow
 def test_slow_payments_reach_visitors_unless_the_gateway_keeps_workers_free() -> None:
     for variant in (None, "more_workers"):
         assert latency(run("slow_payments", variant), 0.99, "visitors") > 3
@@ -331,6 +340,7 @@ def test_retries_of_tiers_multiply(variant: str | None, requests: int) -> None:
     assert set(at_db.group_by("correlation_id").len()["len"]) == {requests}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("variant", "fast"), [(None, 0.99**100), ("ten_leaves", 0.99**10), ("hedged", 0.9999**100)]
 )

@@ -169,6 +169,7 @@ def test_unknown_shared_budget_is_rejected_with_a_suggestion(
     assert found.line == line_of(tmp_path / "shop.yaml", "togther")
 
 
+@pytest.mark.slow
 def test_error_lists_all_names_if_none_is_similar(tmp_path: Path) -> None:
     (found,) = wrong(tmp_path, ("{client: web,", "{client: xyz,"))
     assert found.message == "there is no workload 'xyz'; there are: web"

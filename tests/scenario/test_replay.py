@@ -110,6 +110,7 @@ def test_learned_model_gives_each_request_its_own_recorded_work(source):
     assert part == whole[whole.index(part[0]) :][:15]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["exact", "readable"])
 def test_sweep_scales_and_bootstraps_the_traffic_of_a_learned_model(form):
     model = lab.learn(record(*TWO_ENDPOINTS), form=form)

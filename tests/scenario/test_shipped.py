@@ -63,6 +63,7 @@ def test_first_run_has_only_backend_errors() -> None:
     assert db.mean_busy == pytest.approx(1.0, abs=0.05)
 
 
+@pytest.mark.slow
 def test_breaker_opens_during_the_outage_and_closes_after_recovery() -> None:
     changes = recorded("failing_database").frame(events.circuit_breaker.StateChange)
     opened = changes.filter(to="open")["time"]
@@ -92,12 +93,14 @@ def test_failing_database_alerts_fire_and_resolve() -> None:
     assert recording.frame(events.alert.Escalated)["rule"].to_list() == ["errors_high"]
 
 
+@pytest.mark.slow
 def test_failing_database_objectives_are_met() -> None:
     verdicts = summarise(recorded("failing_database")).objectives
     assert [verdict.metric for verdict in verdicts] == ["success", "p99"]
     assert all(verdict.met for verdict in verdicts)
 
 
+@pytest.mark.slow
 def test_checkouts_time_out_only_while_the_database_is_slow() -> None:
     recording = recorded("pool_exhaustion")
     failed = recording.frame(events.connection.ConnectionFailed)
@@ -120,11 +123,13 @@ def test_supervisor_restarts_the_crashed_pool() -> None:
     assert success(recording, 403, 600) == 1
 
 
+@pytest.mark.slow
 def test_pool_has_six_active_connections_on_average() -> None:
     (pool,) = summarise(recorded("pool_exhaustion", until=200.0)).pools
     assert pool.mean_active == pytest.approx(6.0, rel=0.05)
 
 
+@pytest.mark.slow
 def test_resending_lets_nearly_all_votes_reach_a_majority() -> None:
     recording = recorded("agents_vote")
     sessions = recording.frame(events.coordination.Started).height
@@ -145,6 +150,7 @@ def test_message_loss_increases_the_duration_of_votes() -> None:
     assert lossy["duration"].to_numpy().mean() > 1.2 * usual["duration"].to_numpy().mean()
 
 
+@pytest.mark.slow
 def test_retry_storm_persists_after_its_trigger() -> None:
     storm = recorded("retry_storm")
     assert success(storm, 0, 60) == 1
@@ -153,6 +159,7 @@ def test_retry_storm_persists_after_its_trigger() -> None:
     assert abandoned["stage"].unique().to_list() == ["serving"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("override", "recovers"),
     [
@@ -172,6 +179,7 @@ def test_retry_storm_ends_only_with_effective_overrides(override: str, recovers:
     assert recovers or success(recording, 90, 120) < 0.1
 
 
+@pytest.mark.slow
 def test_arrivals_per_interval_match_the_traffic_file() -> None:
     counted = pl.read_csv(FOLDER / "traffic" / "load_balancer_day.csv")["value"].to_list()
     started = recorded("load_balancer_day").frame(events.request.Started)

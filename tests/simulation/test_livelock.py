@@ -36,6 +36,7 @@ def poisoned_without_a_delay(sim: Simulation) -> None:
     sim.call_at(1, lambda: queue.offer("poison"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("progress", [None, lambda _now: None], ids=["plain", "progress"])
 @pytest.mark.parametrize("model", [refused_without_a_think_time, poisoned_without_a_delay])
 def test_livelock_error_names_time_and_processes(

@@ -128,6 +128,7 @@ def here(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PYTHONPATH", ":".join(sys.path))
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("here")
 def test_measure_runs_the_tests_and_sums_their_sleeps(tmp_path: Path) -> None:
     suite(
@@ -155,6 +156,7 @@ def test_measure_runs_the_tests_and_sums_their_sleeps(tmp_path: Path) -> None:
     assert found.note is None
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("here")
 def test_suite_that_cannot_run_raises_suite_failed(tmp_path: Path) -> None:
     with pytest.raises(SuiteFailed, match="pytest ended with 4"):

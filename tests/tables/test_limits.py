@@ -29,6 +29,7 @@ def packed(content: bytes, compression: str) -> bytes:
     return bytes(buffer.getvalue())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("compression", ["gzip", "bz2", "zstd"])
 def test_compressed_text_with_too_many_rows_is_refused(tmp_path: Path, compression: str) -> None:
     path = written(tmp_path, packed(b"0\n" * 50_000, compression) * 1000)
@@ -50,6 +51,7 @@ def test_limit_grows_with_the_file(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     assert "bytes, the limit" in refusal(read_table, path, ["time"])
 
 
+@pytest.mark.slow
 def test_five_million_lines_are_read_however_well_they_compress(tmp_path: Path) -> None:
     path = written(tmp_path, packed(b"time,n\n" + b"0,1\n" * 5_000_000, "zstd"))
     assert read_table(path, ["time"]).frame.height == 5_000_000

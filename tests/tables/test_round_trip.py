@@ -77,6 +77,7 @@ def test_numbers_are_read_back(
     assert read_back(columns, separator, decimal="point" if marks[0] == "." else "comma") == wanted
 
 
+@pytest.mark.slow
 @seeded
 @given(
     first=instants,
@@ -109,6 +110,7 @@ def test_unit_in_the_heading_holds_for_any_size(
     assert found == [each / unit[1] for each in values]
 
 
+@pytest.mark.slow
 @seeded
 @given(
     first=st.integers(1_300_000_000, 2_000_000_000),
@@ -133,6 +135,7 @@ def test_times_with_zones_are_read_back(first: int, gaps: list[int], zone: str, 
     assert read_back({"time": texts}, ",", time_zone=zone, date_order="dmy") == wanted
 
 
+@pytest.mark.slow
 @seeded
 @given(
     zone=st.sampled_from([*ZONES, "America/Havana"]),

@@ -44,6 +44,7 @@ def world(way: Any, row_limit: int | None = None) -> Simulation:
     return sim
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row_limit", [None, 1, 7, 64])
 def test_emitting_by_fields_records_the_same_as_emitting_objects(
     row_limit: int | None,

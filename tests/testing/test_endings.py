@@ -270,6 +270,7 @@ with Watch(60.0):
     assert (done.returncode, done.stdout, done.stderr) == (-signal.SIGINT, "", "")
 
 
+@pytest.mark.slow
 def test_a_block_that_checks_expired_is_not_interrupted() -> None:
     for _ in range(50):
         with Watch(0.0005) as watch:

@@ -98,6 +98,7 @@ def test_constant_service_time_halves_the_mean_wait() -> None:
     assert agrees(settled(run(301, 0.6, "constant"))["wait"], md1(0.6, 1.0).mean_wait)
 
 
+@pytest.mark.slow
 def test_bounded_queue_agrees_with_the_mmck_formulas() -> None:
     theory = mmck(2.5, 1.0, servers=2, room=5)
     recording = run(302, 2.5, "exponential", concurrency=2, queue_limit=3, until=SHORT)
@@ -113,6 +114,7 @@ def test_bounded_queue_agrees_with_the_mmck_formulas() -> None:
 # -- last in, first out --------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @slow_but_first("shape", ["constant", "exponential"])
 def test_lifo_has_the_mean_wait_of_fifo_and_a_larger_second_moment(shape: str) -> None:
     """The second moment of the LIFO wait is 1 / (1 - rho) times that of the FIFO wait."""

@@ -6,6 +6,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any
 
 import polars as pl
+import pytest
 
 from foundation_lab.analytics.queueing import mmc
 from foundation_lab.services import Consumer, Queue
@@ -49,6 +50,7 @@ def settled(recording: Recording, event: Any, column: str) -> pl.Series:
     return frame.filter(pl.col("time") - pl.col(column) >= WARM_UP)[column]
 
 
+@pytest.mark.slow
 @queues
 def test_mean_wait_for_a_consumer_agrees_with_mmc(rate: float, servers: int, seed: int) -> None:
     waits = settled(run(rate, servers, seed), Queue.Delivered, "wait")

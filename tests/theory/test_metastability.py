@@ -64,11 +64,13 @@ def test_all_requests_succeed_without_an_outage() -> None:
     assert share_served({}, standstill=0, until=30) == 1
 
 
+@pytest.mark.slow
 @slow_but_first("standstill, until", {"short": (2.0, 24.0), "long": (10.0, 40.0)})
 def test_fifo_queue_does_not_recover_from_the_outage(standstill: float, until: float) -> None:
     assert share_served({}, standstill=standstill, until=until) == 0
 
 
+@pytest.mark.slow
 @slow_but_first("remedy", list(DISCIPLINES))
 def test_lifo_and_load_shedding_queues_recover_from_the_outage(remedy: str) -> None:
     assert share_served(DISCIPLINES[remedy]()) > 0.95

@@ -185,6 +185,7 @@ def test_child_processes_have_real_clocks_and_their_own_ids(method):
         assert time.time() == 86_400
 
 
+@pytest.mark.slow
 def test_the_first_block_may_follow_a_mock_and_stay_open_at_exit():
     run("""
 import gc, time
@@ -199,6 +200,7 @@ assert time.time() == 7
 """)
 
 
+@pytest.mark.slow
 def test_names_are_replaced_on_interpreters_that_are_not_tested():
     run("""
 import datetime as dt, pickle, time

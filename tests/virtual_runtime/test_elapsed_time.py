@@ -216,6 +216,7 @@ SUITE = """
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("fixture", "option"), [("", "--lab-virtual"), (", virtual_time", "-v")])
 def test_no_clock_goes_back_between_tests(
     pytester: pytest.Pytester, fixture: str, option: str

@@ -55,6 +55,7 @@ async def test_script_gets_the_history_of_a_response_as_chat_messages(sim, way):
     ]
 
 
+@pytest.mark.slow
 @in_simulation
 async def test_streamed_response_equals_the_stored_one(sim):
     client = client_of(sim, [PAY], first_token=1, token_time=1)

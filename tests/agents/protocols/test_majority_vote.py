@@ -41,6 +41,7 @@ def winner(votes: list[str], quorum: int) -> str | None:
     return next((c for c, n in Counter(votes).items() if n >= quorum), None)
 
 
+@pytest.mark.slow
 @given(open_votes())
 def test_vote_is_decided_when_no_further_votes_can_change_it(
     case: tuple[dict[str, str], int, int, int],

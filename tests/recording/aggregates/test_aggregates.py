@@ -192,6 +192,7 @@ def test_labels_equal_those_of_the_recording(kept: Recording, counted: Aggregate
     assert labels.filter(field="service_id").height == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row_limit", [None, 1000])
 def test_recording_and_run_without_events_have_the_same_aggregates(
     counted: Aggregates, row_limit: int | None
@@ -578,6 +579,7 @@ def test_loaded_aggregates_equal_the_saved_ones(tmp_path: Path, counted: Aggrega
     assert [each.name for each in path.parent.iterdir()] == ["run.json"]
 
 
+@pytest.mark.slow
 @given(st.lists(MEASURED | LOOSE, max_size=20))
 def test_all_aggregates_can_be_saved(
     tmp_path_factory: pytest.TempPathFactory, happened: list[Any]

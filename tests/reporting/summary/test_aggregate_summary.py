@@ -26,6 +26,7 @@ def both() -> Both:
     return summarise_aggregates(Aggregates.of(recording)), summarise(recording)
 
 
+@pytest.mark.slow
 def test_requests_equal_those_of_the_recording_summary(both: Both) -> None:
     counted, kept = both
     assert [client.name for client in counted.clients] == [client.name for client in kept.clients]

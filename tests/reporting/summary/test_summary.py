@@ -72,6 +72,7 @@ def test_summary_survives_a_json_round_trip() -> None:
     assert msgspec.json.decode(msgspec.json.encode(summary), type=Summary) == summary
 
 
+@pytest.mark.slow
 def test_saved_recording_gives_the_same_summary(tmp_path: Path) -> None:
     recording = checkout_under_outage()
     recording.save(tmp_path / "run")

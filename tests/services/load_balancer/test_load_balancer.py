@@ -418,6 +418,7 @@ def test_same_seed_gives_the_same_recording() -> None:
     assert len(digests) == 1
 
 
+@pytest.mark.slow
 @examples(150)
 @given(
     algorithm=st.sampled_from(sorted(ALGORITHMS)),
