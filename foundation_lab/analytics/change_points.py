@@ -52,8 +52,8 @@ def change_points(
     Spikes of fewer than `least` values are cut off before the search. A change is kept only if it
     is significant for the distribution and the autocorrelation of the values around it, so that
     skewed values, rare events and slow fluctuations give few false changes. If a series is too
-    short for its autocorrelation (`steady_state` tells), only sudden steps and steady rises are
-    found: a queue grows and shrinks by chance. `trend` finds a drift.
+    short for its autocorrelation (`is_too_short` of `steady_state`), only sudden steps and steady
+    rises are found: a queue grows and shrinks by chance. `trend` finds a drift.
 
     Args:
         frame: Rows in any order, such as the result of `tumbling`; of polars or pandas. Null and

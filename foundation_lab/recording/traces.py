@@ -278,7 +278,7 @@ def _requests(inside: _Tree, workloads: set[str], steps: set[_Name]) -> list[Req
 
 
 def _is_detached(span: _Span, client: _Span) -> bool:
-    """Return whether a span handles a message, or goes on long after its client had an answer."""
+    """Return whether a span handles a message, or ends long after its client's span."""
     outlasts = span.time - span.start > 1.5 * (client.time - client.start) + _COARSEST_TICK
     is_message = span.kind == "consumer" or client.kind == "producer"
     return is_message or (outlasts and client.outcome == "ok")

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def by_kind(sections: Iterable[type[BaseModel]]) -> Any:
-    """Return the union of sections that their key `kind` tells apart."""
+    """Return the union of sections, discriminated by their key `kind`."""
     return Annotated[reduce(or_, sections), _ByKind()]
 
 
