@@ -7,97 +7,57 @@ Functions import the scenario modules on first use because their models are slow
 from __future__ import annotations
 
 import warnings
+from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-import msgspec
-
-from foundation_lab.alerting import (
-    AlertHistory,
-    InMemoryNotifier,
-    Notifier,
-    PatternRule,
-    ThresholdRule,
-    backtest,
-)
-from foundation_lab.alerting.promql import PROMETHEUS
-from foundation_lab.alerting.recipients import Recipients, recipients_of
-from foundation_lab.alerting.series_rules import alert_rules
 from foundation_lab.errors import EventsNotKept
 from foundation_lab.quantities import seconds
-from foundation_lab.recording.difference import Difference, first_difference, version_note
-from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.replay import Player
 from foundation_lab.recording.retention import require_events
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Sequence
     from datetime import timedelta
     from pathlib import Path
 
-    from foundation_lab.alerting.series_rules import AlertRule, RecordingRule, RuleGroup
-    from foundation_lab.experiments.search import find as find  # noqa: PLC0414
-    from foundation_lab.experiments.sensitivity import sensitivity as sensitivity  # noqa: PLC0414
-    from foundation_lab.experiments.sweep import sweep as sweep  # noqa: PLC0414
+    from foundation_lab.alerting import Notifier, Recipients
+    from foundation_lab.experiments.search import find as find
+    from foundation_lab.experiments.sensitivity import sensitivity as sensitivity
+    from foundation_lab.experiments.sweep import sweep as sweep
+    from foundation_lab.lab.replaying import (
+        Replayed as Replayed,
+        Reproduction as Reproduction,
+        replay as replay,
+        reproduce as reproduce,
+    )
     from foundation_lab.learning.model import Form, Model
     from foundation_lab.recording.aggregates.aggregates import Aggregates
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.views.live import LiveFigure
     from foundation_lab.scenario.model import Scenario
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.telemetry.pattern import EventName
-    from foundation_lab.telemetry.record import Record
 
 
-_EXPERIMENTS = ("find", "sensitivity", "sweep")
-"""The functions of `experiments`, which are loaded on first use."""
+_HOMES = {
+    "find": "experiments.search",
+    "sensitivity": "experiments.sensitivity",
+    "sweep": "experiments.sweep",
+    **dict.fromkeys(("Replayed", "Reproduction", "replay", "reproduce"), "lab.replaying"),
+}
+"""The names that are loaded on first use, with their modules."""
 
 
 def __getattr__(name: str) -> object:
-    if name not in _EXPERIMENTS:
+    if name not in _HOMES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from foundation_lab.experiments import search, sensitivity, sweep
-
-    return {"find": search.find, "sensitivity": sensitivity.sensitivity, "sweep": sweep.sweep}[name]
+    return getattr(import_module(f"foundation_lab.{_HOMES[name]}"), name)
 
 
 def __dir__() -> list[str]:
-    """List only what this module defines, for completion in notebooks."""
+    """List only the public functions and classes, for completion in notebooks."""
     own = (
         name for name, value in globals().items() if getattr(value, "__module__", "") == __name__
     )
-    return [name for name in (*own, *_EXPERIMENTS) if not name.startswith("_")]
-
-
-class Replayed(msgspec.Struct, frozen=True):
-    """The result of `replay`.
-
-    Attributes:
-        delivered: The number of records that were delivered to the handlers.
-        alerts: The alerts that the rules raised.
-    """
-
-    delivered: int
-    alerts: AlertHistory
-
-
-class Reproduction(msgspec.Struct, frozen=True):
-    """The result of `reproduce`.
-
-    Attributes:
-        recording: The new recording.
-        difference: The first event that differs between the recordings, or ``None``. Events after
-            the end of an interrupted run are not compared.
-        note: If another version made the recording: what was not compared, or that the version may
-            explain the difference.
-    """
-
-    recording: Recording
-    difference: Difference | None
-    note: str | None = None
-
-    @property
-    def identical(self) -> bool:
-        """Whether the new recording equals the old one in all that both versions record."""
-        return self.difference is None
+    return [name for name in (*own, *_HOMES) if not name.startswith("_")]
 
 
 def run(
@@ -246,10 +206,11 @@ def _with_recipients(
     scenario: Scenario, notifiers: Sequence[Notifier], recipients: Recipients | None
 ) -> tuple[Scenario, Sequence[Notifier]]:
     """Return the scenario with the routes of the recipients, and their notifiers."""
-    from foundation_lab.scenario.notifications import as_keys
-
     if recipients is None:
         return scenario, notifiers
+    from foundation_lab.alerting.recipients import recipients_of
+    from foundation_lab.scenario.notifications import as_keys
+
     to = recipients_of(recipients, notifiers)
     return scenario.model_validate({**scenario.model_dump(), **as_keys(to)}), to.as_notifiers()
 
@@ -354,77 +315,6 @@ def learn(
     from foundation_lab.learning.model import Model
 
     return Model(recording, form, sample_rate)
-
-
-def reproduce(recording: Recording) -> Reproduction:
-    """Run the scenario of a recording again and compare the recordings.
-
-    In-memory notifiers with the same names replace the original ones, so a notification that was
-    refused in the original run is not refused again. `first_difference` states what is compared.
-
-    Raises:
-        InvalidRecording: The recording holds no scenario, because its model was written in Python
-            or it was imported from files, or a scenario that this version cannot use.
-
-    Examples:
-        >>> from foundation_lab import lab
-        >>> lab.reproduce(lab.run("first_run", until=1)).identical
-        True
-    """
-    from foundation_lab.scenario.run import repeated
-
-    fresh = repeated(recording.facts)
-    difference = first_difference(recording, fresh)
-    if recording.facts.status != "complete" and difference is not None and difference.left is None:
-        difference = None  # the new run went further
-    return Reproduction(fresh, difference, version_note(recording, fresh, difference))
-
-
-def replay(
-    recording: Recording,
-    *,
-    handlers: Mapping[str, tuple[EventName, Callable[[Record], object]]] | None = None,
-    rules: Sequence[ThresholdRule | PatternRule | AlertRule | RecordingRule | RuleGroup] = (),
-    recipients: Recipients | None = None,
-    prometheus: int | None = None,
-) -> Replayed:
-    """Feed the events of a recording, at their virtual times, to handlers and alert rules.
-
-    Args:
-        recording: The recording to replay.
-        handlers: For each handler id, an event pattern and a function that takes a `Record`.
-        rules: Alert rules, evaluated as they would have been during the run. Their alerts go to the
-            notifiers of the run; nothing is sent.
-        recipients: Replaces the notifiers, routes, inhibitions and silences of the run.
-        prometheus: The major version of Prometheus; by default that of the recorded scenario, or 3.
-
-    Raises:
-        UnknownName: A pattern cannot match any event.
-        ValueError: Two rules have the same name.
-        Exception: Any exception that a handler raises.
-
-    Examples:
-        >>> from foundation_lab import lab
-        >>> recording, seen = lab.run("first_run", until=1), []
-        >>> _ = lab.replay(recording, handlers={"mine": ("request.finished", seen.append)})
-        >>> len(seen), seen[0]["outcome"]
-        (54, 'ok')
-    """
-    from foundation_lab.scenario import notifications
-    from foundation_lab.scenario.alert_rules import recorded_rules, sample_interval
-
-    player = Player(recording)
-    for handler_id, (pattern, handler) in (handlers or {}).items():
-        player.telemetry.attach(handler_id, pattern, handler, on_error="raise")
-    facts = recording.facts
-    if recipients is None:
-        memory = [InMemoryNotifier(name) for name in facts.notifiers]
-        recipients = notifications.recipients(facts.scenario, alert_rules(rules), memory)
-    if prometheus is None:
-        prometheus = (facts.scenario or {}).get("prometheus", PROMETHEUS)
-    every = sample_interval(recorded_rules(facts.scenario))
-    alerts = backtest(recording, rules, every=every, recipients=recipients, prometheus=prometheus)
-    return Replayed(player.play(), alerts)
 
 
 def _live_figure(sim: Simulation, until: float) -> LiveFigure:
