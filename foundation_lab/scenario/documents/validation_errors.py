@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from foundation_lab.quantities import HOW_TO_WRITE_SECONDS, as_seconds
 from foundation_lab.scenario.documents.data_paths import data_path, value_at
 from foundation_lab.scenario.documents.diagnostics import Problem, shortened, suggestion
+from foundation_lab.scenario.documents.schema_keys import known_keys, known_tags
 from foundation_lab.scenario.section import NAME, TARGET
 
 if TYPE_CHECKING:
@@ -143,8 +144,8 @@ def _wrong_value(error: ErrorDetails, path: DataPath, data: Data) -> _Finding:
     if kind in {"value_error", "assertion_error"}:
         return _Finding(path, shortened(value), str(context["error"]), at_key=at_key)
     if kind not in _EXPECTED:
-        told = error["msg"].removeprefix("Input ").replace("input", "it")
-        message = f"{told}, not {shortened(value)}"
+        problem = error["msg"].removeprefix("Input ").replace("input", "it")
+        message = f"{problem}, not {shortened(value)}"
         return _Finding(path, shortened(value), message, at_key=at_key)
     limits = {key: f"{at:g}" if isinstance(at, float) else at for key, at in context.items()}
     expected = _PATTERNS.get(str(context.get("pattern"))) or _EXPECTED[kind].format_map(limits)
@@ -320,84 +321,3 @@ _MISTAKES: tuple[tuple[str, type | UnionType, str, str], ...] = (
     ("a list", dict, ".*", "begin each entry with a dash"),
     ("a mapping", list, ".*", "write `key: value` lines, without dashes"),
 )
-
-
-# -- Valid keys and tags ---------------------------------------------------------------------------
-
-
-def known_keys(schema: dict[str, Any], path: DataPath, data: Data) -> dict[str, Any]:
-    """Return the valid keys of the mapping at a path, with their schemas."""
-    return {
-        name: inner
-        for node in _schemas_at(schema, path, data)
-        for name, inner in node.get("properties", {}).items()
-    }
-
-
-def known_tags(schema: dict[str, Any], path: DataPath, data: Data) -> tuple[str, ...]:
-    """Return the valid tags of the union at a path."""
-    unions = (node.get("discriminator", {}) for node in _schemas_at(schema, path, data))
-    return tuple(tag for union in unions for tag in union.get("mapping", {}))
-
-
-def _schemas_at(schema: dict[str, Any], path: DataPath, data: Data) -> list[dict[str, Any]]:
-    """Return all schemas that may apply to the value at a path: unions and their members."""
-    nodes = list(_members(schema, schema, data))
-    for depth, step in enumerate(path, start=1):
-        here = value_at(data, path[:depth])
-        nodes = [
-            member
-            for node in nodes
-            for inner in _inner(node, step)
-            for member in _members(inner, schema, here)
-        ]
-    return nodes
-
-
-def _members(node: dict[str, Any], schema: dict[str, Any], value: Data) -> Iterator[dict[str, Any]]:
-    yield node
-    tagged = _tagged(node.get("discriminator", {}), schema, value)
-    if tagged is not None:
-        members = [{"$ref": tagged}]
-    else:
-        members = [*node.get("anyOf", ()), *node.get("oneOf", ()), *node.get("allOf", ())]
-    if "$ref" in node:
-        members.append(_definition(schema, node["$ref"]))
-    for member in members:
-        yield from _members(member, schema, value)
-
-
-def _tagged(union: dict[str, Any], schema: dict[str, Any], value: Data) -> str | None:
-    """Return the reference to the union member with the tag of a value, or with the default tag."""
-    if not union or not isinstance(value, dict):
-        return None
-    key, mapping = union["propertyName"], union["mapping"]
-    if key in value:
-        return mapping.get(value[key]) if isinstance(value[key], str) else None
-    defaults = (
-        name
-        for name in mapping.values()
-        if "default" in _definition(schema, name)["properties"][key]
-    )
-    shared = {
-        name: len(_definition(schema, name)["properties"].keys() & value) for name in defaults
-    }
-    return max(shared, key=shared.__getitem__, default=None)
-
-
-def _definition(schema: dict[str, Any], name: str) -> dict[str, Any]:
-    found: dict[str, Any] = schema["$defs"][name.rpartition("/")[2]]
-    return found
-
-
-def _inner(node: dict[str, Any], step: str | int) -> Iterator[dict[str, Any]]:
-    if isinstance(step, str):
-        named = node.get("properties", {})
-        older = {each["older_name"]: each for each in named.values() if "older_name" in each}
-        others = [*node.get("patternProperties", {}).values(), node.get("additionalProperties")]
-        inner = (older | named).get(step, others[0])
-    else:
-        entries = node.get("prefixItems", [])
-        inner = entries[step] if step < len(entries) else node.get("items")
-    if isinstance(inner, dict):
-        yield inner
