@@ -25,16 +25,25 @@ PACKAGES = [
     "analytics", "alerting", "alerting.slo", "reporting", "reporting.views", "reporting.charts",
     "learning", "experiments", "testing", "sleep_audit", "errors",
 ]  # fmt: skip
-RESULTS = [
+UNEXPORTED = [
+    "agents.life_cycle:Life",
+    "agents.participant:Participant",
+    "agents.traffic:Traffic",
     "experiments.results:Results",
     "learning.model:Model",
-    "reporting.sequence_diagram:sequence_diagram",
+    "output.scratch:DiskFull",
+    "recording.metrics.samples:Samples",
     "reporting.sequence_diagram:mermaid",
+    "reporting.sequence_diagram:sequence_diagram",
     "scenario.load:load_scenario",
-    "simulation.asyncio_loop.pipe:Link",
-    "simulation.asyncio_loop.memory_network:MemoryNetwork",
+    "simulation.active_queue_management:DropControl",
     "simulation.asyncio_loop.loop:VirtualLoop",
+    "simulation.asyncio_loop.memory_network:MemoryNetwork",
+    "simulation.asyncio_loop.pipe:Link",
+    "simulation.environment:Environment",
     "telemetry.metrics.selector:Selector",
+    "testing.configuration:Settings",
+    "workloads.sessions:Step",
 ]
 """Names that users meet although no package exports them."""
 
@@ -62,7 +71,7 @@ def public_names() -> list[Name]:
     """Return each public class and function once, under the first package that exports it."""
     found: dict[object, Name] = {}
     others = [getattr(foundation_lab, name) for name in foundation_lab.__all__]
-    others += [resolve_name(f"foundation_lab.{name}") for name in RESULTS]
+    others += [resolve_name(f"foundation_lab.{name}") for name in UNEXPORTED]
     for package in PACKAGES:
         module = _module(package)
         for name in getattr(module, "__all__", None) or dir(module):
@@ -89,6 +98,8 @@ def pages(names: list[Name]) -> Iterator[tuple[str, str]]:
         about = _directive(_module(package).__name__, members=False, show_root_heading=False)
         table = "\n".join(["| name | summary |", "|---|---|", *rows])
         yield f"reference/{package}/index.md", f"# {package}\n\n{about}\n{table}\n"
+    unexported = [resolve_name(f"foundation_lab.{name}") for name in UNEXPORTED]
+    exported = [each.value for each in names if each.value not in unexported]
     for each in names:
         is_top_level = getattr(foundation_lab, each.name, None) is each.value
         homes = ["foundation_lab"] * is_top_level + [
@@ -97,7 +108,7 @@ def pages(names: list[Name]) -> Iterator[tuple[str, str]]:
         ]
         home = next(h for h in homes if getattr(import_module(h), each.name, None) is each.value)
         source = f"[{each.package}](index.md) · `from {home} import {each.name}`"
-        members = _inherited(each.value, [other.value for other in names])
+        members = _inherited(each.value, exported)
         body = _directive(each.definition, inherited_members=members)
         yield each.page, f"---\ntitle: {each.name}\n---\n{source}\n\n{body}"
     sections = [f"## {family}\n\n{markers.events(family)}" for family in sorted(markers.families())]
@@ -118,9 +129,9 @@ def _summary(value: object) -> str:
     return " ".join((inspect.getdoc(value) or "").partition("\n\n")[0].split())
 
 
-def _inherited(value: object, listed: list[object]) -> list[str]:
-    """Return the members that a class inherits from bases without a page of their own."""
-    bases = takewhile(lambda base: base not in listed, getattr(value, "__mro__", ())[1:])
+def _inherited(value: object, exported: list[object]) -> list[str]:
+    """Return the members that a class inherits from bases that no package exports."""
+    bases = takewhile(lambda base: base not in exported, getattr(value, "__mro__", ())[1:])
     return [name for base in bases if _is_documented(base) for name in vars(base) if name[0] != "_"]
 
 
