@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from foundation_lab.formats.schema import SAMPLE
 from foundation_lab.reporting.summary.incidents import fault_plans
 from foundation_lab.reporting.units import count_text, duration_text, share_text
 
@@ -46,6 +47,8 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     elif not facts:
         completed = sum(each.completed for each in summary.protocols)
         sentence = "no request ended in this recording"
+        if SAMPLE in evidence.recording.counts:
+            sentence = "this recording has metrics but no requests, so it shows no cause"
         if completed:
             sentence = f"nothing unusual: {count_text(completed, 'session')} completed, none failed"
     elif evidence.found.status == "too few":

@@ -61,6 +61,7 @@ class Canvas:
         panels: The headings of the panels; by default one panel without a heading.
         series: Approximate number of traces with one point per event, to divide the points among.
         panel_height: The height of a panel in pixels.
+        most_points: The largest number of points in a trace.
     """
 
     def __init__(
@@ -72,13 +73,14 @@ class Canvas:
         panels: Sequence[str] = ("",),
         series: int = 1,
         panel_height: int = 260,
+        most_points: int = MAX_POINTS,
     ) -> None:
         self.timeline = Timeline(recording, wall_clock=wall_clock)
         self.notes: list[str] = []
         self._recording = recording
         self._title = title
         self._panels = len(panels)
-        self._limit = min(MAX_POINTS, MAX_TOTAL_POINTS // max(1, series))
+        self._limit = min(most_points, MAX_TOTAL_POINTS // max(1, series))
         self._height = panel_height * self._panels + _MARGINS
         self._in_legend: set[str] = set()
         self._names: list[tuple[float, str, str]] = []
@@ -142,6 +144,15 @@ class Canvas:
             line={"shape": "hv", **line},
             fill=fill,
         )
+
+    def line(self, name: str, points: pl.DataFrame, **line: Any) -> None:
+        """Add a line through `time` (s) and `value`, with gaps for nulls unless downsampled."""
+        if len(points) > self._limit:
+            points = points.filter(pl.col("value").is_finite())
+        times, values = (points[each].to_numpy() for each in ("time", "value"))
+        kept = self._sample(times, values)
+        x = self.timeline.at(times[kept])
+        self.add("scatter", x=x, y=values[kept], name=name, mode="lines", line=line)
 
     def bars(self, name: str, spans: pl.DataFrame, colour: str, **marker: Any) -> None:
         """Add spans as horizontal bars.

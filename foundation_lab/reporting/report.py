@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import msgspec
 
 from foundation_lab.clock import Clock
+from foundation_lab.formats.schema import SAMPLE
 from foundation_lab.output.ownership import REPORT
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.reporting.answer import USUAL_FAILURES, answer, reasons
@@ -72,6 +73,8 @@ def write_report(
     Key figures, objectives, `views.playback`, `views.explore`, the distribution of latencies,
     charts and tables follow. The page is readable without JavaScript. Charts show their values
     under the pointer or with the arrow keys; dragging, ``+`` and ``-`` zoom.
+
+    Imported metrics get one chart each, at most 24; counters show their increase per second.
 
     For simulations above 500,000 events, the period, the cause and the calls between services come
     from an even sample of requests with about 250,000 events, and the report says so. Counts,
@@ -242,13 +245,17 @@ def _figures(
 ) -> tuple[list[Section], list[str]]:
     """Return the charts that have data, and the titles of those that have none."""
     from foundation_lab.reporting import bars, line_charts
+    from foundation_lab.reporting.imported_metrics import imported_metrics
     from foundation_lab.reporting.views.drawing import Windows
     from foundation_lab.reporting.views.figures import figure
 
     functions = vars(bars) | vars(line_charts)
     drawn = {name: unwrap(functions[name])(recording, wall_clock=False) for name in CHARTS}
+    if recording.counts.keys() == {SAMPLE}:  # their rate is only that of the scrapes
+        del drawn["event_rates"]
     for number, metric in enumerate(metrics):
         drawn[f"metric_{number}"] = unwrap(bars.metric)(recording, metric, wall_clock=False)
+    drawn |= {f"imported_{n}": chart for n, chart in enumerate(imported_metrics(recording))}
     windows = Windows(recording.horizon, clock, 200)
     figures, missing, faults = [], [], windows.faults(recording)
     for name, chart in drawn.items():
