@@ -15,7 +15,7 @@ from foundation_lab.formats.options import NO_COLUMN, UNITS
 from foundation_lab.formats.otlp_values import SPAN_KINDS
 from foundation_lab.formats.schema import CALL
 from foundation_lab.formats.spans import LATEST
-from foundation_lab.formats.table_outcomes import ROLES, outcomes_of
+from foundation_lab.formats.table_outcomes import ROLES, outcomes_of, with_flags
 from foundation_lab.tables.headings import named_unit
 from foundation_lab.tables.numbers import in_unit
 
@@ -61,7 +61,7 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
     if unit is None and find([found.get("duration", "")], dialect.roles().get("duration", ())):
         unit = "s" if dialect.name == JMETER.name and _in_seconds(table, found) else dialect.unit
     remarks = {"time": " (the end)", "duration": f" ({unit})" if unit else ""}
-    chosen = (f"{role}={heading}{remarks.get(role, '')}" for role, heading in found.items())
+    chosen = (f"{role}={heading.strip()}{remarks.get(role, '')}" for role, heading in found.items())
     contents.note(table.path, f"{dialect.name}; columns: {', '.join(chosen)}")
     needed = [role for role in TIMES if role in found and (timed or role != "duration")]
     table = _calls_only(table, dialect, contents)
@@ -91,8 +91,8 @@ def texts_of(table: Table, heading: str, role: str) -> pl.Series:
     elif column.dtype.is_float() and (column % 1 == 0).all():  # pandas' integers with gaps
         column = column.cast(pl.Int64, strict=False)
     column = column.cast(pl.String)
-    if column.str.contains(r"^\s|\s$").any():
-        column = column.str.strip_chars()
+    if not (stripped := column.str.strip_chars()).equals(column):  # a copy takes memory
+        column = stripped
     empty = (column == "") | (column == "-")
     return column.set(empty, None) if empty.any() else column
 
@@ -173,6 +173,9 @@ def _require_times(table: Table, found: Mapping[str, str], *, timed: bool) -> No
     else:
         return
     headings = ", ".join(table.headings)[:1000]
+    if found.keys().isdisjoint(TIMES) and re.match(r"\d{4}", headings):
+        remedy = f"write the headings above the first row, which is {headings[:80]}"
+        raise InvalidFile(f"{table.path}: no column with times; {remedy}")
     raise InvalidFile(
         f"{table.path}: no column with {missing}. There are: {headings}. {_IF_METRICS}"
     )
@@ -280,6 +283,8 @@ def _with_outcomes(
     if found.keys().isdisjoint(("outcome", "success", "error")):
         table.note("no column with statuses, so all calls are ok (set outcome if there is one)")
         return rows.with_columns(outcome=pl.lit("ok"))
+    if found.keys() >= {"flags", "outcome"}:
+        texts = with_flags(texts, rows.get_column("operation", default=None))
     heading, choice = found.get("outcome", ""), options.unknown_outcome
     rows = rows.hstack(outcomes_of(texts, heading, spans="id" in found))
     unknown = rows["outcome"].is_null()

@@ -56,9 +56,10 @@ HEADINGS: Final = {
     "parent": ("parent", "parent_span_id", "parent_id", "trace.parent_id"),
     "attributes": ("span_attributes",),
     "status_message": ("status_message",),
+    "flags": (),
 }  # fmt: skip
-"""The usual headings of each role. `method` refines the operation; `success`, `attributes` and
-`status_message` refine the outcome."""
+"""The usual headings of each role. `method` refines the operation; `success`, `attributes`,
+`status_message` and Envoy's `flags` refine the outcome."""
 
 KNOWN: Final = (
     *(heading for headings in HEADINGS.values() for heading in headings),

@@ -92,7 +92,7 @@ DIALECTS: Final = (
     ),
     Dialect(
         "spans of ClickHouse",
-        "Timestamp TraceId|SpanId SpanName|SpanKind",
+        "Timestamp TraceId|SpanId|ServiceName SpanName|SpanKind",
         "start=Timestamp duration=Duration method=",
         "ns",
     ),
@@ -140,8 +140,15 @@ DIALECTS: Final = (
     ),
     Dialect(
         "access log of Envoy",
-        "start_time response_code response_flags|upstream_host|upstream_cluster",
-        "start=start_time duration=duration service=authority",
+        "start_time|@timestamp response_code response_flags|upstream_host|upstream_cluster",
+        "start=start_time|@timestamp duration=duration service=authority "
+        "operation=path|x-envoy-origin-path flags=response_flags",
+        "ms",
+    ),
+    Dialect(
+        "router log of Heroku",
+        "dyno connect service status",
+        "duration=service service=host error=code",
         "ms",
     ),
     Dialect(

@@ -1,7 +1,8 @@
-"""Tables in JSON: the data frames of Grafana, and the metrics that CloudWatch's API returns."""
+"""Tables in JSON: the data frames of Grafana, CloudWatch's metrics, and ClickHouse's results."""
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from typing import TYPE_CHECKING, Any
 
@@ -81,11 +82,32 @@ class _CloudWatch(msgspec.Struct, rename="pascal"):
         yield {heading: [point.get(key) for point in points] for heading, key in columns.items()}
 
 
-def json_tables(
-    path: Path, text: bytes, contents: Contents, *, grafana: bool
-) -> Iterator[pl.DataFrame]:
-    """Yield the tables with rows in a file of Grafana or CloudWatch, with all columns as text."""
-    kind: Any = _Grafana if grafana else _CloudWatch
+class ClickHouse(msgspec.Struct):
+    """A result in the format ``JSONCompact``."""
+
+    meta: list[_Field] = []
+    data: list[list[Any]] = []
+
+    def tables(self) -> Iterator[dict[str, list[Any]]]:
+        """Yield the one table; a row that is too short shortens its columns."""
+        yield {
+            field.name: [row[number] for row in self.data if number < len(row)]
+            for number, field in enumerate(self.meta)
+        }
+
+
+def kind_of_tables(head: bytes, keys: set[str]) -> type | None:
+    """Return the type of the documents in a file with this beginning and keys, if it has tables."""
+    if keys >= {"schema", "fields", "data", "values"}:
+        return _Grafana
+    if keys & {"MetricDataResults", "Datapoints"}:
+        return _CloudWatch
+    is_compact = re.match(rb'\s*\{\s*"meta"\s*:[^\]]*\],\s*"data"\s*:\s*\[\s*\[', head)
+    return ClickHouse if is_compact else None
+
+
+def json_tables(path: Path, text: bytes, kind: Any, contents: Contents) -> Iterator[pl.DataFrame]:
+    """Yield the tables with rows, with all columns as text; see `kind_of_tables` for `kind`."""
     for position, document in documents(path, text, kind, contents):
         for columns in document.tables():
             if len(set(map(len, columns.values()))) > 1:

@@ -16,10 +16,16 @@ from foundation_lab.formats.columns import KNOWN, choose, find, letters
 from foundation_lab.formats.dialects import TABLE, dialect_of
 from foundation_lab.formats.documents import BEGINNING
 from foundation_lab.formats.jaeger import read_jaeger
-from foundation_lab.formats.json_tables import json_tables
-from foundation_lab.formats.logs.json_logs import MESSAGES, read_json_log, read_messages
+from foundation_lab.formats.json_tables import ClickHouse, json_tables, kind_of_tables
 from foundation_lab.formats.logs.lines import LINE, lines_of
 from foundation_lab.formats.logs.load_tests import read_gatling_binary, read_jmeter_xml
+from foundation_lab.formats.logs.logfmt import is_logfmt
+from foundation_lab.formats.logs.structured_logs import (
+    MESSAGES,
+    read_json_log,
+    read_logfmt,
+    read_messages,
+)
 from foundation_lab.formats.logs.text_logs import format_of, read_text_log
 from foundation_lab.formats.logs.w3c import FIELDS, read_w3c
 from foundation_lab.formats.metric_tables import TIME_HEADINGS, holds_series, read_metric_table
@@ -54,7 +60,8 @@ _DOCUMENTS: Final = (
 """Formats of JSON documents with their readers, and the keys that all occur in them."""
 
 _WITHOUT_TIMES: Final = {
-    rb'(?:Type|Method)"?,"?Name"?,"?(?:Request Count|# requests|Error"?,"?Occur)': (
+    rb'(?:Type|Method)"?,"?Name"?,"?(?:Request Count|# requests|Error"?,"?Occur)'
+    rb'|"num_none_requests"\s*:': (
         "totals of Locust, without the times of requests; give its file NAME_stats_history.csv"
     ),
     rb"\A.{0,20}\x06Result.{0,200}BytesOut": (
@@ -67,9 +74,12 @@ _WITHOUT_TIMES: Final = {
 }
 """Files of known tools that cannot be read, with the remedy."""
 
+_TYPE: Final = re.compile(r"(?:U?Int|Float|Date(?:Time)?)\d*|String|Bool|UUID|IPv[46]|\w+\(.*\)")
+"""A type of ClickHouse."""
+
 _UNKNOWN: Final = (
-    "not a known format; give an access log, JSON lines, traces (OpenTelemetry, Tempo, Jaeger, "
-    "Zipkin), results of a load test, an answer of Prometheus, or a table with headings"
+    "not a known format; give an access log, JSON lines, logfmt, traces (OpenTelemetry, Tempo, "
+    "Jaeger, Zipkin), results of a load test, an answer of Prometheus, or a table with headings"
 )
 
 
@@ -98,6 +108,7 @@ def read_file(path: Path, options: Options, contents: Contents) -> None:
 
 def read_any_table(table: Table, options: Options, contents: Contents) -> None:
     """Add the calls or the series in a table to the contents."""
+    table = _without_types(table)
     dialect = dialect_of(table.headings)
     time, message = (find(table.frame.columns, each) for each in (TIME_HEADINGS, MESSAGES))
     if time and message and _holds_access_log(table, message, options):
@@ -113,6 +124,14 @@ def read_any_table(table: Table, options: Options, contents: Contents) -> None:
         if dialect is not TABLE and not dialect.rows and "method" not in dialect.roles():
             dialect = dialect._replace(columns=f"{dialect.columns} method=")
         read_call_table(table, dialect, options, contents)
+
+
+def _without_types(table: Table) -> Table:
+    """Return a table without the row of types that ClickHouse may write below the headings."""
+    first = table.frame.head(1).rows()
+    if first and all(isinstance(each, str) and _TYPE.fullmatch(each) for each in first[0]):
+        return table.where(pl.int_range(len(table.frame), eager=True) > 0)
+    return table
 
 
 def _holds_access_log(table: Table, message: str, options: Options) -> bool:
@@ -150,6 +169,8 @@ def _read_text(path: Path, head: bytes, options: Options, contents: Contents) ->
         read_text_log(path, lines_of(path, options.parsing.encoding), form, options, contents)
     elif not is_table and (json or 2 * lines.str.contains(r' \{".*\}$').sum() > len(lines)):
         _read_json(path, head, options, contents)
+    elif not is_table and is_logfmt(lines.head(1000)):
+        read_logfmt(path, options, contents)
     else:
         prose = len(layout.headings) < 2 or max(map(len, layout.headings)) > 60 or "\0" in text
         if prose and not known and not options.holds:
@@ -161,13 +182,11 @@ def _read_json(path: Path, head: bytes, options: Options, contents: Contents) ->
     keys = {key.decode() for key in set(re.findall(rb'"(\w+)"\s*:', head))}
     if not re.search(rb'"timestamp"\s*:\s*"?\d{15,16}\b', head):
         keys.discard("timestamp")  # microseconds distinguish Zipkin's spans from log records
-    grafana = keys >= {"schema", "fields", "data", "values"}
-    if grafana or keys & {"MetricDataResults", "Datapoints"}:
+    if kind := kind_of_tables(head, keys):
         parsing = msgspec.structs.replace(options.parsing, decimal="point")
-        for frame in json_tables(path, _utf8(read_content(path)), contents, grafana=grafana):
-            own = (
-                options if "spanID" in frame or options.holds else replace(options, holds="series")
-            )
+        for frame in json_tables(path, _utf8(read_content(path)), kind, contents):
+            is_open = kind is ClickHouse or "spanID" in frame or options.holds
+            own = options if is_open else replace(options, holds="series")
             read_any_table(Table(path, frame, frame.columns, parsing), own, contents)
         return
     for name, reader, marks in _DOCUMENTS:

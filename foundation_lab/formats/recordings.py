@@ -96,7 +96,7 @@ def _sort(rows: pl.DataFrame) -> None:
     start = pl.col("start").fill_null(pl.col("end"))
     order = rows.select(pl.arg_sort_by("end", start, descending=[False, True], maintain_order=True))
     for index in range(rows.width):
-        rows.replace_column(index, rows.to_series(index).gather(order.to_series()))
+        rows.replace_column(index, rows.to_series(index).rechunk().gather(order.to_series()))
 
 
 def _without_repetitions(

@@ -20,7 +20,7 @@ from foundation_lab.formats.outcomes import (
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-ROLES: Final = ("outcome", "success", "error", "attributes", "status_message")
+ROLES: Final = ("outcome", "success", "error", "attributes", "status_message", "flags")
 """The columns that determine an outcome."""
 
 _HTTP_STATUS = re.compile(r"(?:HTTP\S*\s+)?([1-5]\d\d)(?:\.\d+)?(?:\s.*)?", re.IGNORECASE)
@@ -57,6 +57,21 @@ def outcomes_of(texts: pl.DataFrame, heading: str, *, spans: bool) -> pl.DataFra
         for part in texts.iter_slices(250_000)  # a join of all rows at once takes much memory
     )
     return meanings[pl.concat(parts)]
+
+
+def with_flags(texts: pl.DataFrame, operations: pl.Series | None) -> pl.DataFrame:
+    """Replace Envoy's status 0, which means that no response was sent, by what its flags say."""
+    flags = pl.col("flags")
+    is_tcp = False if operations is None else operations.fill_null("- - -") == "- - -"
+    meaning = (
+        pl.when(pl.col("outcome").ne_missing("0")).then("outcome")
+        .when(flags.str.contains("DC")).then(pl.lit("cancelled"))
+        .when(flags.str.contains("UT|SI|DT")).then(pl.lit("timeout"))
+        .when(flags.is_not_null()).then(pl.lit("error"))
+        .when(is_tcp).then(pl.lit("ok"))
+        .otherwise("outcome")
+    )  # fmt: skip
+    return texts.with_columns(outcome=meaning).drop("flags")
 
 
 def _meaning(

@@ -76,6 +76,7 @@ def read_zipkin(path: Path, text: bytes, contents: Contents) -> None:
         each.trace_id = whole.get(each.trace_id, each.trace_id)
         for side in _sides(each):
             _merge(found.setdefault((side.trace_id, side.id), []), position, side)
+    _inherit_services(found)
     spans = Spans()
     for position, span in (each for same in found.values() for each in same):
         try:
@@ -125,6 +126,20 @@ def _merge(same: list[tuple[str, _Span]], position: str, span: _Span) -> None:
             known.tags = (known.tags or {}) | (span.tags or {})
             return
     same.append((position, span))
+
+
+def _inherit_services(found: _Found) -> None:
+    """Give local spans without an endpoint, as version 1 has them, that of the enclosing span."""
+    local = [
+        span
+        for same in found.values()
+        for _, span in same
+        if span.kind is None and span.local_endpoint is None
+    ]
+    for span in sorted(local, key=lambda each: (each.timestamp or 0, -(each.duration or 0))):
+        above = [each for _, each in found.get((span.trace_id, span.parent_id or ""), ())]
+        if above:
+            span.local_endpoint = max(above, key=lambda each: each.kind == "SERVER").local_endpoint
 
 
 def _unique_id(span: _Span, found: _Found) -> str:

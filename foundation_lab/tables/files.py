@@ -93,13 +93,15 @@ def read_content(path: Path) -> bytes:
     return b"".join(read_parts(path)) if _compression(path) else path.read_bytes()
 
 
-def read_parts(path: Path) -> Iterator[bytes]:
-    """Yield what `read_content` returns in parts of limited size."""
+def read_parts(path: Path, size: int = PART) -> Iterator[bytes]:
+    """Yield what `read_content` returns in parts of at most `size` and `PART` bytes."""
+    size = min(size, PART)
     if compression := _compression(path):
-        yield from _unpacked(path, compression)
+        for part in _unpacked(path, compression):
+            yield from (part[start : start + size] for start in range(0, len(part), size))
         return
     with path.open("rb") as file:
-        yield from iter(partial(file.read, PART), b"")
+        yield from iter(partial(file.read, size), b"")
 
 
 def _compression(path: Path) -> str | None:

@@ -17,7 +17,7 @@ HEAD = 64 * 1024
 """The number of characters that are examined."""
 MAX_LINES_ABOVE = 50
 """The maximum number of lines above the headings."""
-NOTHING = r"^\s*(?:[:+-]*---[:+-]*|```\w*|\(\d+ rows?\)|\d+ rows? in set.*)?\s*$"
+NOTHING = r"^\s*(?:[:+-]*---[:+-]*|:-+:?|-+:|```\w*|\(\d+ rows?\)|\d+ rows? in set.*)?\s*$"
 """Matches values without content: empty, a code fence, a rule or row count of a database client."""
 _LINE = re.compile(r"[^\r\n]*+(?:\r\n?|\n|$)")
 

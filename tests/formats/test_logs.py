@@ -8,6 +8,7 @@ import pytest
 
 from foundation_lab import formats
 from foundation_lab.errors import InvalidFile
+from foundation_lab.formats.logs import json_columns
 from foundation_lab.tables import files
 
 T = 1_772_452_800
@@ -137,6 +138,23 @@ LOGS = {
             method="GET",
             path="{path}",
         )
+    ),
+    "Envoy Gateway": log(
+        '{{"start_time":"' + START + '","duration":{s}000,"response_code":{status},'
+        '"response_flags":"-","method":"GET","x-envoy-origin-path":"{path}"}}'
+    ),
+    "Envoy under Contour": log(
+        '{{"@timestamp":"' + START + '","duration":{s}000,"response_code":{status},'
+        '"upstream_cluster":"a","method":"GET","path":"{path}"}}'
+    ),
+    "logfmt": log(
+        f'time={END} msg="a \\"b\\" status=1" method=GET path="{{path}}?a=1" status={{status}} '
+        "user= duration={s}s"
+    ),
+    "logfmt of Grafana": log("web | t=" + END + ' route="GET {path}" status={status} latency={s}s'),
+    "Heroku": log(
+        END + " heroku[router]: at=info method=GET path={path} host=shop dyno=web.1 connect=1ms "
+        "service={s}000ms status={status}"
     ),
     "nginx, JSON": log(
         as_json(
@@ -273,7 +291,7 @@ def test_logs_may_be_compressed_and_come_from_windows(read, name):
     assert_both_requests(read(gzip.compress(text.encode("utf-16"))))
 
 
-@pytest.mark.parametrize("name", ["nginx", "IIS", "Caddy"])
+@pytest.mark.parametrize("name", ["nginx", "IIS", "Caddy", "logfmt"])
 def test_damaged_line_is_listed_with_its_number_in_any_block(read, name, monkeypatch):
     monkeypatch.setattr(files, "PART", 333)
     text = LOGS[name] * 9
@@ -289,6 +307,8 @@ def test_damaged_line_is_listed_with_its_number_in_any_block(read, name, monkeyp
         {"request_id": "new key"},
         {"request": {"uri": "/a", "host": "new nested key"}},
         {"request": "no object"},
+        {"request": None},
+        {"request": {"uri": "/new text", "method": "HEAD"}},
         {"status": "-", "duration": "3", "ts": T + 1},
         {"request_id": 2**70},
         {"msg": "no call", "status": None, "duration": None},
@@ -303,6 +323,46 @@ def test_json_gives_the_same_in_one_block_and_in_many(read, monkeypatch, late):
     parts = read(text)
     assert parts.calls.equals(whole.calls)
     assert (parts.counts, parts.facts) == (whole.counts, whole.facts)
+
+
+def test_json_with_varying_keys_keeps_its_line_numbers_through_many_blocks(read, monkeypatch):
+    monkeypatch.setattr(files, "PART", 333)
+    monkeypatch.setattr(json_columns, "_ROWS", 7)
+    lines = [
+        {"ts": T + n, "duration_ms": 1, "path": f"/{n % 30}", "status": 200} for n in range(400)
+    ]
+    lines[100]["trace_id"] = "new"
+    lines[390]["status"] = 0
+    with pytest.warns(formats.NotAllRead, match="read: 1;.*line 391: '0'"):
+        calls = read("\n".join(map(json.dumps, lines))).calls
+    assert calls["operation"].to_list() == [each["path"] for each in lines]
+    assert calls["correlation_id"].to_list() == [each.get("trace_id") for each in lines]
+
+
+def test_lines_of_an_application_that_are_no_requests_are_log_records(read):
+    others = (
+        f'time={NOON} level=info msg="ran \\"up.sql\\"" duration=3s\n'
+        f"time={NOON} level=warn msg=job status=pending\n"
+    )
+    recording = read(others + LOGS["logfmt"])
+    assert_both_requests(recording)
+    records = recording.frame("log.record").select("level", "message").rows()
+    assert records == [("info", 'ran "up.sql"'), ("warn", "job")]
+
+
+def test_logfmt_without_times_is_refused_with_its_keys(read):
+    with pytest.raises(InvalidFile, match=r"name the keys with time=.*: at, path, took"):
+        read("at=1 path=/ took=5\n")
+
+
+@pytest.mark.parametrize(
+    ("path", "flags", "outcome"),
+    [("/", "DC", "cancelled"), ("/", "UT", "timeout"), ("/", "UF", "error"), (None, "-", "ok")],
+)
+def test_flags_of_envoy_explain_the_status_0_in_json(read, path, flags, outcome):
+    first = json.loads(LOGS["Envoy, JSON"].splitlines()[0])
+    line = first | {"response_code": 0, "response_flags": flags, "path": path}
+    assert read(json.dumps([first, line])).calls["outcome"].to_list() == ["ok", outcome]
 
 
 def test_error_that_caddy_also_logs_as_a_request_counts_once(read):

@@ -10,6 +10,7 @@ from opentelemetry.sdk.trace.export import ConsoleSpanExporter, SimpleSpanProces
 from opentelemetry.trace import SpanKind, StatusCode
 
 from foundation_lab import formats
+from foundation_lab.errors import InvalidFile
 from tests.formats.samples import attributes, of_service, span, write_lines
 
 START = 1_772_452_800_000_000
@@ -104,6 +105,12 @@ def test_zipkin_server_that_shares_an_id_is_called_by_its_client(calls):
     assert found["outcome"].to_list() == ["ok", "ok", "error"]
 
 
+def test_local_spans_of_zipkin_v1_belong_to_the_service_around_them(calls):
+    local = [zipkin(n, parentId=str(n - 1), duration=9 - n, localEndpoint=None) for n in (3, 2, 7)]
+    found = calls([*local, zipkin(1, kind="SERVER")])
+    assert found["service"].to_list() == ["unknown_service", "shop", "shop", "shop"]
+
+
 def test_zipkin_v1_has_both_sides_in_one_span(calls):
     marks = [
         {"value": value, "timestamp": START + n * 1000, "endpoint": {"serviceName": value[0]}}
@@ -152,7 +159,7 @@ def test_traces_that_tempo_found_are_requests(calls):
     assert rows.select("service", "operation", "duration").rows() == [("shop", "buy", 0.25)]
 
 
-@pytest.mark.parametrize("form", ["csv", "json", "frame"])
+@pytest.mark.parametrize("form", ["csv", "types", "Markdown", "json", "compact", "frame"])
 def test_spans_of_clickhouse_begin_at_their_timestamp(calls, form):
     frame = pl.DataFrame(
         {
@@ -167,8 +174,13 @@ def test_spans_of_clickhouse_begin_at_their_timestamp(calls, form):
             "SpanAttributes": [{"http.status_code": "200"}, {"http.status_code": "504"}],
         }
     )
+    flat = frame.with_columns(pl.col("SpanAttributes").struct.json_encode())
+    types = ["DateTime64(9)", *["String"] * 5, "UInt64", "String", '"Map(String, String)"']
     texts = {
-        "csv": frame.with_columns(pl.col("SpanAttributes").struct.json_encode()).write_csv(),
+        "csv": flat.write_csv(),
+        "types": flat.write_csv().replace("\n", f"\n{','.join(types)}\n", 1),
+        "Markdown": flat.write_csv(separator="|").replace("\n", f"\n-:{'|:-' * 8}\n", 1),
+        "compact": {"meta": [{"name": name} for name in frame.columns], "data": frame.rows()},
         "json": {"meta": [], "data": frame.to_dicts()},
     }
     found = calls(texts[form]) if form in texts else formats.read_calls(frame).calls
@@ -177,3 +189,13 @@ def test_spans_of_clickhouse_begin_at_their_timestamp(calls, form):
         (0.01, 0.2, "timeout"),
         (0, 0.25, "ok"),
     ]
+
+
+def test_some_columns_of_clickhouse_are_enough(calls):
+    found = calls("Timestamp,ServiceName,SpanName,Duration\n2026-03-02 12:00:00,shop,get,5000000")
+    assert found.select("service", "duration").rows() == [("shop", 0.005)]
+
+
+def test_export_without_headings_is_refused_with_the_remedy(calls):
+    with pytest.raises(InvalidFile, match="write the headings above the first row, which is 2026"):
+        calls("2026-03-02 12:00:00,shop,get,5\n2026-03-02 12:00:01,shop,get,7")

@@ -35,7 +35,7 @@ class LineFormat(NamedTuple):
 QUOTED: Final = r'"(?:[^"\\]|\\.)*"'
 _DAY = r"[0-9]{1,2}/[A-Za-z]{3}/[0-9]{4}[: ][0-9]{2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]+)?"
 _LOCAL = rf"{_DAY}(?: [+-][0-9]{{4}})?"
-_ISO = r"[0-9]{4}-[0-9]{2}-[0-9]{2}[T ][0-9:.]{8,}(?:Z| ?[+-][0-9:]{4,5})?"
+ISO: Final = r"[0-9]{4}-[0-9]{2}-[0-9]{2}[T ][0-9:.]{8,}(?:Z| ?[+-][0-9:]{4,5})?"
 _ANY_PREFIX = r"^(?:[-0-9:. TZ]+\t)?(?:[^\t]*? )??"
 """What syslog, Docker, Grafana and others write before a line."""
 _CELL = r'(?:"(?:[^"]|"")*"|[^,"]*)'
@@ -47,20 +47,6 @@ def _prefixed(pattern: str) -> tuple[str, str]:
 
 def _unquoted(*names: str) -> pl.Expr:
     return pl.col(*names).str.replace(r'^"(.*)"$', "$1").str.replace_all('""', '"')
-
-
-def _envoy(rows: pl.DataFrame) -> pl.DataFrame:
-    """Explain the status 0, which means that no response was sent, by the flags."""
-    flags = pl.col("flags")
-    meaning = (
-        pl.when(pl.col("status") != "0").then("status")
-        .when(flags.str.contains("DC")).then(pl.lit("cancelled"))
-        .when(flags.str.contains("UT|SI|DT")).then(pl.lit("timeout"))
-        .when(flags != "-").then(pl.lit("error"))
-        .when(pl.col("request") == "- - -").then(pl.lit("ok"))  # a TCP connection
-        .otherwise("status")
-    )  # fmt: skip
-    return rows.with_columns(status=meaning)
 
 
 def _haproxy(rows: pl.DataFrame) -> pl.DataFrame:
@@ -127,7 +113,7 @@ COMMON: Final = LineFormat(
             r'"(?<request>[A-Z]+ [^ ?"]*)(?:\?[^ "]*)? HTTP/[0-9.]+" (?<status>[0-9]{3}) [-0-9]+'
         ),
         (
-            rf'{_ANY_PREFIX}\[(?<time>{_LOCAL}|{_ISO})\] +(?:[^ "]+ )*"(?<request>(?:[^"].*?)??)" +'
+            rf'{_ANY_PREFIX}\[(?<time>{_LOCAL}|{ISO})\] +(?:[^ "]+ )*"(?<request>(?:[^"].*?)??)" +'
             r'"?(?<status>[0-9]{1,3}\b|-)"?(?: [-0-9]+)?'
         ),
     ),
@@ -148,9 +134,12 @@ GATLING: Final = LineFormat(
 
 FORMATS: Final = (
     LineFormat(
-        Dialect("access log of Envoy", columns="duration=duration service=authority", unit="ms"),
+        Dialect(
+            "access log of Envoy",
+            columns="duration=duration service=authority flags=flags",
+            unit="ms",
+        ),
         _prefixed(_ENVOY),
-        _envoy,
     ),
     LineFormat(
         Dialect(
@@ -177,7 +166,7 @@ FORMATS: Final = (
                 rf'(?: {QUOTED} [^ ]+ [^ ]+ [^ ]+ "(?<trace_id>[^"]*)"'
                 r'(?: "[^"]*" "[^"]*" [^ ]+ (?<created>[^ ]+))?)?'
             ),
-            rf"^[a-z0-9]+ (?<time>{_ISO}) (?<elb>[^ ]+){_AWS}",
+            rf"^[a-z0-9]+ (?<time>{ISO}) (?<elb>[^ ]+){_AWS}",
         ),
         _load_balancer,
     ),
@@ -247,7 +236,7 @@ WITHOUT_HEADINGS: Final = (
         (
             (
                 r"^[0-9]+,HTTP/[0-9.]+,(?<status>[0-9]+), *(?<duration>[0-9.]+), *"
-                rf"[0-9]+,(?<url>.*),[0-9]+,(?<time>{_ISO})"
+                rf"[0-9]+,(?<url>.*),[0-9]+,(?<time>{ISO})"
             ),
         ),
     ),

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import codecs
+from itertools import chain
 from typing import TYPE_CHECKING
 
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.tables.encodings import unicode_encoding
-from foundation_lab.tables.files import read_parts
+from foundation_lab.tables.files import PART, read_parts
 from foundation_lab.tables.table import Table
 
 if TYPE_CHECKING:
@@ -23,39 +24,30 @@ LINE = "line number"
 """The column with the number of each line, from 1."""
 
 
-def blocks(path: Path, encoding: str | None) -> Iterator[str]:
-    """Yield the text of a file in blocks of whole lines.
-
-    Invalid bytes are replaced, because servers log whatever their clients send.
-    """
-    decoder = None
-    rest: list[str] = []
-    for part in read_parts(path):
-        if decoder is None:
-            try:
-                b"a".decode(encoding or "utf-8", "replace")
-            except LookupError:
-                message = f"{path}: there is no encoding {encoding!r}; give one such as cp1250"
-                raise InvalidFile(message) from None
-            decoder = codecs.getincrementaldecoder(encoding or unicode_encoding(part))("replace")
-        text = decoder.decode(part)
-        if "\n" not in text:
-            text = text.replace("\r", "\n")
-        whole, end, last = text.rpartition("\n")
-        if end:
-            yield "".join((*rest, whole))
+def blocks(path: Path, encoding: str | None, size: int = PART) -> Iterator[bytes]:
+    """Yield whole lines of a file in UTF-8, about `size` bytes at once; some may be invalid."""
+    rest: list[bytes | memoryview] = []
+    for part in _in_utf8(path, encoding, size):
+        lines = part if b"\n" in part else part.replace(b"\r", b"\n")
+        end = lines.rfind(b"\n")
+        if end >= 0:
+            yield b"".join((*rest, memoryview(lines)[:end]))
             rest = []
-        rest.append(last)
+        rest.append(lines[end + 1 :])
     if any(rest):
-        yield "".join(rest)
+        yield b"".join(rest)
 
 
 def lines_of(path: Path, encoding: str | None) -> Iterator[pl.DataFrame]:
-    """Yield the lines that are not empty as frames with the columns `LINE` and ``text``."""
+    """Yield the lines that are not empty as frames with the columns `LINE` and ``text``.
+
+    Invalid bytes are replaced, because servers log whatever their clients send.
+    """
     first = 1
     for block in blocks(path, encoding):
-        text = pl.Series("text", block.split("\n"), pl.String).str.strip_chars(" \r\0\x1a\ufeff")
-        if "\x1b[" in block:  # colours of a terminal
+        text = pl.Series("text", block.decode(errors="replace").split("\n"), pl.String)
+        text = text.str.strip_chars(" \r\0\x1a\ufeff")
+        if b"\x1b" in block:  # colours of a terminal
             text = text.str.replace_all(r"\x1b\[[0-9;]*m", "")
         lines = text.to_frame().with_row_index(LINE, first).filter(text != "")
         first += len(text)
@@ -75,3 +67,17 @@ def skip_lines(path: Path, lines: pl.DataFrame, reason: str, contents: Contents)
         (f"line {n}", f"{reason}: {text[:100]!r}") for n, text in lines[[LINE, "text"]].iter_rows()
     )
     contents.skip_all(path, parts, len(lines))
+
+
+def _in_utf8(path: Path, encoding: str | None, size: int) -> Iterator[bytes]:
+    try:
+        b"a".decode(encoding or "utf-8", "replace")
+    except LookupError:
+        message = f"{path}: there is no encoding {encoding!r}; give one such as cp1250"
+        raise InvalidFile(message) from None
+    parts = read_parts(path, size)
+    first = next(parts, b"")
+    name = encoding or unicode_encoding(first)
+    if name == "utf-8":
+        return chain([first], parts)
+    return map(str.encode, codecs.iterdecode(chain([first], parts), name, "replace"))

@@ -1,0 +1,80 @@
+"""The keys of lines in logfmt, such as ``level=info path=/cart status=200``, as columns."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import polars as pl
+
+from foundation_lab.formats.columns import HEADINGS, find, letters
+from foundation_lab.formats.logs.line_formats import ISO, QUOTED
+from foundation_lab.formats.logs.lines import LINE, lines_of, skip_lines
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+    from pathlib import Path
+
+    from foundation_lab.formats.contents import Contents
+
+_PAIR: Final = rf"(?:^| )[A-Za-z_@][-A-Za-z0-9_.]*=(?:{QUOTED}|[^ ]*)"
+_BEFORE: Final = rf"^(?:[^=]*? )??({ISO})"
+"""The time that a platform or a container runtime writes before the pairs."""
+_TIME_BEFORE: Final = "time before the pairs"
+
+
+def is_logfmt(lines: pl.Series) -> bool:
+    """Return whether most of some lines end with at least three pairs."""
+    return 2 * lines.str.contains(rf"(?:{_PAIR} *){{3}}$").sum() > len(lines)
+
+
+def logfmt_columns(
+    path: Path, wanted: Iterable[str], encoding: str | None, contents: Contents
+) -> tuple[pl.DataFrame, str]:
+    """Return a row for each line, with its `LINE`, and the keys of the first line.
+
+    Args:
+        path: The file.
+        wanted: The keys to read, whatever their case and separators.
+        encoding: The user's choice, if any.
+        contents: Receives the lines without pairs.
+    """
+    names, frames, first_keys = {"t", *map(letters, wanted)}, [], ""
+    for lines in lines_of(path, encoding):
+        pairs = _pairs(lines)
+        has_pairs = pl.col(LINE).is_in(pairs[LINE].implode())
+        skip_lines(path, lines.filter(~has_pairs), "no pairs such as key=value", contents)
+        first = pairs.filter(pl.col(LINE) == pl.col(LINE).min())
+        first_keys = first_keys or ", ".join(first["key"])[:1000]
+        keys = [key for key in pairs["key"].unique() if letters(key) in names]
+        before = pl.col("text").str.extract(_BEFORE).alias(_TIME_BEFORE)
+        rows = lines.filter(has_pairs).select(LINE, before)
+        for (key,), own in pairs.filter(pl.col("key").is_in(keys)).group_by("key"):
+            values = own.select(LINE, _unquoted(pl.col("value")).alias(str(key)))
+            rows = rows.join(values.unique(LINE, keep="last"), LINE, "left", maintain_order="left")
+        frames.append(rows.select(LINE, _TIME_BEFORE, *sorted(keys)))
+    return _with_time(pl.concat(frames, how="diagonal")), first_keys
+
+
+def _pairs(lines: pl.DataFrame) -> pl.DataFrame:
+    """Return a row with `LINE`, ``key`` and ``value`` for each pair."""
+    parts = pl.col("text").str.strip_prefix(" ").str.splitn("=", 2)
+    return (
+        lines.select(LINE, pl.col("text").str.extract_all(_PAIR))
+        .filter(pl.col("text").list.len() > 0)
+        .explode("text")
+        .select(LINE, key=parts.struct[0], value=parts.struct[1])
+    )
+
+
+def _unquoted(value: pl.Expr) -> pl.Expr:
+    inside = value.str.strip_prefix('"').str.strip_suffix('"').str.replace_all(r'\\(["\\])', "$1")
+    return pl.when(value.str.starts_with('"')).then(inside).when(value != "").then(value)
+
+
+def _with_time(rows: pl.DataFrame) -> pl.DataFrame:
+    """Add ``time`` if no usual key has it: Grafana's ``t``, or the time before the pairs."""
+    before = rows.drop_in_place(_TIME_BEFORE)
+    if find(rows.columns, (*HEADINGS["time"], *HEADINGS["start"])):
+        return rows
+    times = rows.get_column("t", default=before)
+    return rows.with_columns(time=times) if times.count() else rows
