@@ -63,7 +63,13 @@ class Streams:
         program has seeded those of `random` itself, these are not changed. Exporters of telemetry
         that are already imported draw from a stream of their own.
         """
-        with _OS_OF_UUID.seeded(self("uuid4")), self._shared_random():
+        with self.shared_ids(), self.shared_random():
+            yield
+
+    @contextmanager
+    def shared_ids(self) -> Iterator[None]:
+        """Seed `uuid.uuid4` and the exporters of telemetry; see `shared`."""
+        with _OS_OF_UUID.seeded(self("uuid4")):
             modules = [vars(sys.modules[name]) for name in _TELEMETRY if name in sys.modules]
             before = [(names, names["random"]) for names in modules if "random" in names]
             for names, _ in before:
@@ -75,7 +81,8 @@ class Streams:
                     names["random"] = generator
 
     @contextmanager
-    def _shared_random(self) -> Iterator[None]:
+    def shared_random(self) -> Iterator[None]:
+        """Seed the functions of `random`; see `shared`."""
         outer = random.getstate()
         if self._is_shared or _SEQUENCES[-1].is_reseeded(outer):
             yield

@@ -8,34 +8,28 @@ from __future__ import annotations
 
 import signal
 import sys
-from contextlib import contextmanager
 from math import ceil
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.simulation.timer import Timer
 from foundation_lab.virtual_runtime.originals import TOOLS
-from foundation_lab.virtual_runtime.patches import replaced, undone_by
+from foundation_lab.virtual_runtime.patches import undone_by
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.virtual_runtime.patches import Patch
 
 
-@contextmanager
-def virtual_alarms(sim: Simulation) -> Iterator[None]:
-    """Let alarms that are set during the block expire on the clock of a simulation."""
-    if not hasattr(signal, "setitimer"):
-        yield
-        return
-    names = ("alarm", "setitimer", "getitimer")
-    with (
-        undone_by(_ALARM.cancel),
-        replaced(
-            [(_ALARM, "sim", sim), *((signal, name, getattr(_ALARM, name)) for name in names)]
-        ),
-    ):
-        yield
+def alarm_patches() -> list[Patch]:
+    """Return the replacements of the functions of `signal`; see `virtual_alarms`."""
+    names = ("alarm", "setitimer", "getitimer") if hasattr(signal, "setitimer") else ()
+    return [(signal, name, getattr(_ALARM, name)) for name in names]
+
+
+def virtual_alarms(sim: Simulation) -> undone_by:
+    """Let alarms that are set from now until the end of the block expire in virtual time."""
+    _ALARM.sim = sim
+    return undone_by(_ALARM.leave)
 
 
 class _Alarm:
@@ -73,6 +67,11 @@ class _Alarm:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
+
+    def leave(self) -> None:
+        """Use only the real timer from now on."""
+        self.cancel()
+        self.sim = None
 
     def _expire(self) -> None:
         left, interval = self._get(signal.ITIMER_REAL)

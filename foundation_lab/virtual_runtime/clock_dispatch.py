@@ -14,14 +14,14 @@ import _datetime  # type: ignore[import-not-found]
 import datetime as dt
 import sys
 import time
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from functools import cache
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from foundation_lab.virtual_runtime.c_functions import Redirection
 from foundation_lab.virtual_runtime.originals import CLOCKS, TOOLS, Aliases, running_thread
-from foundation_lab.virtual_runtime.patches import replaced, undone_by
+from foundation_lab.virtual_runtime.patches import outermost, replaced, undone_by
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
@@ -64,11 +64,15 @@ def dispatched(
             returns nanoseconds since 1970. Clocks without a replacement stay real.
         threads: Whether locks and queues wait in virtual time.
     """
-    with ExitStack() as block:
-        if _Target.active is None:
-            block.enter_context(_dates())
-            block.enter_context(_functions())
-        block.enter_context(replaced([(_Target, "active", _Target(functions, threads=threads))]))
+    target = _Target(functions, threads=threads)
+    with clock_patches(), replaced([(_Target, "active", target)]):
+        yield
+
+
+@outermost
+def clock_patches() -> Iterator[None]:
+    """Replace the clocks during the block; outside of `dispatched`, they show real time."""
+    with _dates(), _functions():
         yield
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import _threading_local
 import asyncio
 import threading
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from functools import cache
 from importlib import import_module
 from itertools import count
@@ -17,10 +17,12 @@ from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.asyncio_loop.tasks import Future, Numbered, settle
 from foundation_lab.virtual_runtime.originals import running_thread
 from foundation_lab.virtual_runtime.patches import replaced, undone_by
+from foundation_lab.virtual_runtime.system_waits import Waits
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from concurrent.futures import Executor
+    from contextlib import AbstractContextManager
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.virtual_runtime.clock_readings import VirtualClocks
@@ -50,7 +52,8 @@ def event_loops(sim: Simulation, clocks: VirtualClocks, *, threads: bool) -> Ite
 
     def new_event_loop(policy: object = None) -> Any:
         kind = getattr(policy or (_Policy and _policy()), "_loop_factory", None)
-        if threads and running_thread() != home:  # only one real thread may run the simulation
+        is_elsewhere = threads and running_thread() != home  # one real thread runs the simulation
+        if is_elsewhere or Waits.active is None or Waits.active.sim is not sim:
             return (kind or asyncio.SelectorEventLoop)()
         is_in_python = isinstance(kind, type) and issubclass(kind, asyncio.BaseEventLoop)
         if kind is not None and is_in_python and not kind.__module__.startswith("asyncio."):
@@ -72,7 +75,8 @@ def event_loops(sim: Simulation, clocks: VirtualClocks, *, threads: bool) -> Ite
     with ExitStack() as block:
         block.enter_context(replaced(patches))
         if threads and hasattr(_Policy, "_Local"):
-            block.enter_context(_loops_of_threads())
+            block.enter_context(replaced([(_Policy, "_Local", _OfAThread)]))
+            block.enter_context(loops_of_threads())
         if _Policy is not None:
             block.enter_context(_current_loop(sim))
         yield
@@ -102,18 +106,23 @@ class _OfAThread(_threading_local.local):
     _set_called = False
 
 
+def loops_of_threads() -> AbstractContextManager[None]:
+    """Give each virtual thread its own current event loop, if the present policy does not."""
+    policy: Any = _policy() if hasattr(_Policy, "_Local") else None
+    if policy is None or not isinstance(policy, _Policy) or isinstance(policy._local, _OfAThread):
+        return nullcontext()
+    return _with_virtual_locals(policy)
+
+
 @contextmanager
-def _loops_of_threads() -> Iterator[None]:
-    """Give each virtual thread its own current event loop; the main program keeps its loop."""
-    policy: Any = _policy()
-    with ExitStack() as patches:
-        patches.enter_context(replaced([(_Policy, "_Local", _OfAThread)]))
-        if isinstance(policy, _Policy):
-            real, virtual = policy._local, _OfAThread()
-            virtual.__dict__.update(real.__dict__)
-            patches.callback(lambda: real.__dict__.update(virtual.__dict__))
-            patches.enter_context(replaced([(policy, "_local", virtual)]))
-        yield
+def _with_virtual_locals(policy: Any) -> Iterator[None]:
+    real, virtual = policy._local, _OfAThread()
+    virtual.__dict__.update(real.__dict__)  # the main program keeps its loop
+    try:
+        with replaced([(policy, "_local", virtual)]):
+            yield
+    finally:
+        real.__dict__.update(virtual.__dict__)
 
 
 @contextmanager

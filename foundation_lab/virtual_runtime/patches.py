@@ -7,11 +7,14 @@ run copies of all virtual threads of its parent.
 from __future__ import annotations
 
 import os
-from functools import partial
+from contextlib import contextmanager, nullcontext
+from functools import partial, wraps
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Iterator
+    from contextlib import AbstractContextManager
 
 Patch: TypeAlias = tuple[Any, str, Any]
 """A module, class or object, the name of an attribute, and its new value."""
@@ -48,6 +51,18 @@ class replaced(undone_by):  # noqa: N801  (as its base)
             self._undo()
             raise
         super().__enter__()
+
+
+def outermost(block: Callable[[], Iterator[None]]) -> Callable[[], AbstractContextManager[None]]:
+    """Make a context manager of a generator; inside of its own block, it does nothing."""
+    state, enter = SimpleNamespace(is_open=False), contextmanager(block)
+
+    @contextmanager
+    def first() -> Iterator[None]:
+        with replaced([(state, "is_open", True)]), enter():
+            yield
+
+    return wraps(block)(lambda: nullcontext() if state.is_open else first())  # type: ignore[return-value]
 
 
 def _restore(before: list[Patch]) -> None:

@@ -12,7 +12,7 @@ import os
 import select
 import selectors
 import sys
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any, ClassVar, Final
@@ -43,6 +43,9 @@ def system_waits(sim: Simulation, block: Callable[[Any], object]) -> Iterator[Wa
     Args:
         sim: The simulation.
         block: Blocks the caller until an event.
+
+    Raises:
+        TaskFailed: At the end of the block: a host of the simulation has failed.
     """
     waits = Waits(sim, block)
     with replaced([(Waits, "active", waits)]):
@@ -51,6 +54,12 @@ def system_waits(sim: Simulation, block: Callable[[Any], object]) -> Iterator[Wa
         finally:
             for watch in waits.children:
                 waits.poller.remove(watch)
+            if waits.older_locks is not None:
+                waits.older_locks.close()
+            if waits.loop_of_hosts is not None:
+                waits.loop_of_hosts.close()
+    if waits.loop_of_hosts is not None:
+        waits.loop_of_hosts.raise_unhandled()
 
 
 class Waits:
@@ -58,18 +67,20 @@ class Waits:
 
     Attributes:
         active: The instance of the present block.
-        is_patched: Whether the functions that wait for files and processes are replaced.
         children: A watch for each process that the block has started.
+        loop_of_hosts: The event loop on which hosts serve blocking code, once there is one.
+        older_locks: Restores the locks of modules, once they are wrapped; see `older_locks`.
     """
 
     active: ClassVar[Waits | None] = None
-    is_patched: ClassVar[bool] = False
 
     def __init__(self, sim: Simulation, block: Callable[[Any], object]) -> None:
         self.sim = sim
         self.block = block
         self.poller = poller_of(sim)
         self.children: list[Watch] = []
+        self.loop_of_hosts: Any = None
+        self.older_locks: ExitStack | None = None
         self._thread = running_thread()
         self._unanswered: dict[tuple[int, ...], Hold] = {}
 
@@ -231,7 +242,7 @@ def _select(waits: Waits, real: Any, *args: Any) -> Any:
         ready = real(*groups, 0)
         return ready if any(ready) else None
 
-    files = (_descriptor(file) for group in groups for file in group)
+    files = (descriptor_of(file) for group in groups for file in group)
     return ask() or waits.for_files(ask, files, timeout) or ([], [], [])
 
 
@@ -258,11 +269,11 @@ class _Poll:
 
     def register(self, file: Any, *events: int) -> None:
         self._real.register(file, *events)
-        self._files.add(_descriptor(file))
+        self._files.add(descriptor_of(file))
 
     def unregister(self, file: Any) -> None:
         self._real.unregister(file)
-        self._files.discard(_descriptor(file))
+        self._files.discard(descriptor_of(file))
 
     def poll(self, timeout: float | None = None) -> Any:
         waits = Waits.active
@@ -280,5 +291,6 @@ def _read(waits: Waits, real: Any, file: int, size: int) -> Any:
     return real(file, size)
 
 
-def _descriptor(file: Any) -> int:
+def descriptor_of(file: Any) -> int:
+    """Return the number of a file, which may be that number already."""
     return file if isinstance(file, int) else int(file.fileno())

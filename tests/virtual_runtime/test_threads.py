@@ -503,3 +503,16 @@ def test_threaded_runs_are_reproducible() -> None:
         return sim.recording.digest
 
     assert run() == run()
+
+
+def test_a_thread_asks_threading_for_its_identifier_at_its_end(monkeypatch) -> None:
+    """Libraries replace that function to learn when any thread ends."""
+    with virtual_threads(Simulation()), monkeypatch.context() as patch:
+        thread = threading.Thread(target=time.sleep, args=(5,))
+        thread.start()
+        asked, get_ident = [], threading.get_ident
+        patch.setattr(threading, "get_ident", lambda: asked.append(get_ident()) or get_ident())
+        time.sleep(1)
+        asked.clear()
+        time.sleep(10)
+        assert thread.ident in asked

@@ -89,9 +89,10 @@ def clock(sim: Simulation) -> Clock:
 @pytest.fixture
 def virtual_time(request: pytest.FixtureRequest, sim: Simulation) -> Iterator[Any]:
     """Run the test's clocks, `time.sleep`, asyncio and threads in the virtual time of `sim`."""
-    from foundation_lab.testing.plugin.virtual_session import in_virtual_time  # noqa: PLC0415  (heavy)
+    from foundation_lab.testing.plugin.virtual_session import runtime_of  # noqa: PLC0415  (heavy)
 
-    with in_virtual_time(request.config, sim):
+    runtime = runtime_of(request.config, sim)
+    with runtime.installed(), runtime.running():
         yield sim
 
 

@@ -40,6 +40,14 @@ def uses_simulation(item: pytest.Item) -> bool:
     return any(name in names for name in LAB)
 
 
+def asks_for_real_time(item: pytest.Item) -> bool:
+    """Return whether a test has the marker ``real_time``, or anyio runs it on trio."""
+    parameters = getattr(getattr(item, "callspec", None), "params", {})
+    backend = {**parameters, **(getattr(item, "funcargs", None) or {})}.get("anyio_backend")
+    is_of_trio = (backend[0] if isinstance(backend, tuple) else backend) == "trio"
+    return is_of_trio or item.get_closest_marker("real_time") is not None
+
+
 def refuse_seeds(item: Any) -> None:
     """Refuse a marker for many seeds on a test that does not use them.
 

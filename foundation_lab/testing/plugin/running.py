@@ -9,7 +9,12 @@ import pytest
 
 from foundation_lab.testing.pending import Attempt, begin_attempt
 from foundation_lab.testing.plugin.long_tracebacks import put_reason_first
-from foundation_lab.testing.plugin.plan import plan_of, refuse_seeds, uses_simulation
+from foundation_lab.testing.plugin.plan import (
+    asks_for_real_time,
+    plan_of,
+    refuse_seeds,
+    uses_simulation,
+)
 from foundation_lab.testing.plugin.repetitions import BENCH, bench_of
 
 if TYPE_CHECKING:
@@ -23,12 +28,19 @@ LAST_EVENTS = 20
 """Number of events in the report section of a failed test."""
 
 DIFFERENCES = """\
-If this test passes without --lab-virtual, it may depend on one of these:
+This test ran in virtual time. If it passes in real time, it may depend on one of these limits:
   - computing and waiting for other processes take no virtual time
-  - threads change only where one waits, and not while it waits in C code
+  - threads switch only where one waits, and not while it waits in C code
+  - all threads share one thread of the operating system
   - file times, and clocks of C code and of other processes, are real
-  - servers of asyncio that are not on localhost are in memory, and have no file descriptors
+  - servers of asyncio that listen on all addresses or on another host than localhost are in
+    memory: their sockets have no file descriptors, and other processes cannot reach them
+To run this test in real time: @pytest.mark.real_time
 For exact times, without a microsecond for each reading of the clock: --lab-read-cost=0"""
+
+OF_THE_FIXTURE = "This test ran in virtual time, because it uses the fixture 'virtual_time'."
+
+MANUAL = "All limits: docs/testing/virtual_time.md in the manual of foundation-lab"
 
 ENDED_THREADS = (
     "These threads were ended with an earlier test: {}. If this test needs one of them, as a "
@@ -88,8 +100,8 @@ def pytest_runtest_makereport(
     report = yield
     if not report.passed and _ATTEMPT in item.stash:
         item.stash[_ATTEMPT].cut_short = True
-    if report.failed and call.excinfo is not None:
-        report.sections.extend(_refusals(call.excinfo.value, report.longreprtext))
+    if report.failed:
+        report.sections.extend(_refusals(call.excinfo and call.excinfo.value, report.longreprtext))
         report.sections.extend(_limits(item, report.longreprtext))
     bench = item.stash.get(BENCH, None)
     if bench is None:
@@ -129,7 +141,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
             terminalreporter.write_line(f"{'':18} {line}")
 
 
-def _refusals(failure: BaseException, report: str) -> Iterator[tuple[str, str]]:
+def _refusals(failure: BaseException | None, report: str) -> Iterator[tuple[str, str]]:
     """Yield why a connection was refused, if a library replaced that error by its own."""
     behind: list[BaseException | None] = [failure]
     for error in behind:  # the list grows during the loop
@@ -146,16 +158,17 @@ def _refusals(failure: BaseException, report: str) -> Iterator[tuple[str, str]]:
 
 def _limits(item: pytest.Item, report: str) -> Iterator[tuple[str, str]]:
     """Yield the limits of virtual time that may explain a failure."""
-    is_unchanged = item.config.getoption("--lab-virtual") and not uses_simulation(item)
+    is_unchanged = item.config.getoption("--lab-virtual") and not (
+        uses_simulation(item) or asks_for_real_time(item)
+    )
     if not (is_unchanged or "virtual_time" in getattr(item, "fixturenames", ())):
         return
     from foundation_lab.virtual_runtime.thread_scheduler import ENDED  # noqa: PLC0415  (heavy)
 
-    lines = [DIFFERENCES] if is_unchanged else []
+    lines = [DIFFERENCES if is_unchanged else OF_THE_FIXTURE]
     if ENDED and ("DeadlockError" in report or "loop is closed" in report):
         lines.append(ENDED_THREADS.format(", ".join(dict.fromkeys(ENDED))))
-    if lines:
-        yield "limits of virtual time", "\n".join(lines)
+    yield "limits of virtual time", "\n".join([*lines, MANUAL])
 
 
 def _virtual_time(sim: Simulation, test: str) -> str:

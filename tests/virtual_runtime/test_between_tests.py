@@ -1,0 +1,133 @@
+"""With ``--lab-virtual`` functions stay replaced between tests, where time is real."""
+
+import pytest
+
+from tests.testing.inner import run_pytest
+
+pytest_plugins = ["pytester"]
+pytest.importorskip("greenlet")
+
+
+def test_other_plugins_use_real_threads_loops_and_clocks_between_tests(pytester):
+    pytester.makeconftest("""
+        import _thread, asyncio, datetime, signal, sqlite3, threading, time
+        from concurrent.futures import ThreadPoolExecutor
+
+        START = time.time()
+
+        def pytest_runtest_logfinish():
+            here, done = threading.get_native_id(), threading.Event()
+            with ThreadPoolExecutor(1) as pool:
+                assert pool.submit(threading.get_native_id).result() != here
+            _thread.start_new_thread(done.set, ())
+            assert done.wait(60)
+            loop = asyncio.new_event_loop()
+            loop.run_until_complete(asyncio.sleep(0))
+            loop.close()
+            assert not hasattr(loop, "sim")
+            database = sqlite3.connect(":memory:")
+            database.close()
+            assert type(database) is sqlite3.Connection
+            assert 0 <= time.time() - START < 3600
+            assert 0 <= datetime.datetime.now().timestamp() - START < 3600
+            print("between tests")
+    """)
+    pytester.makepyfile("""
+        import threading, time, pytest
+
+        @pytest.mark.parametrize("number", range(2))
+        def test_it(number):
+            thread = threading.Thread(target=time.sleep, args=(86400,))
+            thread.start()
+            assert thread.name == "Thread-1 (sleep)"
+    """)
+    result = run_pytest(pytester, "--lab-virtual", "-s")
+    result.assert_outcomes(passed=2)
+    result.stdout.fnmatch_lines(["*between tests", "*between tests", "virtual time: 172800* s*"])
+
+
+def test_a_mock_of_a_wider_scope_lasts_for_all_its_tests(pytester):
+    pytester.makepyfile("""
+        import socket, sqlite3, pytest
+        from unittest import mock
+
+        @pytest.fixture(scope="module", autouse=True)
+        def offline():
+            with mock.patch("socket.create_connection") as a, mock.patch("sqlite3.connect") as b:
+                yield a, b
+
+        @pytest.mark.parametrize("number", range(2))
+        def test_it(offline, number):
+            assert (socket.create_connection, sqlite3.connect) == offline
+    """)
+    run_pytest(pytester, "--lab-virtual").assert_outcomes(passed=2)
+
+
+def test_marked_tests_run_in_real_time_and_failures_say_how_to_mark_them(pytester):
+    pytester.makepyfile("""
+        import threading, time, pytest
+
+        def has_real_threads():
+            found = []
+            thread = threading.Thread(target=lambda: found.append(threading.get_native_id()))
+            thread.start()
+            thread.join()
+            return found != [threading.get_native_id()]
+
+        def test_virtual():
+            assert has_real_threads()
+
+        @pytest.mark.real_time
+        def test_real():
+            assert not has_real_threads()
+
+        def test_virtual_again():
+            time.sleep(3600)
+
+        def test_fixture(virtual_time):
+            assert has_real_threads()
+    """)
+    result = run_pytest(pytester, "--lab-virtual")
+    result.assert_outcomes(passed=1, failed=3)
+    virtual, real, fixture = (
+        dict(report.sections).get("limits of virtual time", "")
+        for report in result.reprec.getfailures()
+    )
+    assert "all threads share one thread" in virtual
+    assert "@pytest.mark.real_time" in virtual
+    assert not real
+    assert "because it uses the fixture 'virtual_time'" in fixture
+    assert "docs/testing/virtual_time.md" in virtual
+    assert "docs/testing/virtual_time.md" in fixture
+
+
+def test_an_event_loop_policy_of_a_session_has_a_current_loop_for_each_thread(pytester):
+    pytester.makepyfile("""
+        import asyncio, threading, warnings, pytest
+
+        with warnings.catch_warnings(action="ignore"):
+            POLICY = asyncio.DefaultEventLoopPolicy()
+
+        @pytest.fixture(scope="session", autouse=True)
+        def policy():
+            with warnings.catch_warnings(action="ignore"):
+                before = asyncio.get_event_loop_policy()
+                asyncio.set_event_loop_policy(POLICY)
+            yield
+            with warnings.catch_warnings(action="ignore"):
+                asyncio.set_event_loop_policy(before)
+
+        def test_first():
+            pass
+
+        def test_second():
+            loop = asyncio.new_event_loop()
+            asyncio.set_event_loop(loop)
+            thread = threading.Thread(target=asyncio.set_event_loop, args=(None,))
+            thread.start()
+            thread.join()
+            assert asyncio.get_event_loop() is loop
+            asyncio.set_event_loop(None)
+            loop.close()
+    """)
+    run_pytest(pytester, "--lab-virtual").assert_outcomes(passed=2)
