@@ -8,7 +8,6 @@ import msgspec
 
 from foundation_lab.quantities import plain
 from foundation_lab.recording.replay import records
-from foundation_lab.services.service import Service
 from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:
@@ -87,6 +86,8 @@ def mark(sim: Simulation) -> Mark:
         >>> mark(sim).time
         3.0
     """
+    from foundation_lab.services.service import Service  # noqa: PLC0415  (heavy)
+
     return Mark(
         sim.telemetry.sequence,
         float(sim.now),

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.process import MainProgramError, Process
+from foundation_lab.testing.failure_message import waiting_processes
 from foundation_lab.testing.run_until import blocker_of
 from foundation_lab.testing.wall_clock import (
     GRACE,
@@ -278,8 +279,6 @@ class Watchdog:
             raise error if ident_of_running() == self._main else MainProgramError(error)
 
     def _words(self, part: _Part, frame: FrameType | None) -> str:
-        from foundation_lab.testing.failure_message import waiting_processes  # noqa: PLC0415  (heavy)
-
         stack = [] if frame is None else below_engine(frame)
         remedy = WORKS if VirtualLock.scheduler is None else f"{WORKS}. {POLLS}"
         return "\n".join(

@@ -62,7 +62,7 @@ def outermost(block: Callable[[], Iterator[None]]) -> Callable[[], AbstractConte
         with replaced([(state, "is_open", True)]), enter():
             yield
 
-    return wraps(block)(lambda: nullcontext() if state.is_open else first())  # type: ignore[return-value]
+    return wraps(block)(lambda: nullcontext() if state.is_open else first())
 
 
 def _restore(before: list[Patch]) -> None:

@@ -11,6 +11,7 @@ import multiprocessing.process
 import os
 import select
 import selectors
+import socketserver
 import sys
 from contextlib import ExitStack, contextmanager
 from functools import partial
@@ -34,6 +35,10 @@ if TYPE_CHECKING:
 _real_now: Final = partial(clock_dispatch.real, "monotonic")
 _real_select: Final = select.select
 _real_poll: Final[Any] = getattr(select, "poll", None)
+_SERVE_FOREVER: Final = socketserver.BaseServer.serve_forever.__code__
+
+IDLE_POLLS: Final = 1000
+"""Number of polls of an idle server of `socketserver` that are combined into one wait."""
 
 
 @contextmanager
@@ -251,12 +256,30 @@ def _select_of_selector(waits: Waits, real: Any, selector: Any, timeout: Any = N
         return real(selector, timeout)
     if _is_in_a_thread():  # it may spin on a file that another thread is to read, as a `Pool` does
         waits.block(0.0)
-    caller = sys._getframe(2).f_globals.get("__name__")
+    frame, ask = sys._getframe(2), partial(real, selector, 0)
+    if frame.f_code is _SERVE_FOREVER and timeout is not None:
+        return _wait_for_a_client(waits, ask, frame.f_locals["self"], timeout)
+    caller = frame.f_globals.get("__name__")
     is_outside = caller == "subprocess" or (
         caller == "multiprocessing.connection" and (timeout is not None or has_workers())
     )
-    ask = partial(real, selector, 0)
     return waits.for_files(ask, selector.get_map() or (), timeout, is_outside=is_outside)
+
+
+def _wait_for_a_client(waits: Waits, ask: Callable[[], Any], server: Any, interval: float) -> Any:
+    """Wait for a server of `socketserver`, without those of its polls that have no effect.
+
+    It wakes twice a second to check whether it must stop, which would make a long sleep slow.
+    """
+    files, began = [server.fileno()], waits.sim.now
+    if type(server).service_actions is not socketserver.BaseServer.service_actions:
+        return waits.for_files(ask, files, interval)
+    ready = waits.for_files(
+        lambda: ask() or server._BaseServer__shutdown_request, files, IDLE_POLLS * interval
+    )
+    if ready is not True:
+        return ready or []
+    return waits.for_files(ask, files, interval - (waits.sim.now - began) % interval)
 
 
 class _Poll:

@@ -11,6 +11,7 @@ import os
 import select
 import selectors
 import socket
+import socketserver
 import subprocess
 import sys
 import threading
@@ -271,3 +272,20 @@ def test_a_hold_stops_the_clock_then_keeps_pace_then_ends(spent, lead, lasts):
     hold = poller.Hold()
     hold.spent = spent
     assert hold.lasts(lead, 0) is lasts
+
+
+@pytest.mark.parametrize(("has_actions", "wakes"), [(False, 0), (True, 200)])
+def test_an_idle_server_wakes_only_for_actions_and_stops_at_its_next_poll(
+    virtual_time, has_actions, wakes
+):
+    class Busy(socketserver.TCPServer):
+        def service_actions(self):
+            pass
+
+    actions, kind = [], Busy if has_actions else socketserver.TCPServer
+    with kind(("127.0.0.1", 0), socketserver.BaseRequestHandler) as server:
+        server.service_actions = lambda: actions.append(virtual_time.now)  # counts the polls
+        threading.Thread(target=server.serve_forever).start()
+        time.sleep(100.125)
+        server.shutdown()
+    assert (virtual_time.now, len(actions)) == (100.5, wakes)

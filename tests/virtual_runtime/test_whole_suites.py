@@ -1,4 +1,4 @@
-"""With ``--lab-virtual`` functions stay replaced between tests, where time is real."""
+"""What ``--lab-virtual`` does between tests, and for tests that were written for real time."""
 
 import pytest
 
@@ -131,3 +131,34 @@ def test_an_event_loop_policy_of_a_session_has_a_current_loop_for_each_thread(py
             loop.close()
     """)
     run_pytest(pytester, "--lab-virtual").assert_outcomes(passed=2)
+
+
+def test_a_suite_may_rely_on_the_usual_timing_of_real_threads_and_tasks(pytester):
+    pytester.makepyfile("""
+        import asyncio, threading, time
+
+        def test_a_new_thread_has_begun():
+            begun = []
+            threading.Thread(target=lambda: (begun.append(1), time.sleep(1), begun.clear())).start()
+            assert begun
+
+        def test_threads_spin():
+            done = []
+            threading.Timer(0.005, done.append, [1]).start()
+            while not done:
+                time.sleep(0)
+
+        def test_two_tasks_spin():
+            done = []
+
+            async def spin():
+                while not done:
+                    await asyncio.sleep(0)
+
+            async def main():
+                asyncio.get_running_loop().call_later(0.005, done.append, 1)
+                await asyncio.gather(spin(), spin())
+
+            asyncio.run(main())
+    """)
+    run_pytest(pytester, "--lab-virtual", "--lab-wall-limit=30").assert_outcomes(passed=3)
