@@ -75,6 +75,14 @@ def test_cause_and_period_are_found(fault, service, evidence, reason):
     assert (service in found.sentences[1]) == (evidence == "strong")
 
 
+def test_services_behind_the_last_callee_are_further_suspects():
+    found = analytics.investigate(faulty({"web calls": ["cart"]}))
+    suspects = dict(found.services.filter(pl.col("blame") > 0)[["service", "reason"]].rows())
+    assert list(suspects)[:3] == ["web", "cart", "stock"]
+    assert suspects["tax"] == "web stopped early after calling cart, which depends on it"
+    assert suspects.keys() == {"web", "cart", "stock", "db", "tax"}
+
+
 def test_two_equal_causes_are_weak_evidence_with_a_runner_up():
     found = analytics.investigate(faulty({"stock": 0.1, "tax": 0.09}))
     assert (found.service, found.runner_up, found.evidence) == ("stock", "tax", "weak")

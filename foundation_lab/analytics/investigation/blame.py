@@ -76,7 +76,7 @@ def ranked(
     clients = set(calls.filter(kind="client")["service"].unique())
     for client in clients.intersection(calls.filter(kind="retry")["caller"].unique()):
         ambiguous[client] = suspects[client].cost
-    for service, cost, reason in shape_changes(steps, during, before):
+    for service, cost, reason in shape_changes(steps, during, before, inner):
         costs[service] += cost
         ambiguous[service] += cost
         suspects[service].reasons.append((cost, reason))

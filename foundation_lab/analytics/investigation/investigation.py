@@ -73,11 +73,12 @@ def investigate(
     | longer self time, own errors | the service, or a callee that fails or occupies its workers |
     | longer time between client's and server's span | the callee, or a caller slow to all |
     | a client's span fails without a server's span | the only usual callee, else the caller |
-    | an endpoint skips usual calls | its service; less to the last callee and the first skipped |
+    | an endpoint skips usual calls | its service; less to the last and the next callee |
     | an endpoint makes new calls, or many more | its service, with a low weight |
 
-    A service's own errors do not include those that it passes on. A pool is named only if no
-    service behind it is worse.
+    A wrong answer may have been passed on, so the services behind the last callee are suspects,
+    too. A service's own errors do not include those that it passes on. A pool is named only if
+    no service behind it is worse.
 
     Args:
         recording: A recording, simulated or imported.

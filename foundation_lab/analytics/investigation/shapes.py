@@ -17,7 +17,7 @@ import polars as pl
 from foundation_lab.analytics.call_trees import IS_SPAN
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping
 
 RARE: Final = 0.2
 """The largest share of normal visits that may lack a step that is regarded as usual."""
@@ -91,18 +91,21 @@ def steps_of(calls: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def shape_changes(steps: pl.DataFrame, during: pl.Expr, before: pl.Expr) -> Iterator[ShapeChange]:
+def shape_changes(
+    steps: pl.DataFrame, during: pl.Expr, before: pl.Expr, inner: Mapping[str, set[str]]
+) -> Iterator[ShapeChange]:
     """Yield the services that may have caused missing or new steps.
 
     Args:
         steps: The result of `steps_of`.
         during: Which visits belong to the period to explain.
         before: Which visits they are compared with.
+        inner: The services that each one calls, directly or not.
     """
     for _, own in steps.group_by(ENDPOINT, maintain_order=True):
         now, usual = own.filter(during), own.filter(before)
         if len(now) and usual["visit"].n_unique() >= _FEWEST_VISITS:
-            yield from _missing(now, usual)
+            yield from _missing(now, usual, inner)
             yield from _new(now, usual)
 
 
@@ -113,12 +116,17 @@ def certain_increase(hits: float, count: float, hits_before: float, count_before
     return max(hits / count - hits_before / count_before - 2 * error, 0.0)
 
 
-def _missing(now: pl.DataFrame, usual: pl.DataFrame) -> Iterator[ShapeChange]:
+def _missing(
+    now: pl.DataFrame, usual: pl.DataFrame, inner: Mapping[str, set[str]]
+) -> Iterator[ShapeChange]:
     """Yield the suspects for the visits of an endpoint that ended early.
 
     The trace does not show whether the service itself failed, the last service that it called gave
     a wrong answer, or the next one could not be reached. The first gets half of the cost, the
     second a third, and the last the rest, because a failed attempt usually leaves a span.
+
+    The last service may only have passed on a wrong answer, so the services that it calls are
+    further suspects. Together they get two thirds of its cost.
     """
     is_absent = pl.col("place").is_null()
     plan = (
@@ -154,7 +162,12 @@ def _missing(now: pl.DataFrame, usual: pl.DataFrame) -> Iterator[ShapeChange]:
     ):
         for other, count in ends[column].drop_nulls().value_counts().sort(column).iter_rows():
             reason = f"{service} {text} in {count:,} of {counts[1]:,} calls"
-            yield ShapeChange(other, cost * share * count / len(ends), reason)
+            part = cost * share * count / len(ends)
+            yield ShapeChange(other, part, reason)
+            behind = sorted(inner.get(other, set()) - {service}) if column == "last" else []
+            for each in behind:
+                reason = f"{service} stopped early after calling {other}, which depends on it"
+                yield ShapeChange(each, part * 2 / 3 / len(behind), reason)
 
 
 def _new(now: pl.DataFrame, usual: pl.DataFrame) -> Iterator[ShapeChange]:
