@@ -2,7 +2,8 @@
 
     python benchmarks/access_log.py FORMAT [LINES]
 
-FORMAT is combined, csv, w3c, envoy, json or caddy. LINES is 5 million by default.
+FORMAT is combined, csv, w3c, envoy, json or caddy. LINES is 5 million by default. The CPU time of
+`critical_path` is measured afterwards.
 """
 
 import resource
@@ -12,7 +13,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from foundation_lab import formats
+from foundation_lab import analytics, formats
 
 AGENT = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/120.0"
 PER_SECOND = 500
@@ -88,6 +89,9 @@ def main(name: str = "combined", lines: str = "5000000") -> None:
     peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024
     assert calls["duration"].count() == 50 * (calls["outcome"] == "rejected").sum() == int(lines)
     print(f"{name}: {size / 1e6:.0f} MB, {seconds:.1f} s of CPU, {peak / 1e9:.2f} GB")
+    begin = time.process_time()
+    analytics.critical_path(calls)
+    print(f"critical_path: {time.process_time() - begin:.1f} s of CPU")
 
 
 if __name__ == "__main__":
