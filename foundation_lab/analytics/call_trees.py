@@ -104,12 +104,19 @@ def self_times(calls: Frame) -> Frame:
         .join(rows.select("parent").drop_nulls(), on="parent", how="semi")
         .unique("parent")
     )
-    before = pl.col("time").cum_max().shift().over("parent", order_by="start")
-    begin, end = pl.max_horizontal("start", before, "first"), pl.min_horizontal("time", "last")
-    covered = (
+    inner = (
         rows.select("parent", "start", "time", "kind")
         .join(callers, on="parent", maintain_order="left")
         .with_columns(pl.col("start", "time") - _skew())
+        .with_row_index()
+    )
+    # The window takes time for each group, and most calls have no sibling.
+    siblings = inner.filter(pl.col("parent").is_duplicated()).select(
+        "index", before=pl.col("time").cum_max().shift().over("parent", order_by="start")
+    )
+    begin, end = pl.max_horizontal("start", "before", "first"), pl.min_horizontal("time", "last")
+    covered = (
+        inner.join(siblings, on="index", how="left", maintain_order="left")
         .with_columns(covered=(end - begin).clip(lower_bound=0))
         .group_by("parent")
         .agg(pl.col("covered").sum())

@@ -18,6 +18,9 @@ if TYPE_CHECKING:
 ROWS = 131_072
 """The number of rows in a batch, and in a row group of a Parquet file."""
 
+_RISING = ("sequence", "cause")
+"""Columns that are stored as differences, which are smaller and much faster to compress."""
+
 
 def batches_of(
     parts: Iterable[Part], name: str | None, schema: pl.Schema
@@ -63,6 +66,7 @@ def written(batches: Iterator[pl.DataFrame], path: Path) -> Generator[pl.DataFra
             first.clear().to_arrow().schema,
             compression="zstd",
             use_dictionary=texts,
+            column_encoding={name: "DELTA_BINARY_PACKED" for name in _RISING if name in first},
             write_statistics=["sequence", "time"],
         ) as writer,
     ):

@@ -27,8 +27,8 @@ _KINDS = {
 DERIVED = ("service", "duration")
 """Spine columns that are derived from the tables."""
 
-BATCH_SIZE = 1_000_000
-"""The number of texts joined at once: polars supports no text above 4 GB."""
+MANY = 100_000
+"""From this number of texts on, pyarrow joins them; for fewer, its import takes too long."""
 
 
 def digest_of(spine: Iterable[pl.DataFrame], tables: Mapping[str, Iterable[pl.DataFrame]]) -> str:
@@ -92,10 +92,7 @@ class _ColumnHash:
             series = series.explode(empty_as_null=False)
         if series.dtype == pl.String:
             self._lengths.update(_integers(series.str.len_bytes().to_numpy()))
-            for start in range(0, len(series), BATCH_SIZE):
-                self._content.update(
-                    series.slice(start, BATCH_SIZE).str.join("").cast(pl.Binary).item()
-                )
+            self._content.update(_joined(series))
         elif series.dtype == pl.Float64:
             self._content.update(_canonical(series.to_numpy()).astype("<f8", copy=False).data)
         else:
@@ -104,6 +101,18 @@ class _ColumnHash:
     def digest(self, all_rows: hashlib._Hash) -> bytes:
         parts = (self._valid or all_rows, self._items, self._lengths, self._content)
         return self._kind + b"".join(part.digest() for part in parts)
+
+
+def _joined(texts: pl.Series) -> bytes | memoryview:
+    """Return texts without nulls as one sequence of UTF-8 bytes."""
+    if len(texts) < MANY:
+        return texts.str.join("").cast(pl.Binary).item()  # type: ignore[no-any-return]
+    if (texts == texts[0]).all():
+        return texts[0].encode() * len(texts)  # type: ignore[no-any-return]
+    array = texts.to_arrow(compat_level=pl.CompatLevel.oldest())
+    _, offsets, content = array.buffers()
+    ends = memoryview(offsets).cast("q")
+    return memoryview(content)[ends[array.offset] : ends[array.offset + len(array)]]
 
 
 def _integers(numbers: np.ndarray[Any, Any]) -> memoryview:

@@ -66,8 +66,10 @@ class Rows:
         """The number of rows by event name."""
         return {name: len(table.places) for name, table in self._tables.items()}
 
-    def spine(self, columns: Sequence[str] = tuple(SPINE), rows: slice = ALL) -> pl.DataFrame:
-        """Return consecutive rows of the spine, with columns of `schema.SPINE`."""
+    def spine(
+        self, columns: Sequence[str] = tuple(SPINE), rows: slice | Numbers = ALL
+    ) -> pl.DataFrame:
+        """Return rows of the spine in their order, with columns of `schema.SPINE`."""
         require_threads()
         series = self._stamps(rows, columns)
         if "event" in columns:
@@ -100,6 +102,26 @@ class Rows:
         series = {**self._stamps(table.places[rows], wanted), **self._fields(name, wanted, rows)}
         return pl.DataFrame({column: series[column] for column in wanted if column in series})
 
+    def events_of(self, correlation_ids: pl.Series, name: str) -> pl.DataFrame:
+        """Return the rows of the spine that have one of these ids, or this event name."""
+        require_threads()
+        is_wanted = _decode(*self._correlation_ids).is_in(correlation_ids.implode())
+        is_kept = is_wanted.fill_null(value=False).to_numpy().take(self._origin)
+        if name in self._tables:
+            is_kept[self._tables[name].places] = True
+        return self.spine(rows=np.flatnonzero(is_kept))
+
+    def tally(self) -> list[tuple[str, str, int]]:
+        """Return service, event name and number of rows, in order of the first such row."""
+        found = []
+        for name, table in self._tables.items():
+            if table.subject is not None:
+                codes = table.columns[table.subject][2]
+                for code, row, count in _distinct(codes):
+                    if code != NO_CODE:
+                        found.append((table.places[row], self._texts[code], name, count))
+        return [row[1:] for row in sorted(found)]
+
     # -- Private -------------------------------------------------------------------------------
 
     def _find_tables(self) -> list[Numbers]:
@@ -111,16 +133,22 @@ class Rows:
         return np.split(order, ends[:-1])
 
     def _of_tables(
-        self, rows: slice, field_of: Callable[[_Buffers], str | None], null: Any
+        self, rows: slice | Numbers, field_of: Callable[[_Buffers], str | None], null: Any
     ) -> Numbers:
         """Return a column of the spine that consists of one field of each table."""
-        begin, end, _ = rows.indices(len(self._time))
-        column = np.full(end - begin, null)
-        for table in self._tables.values():
-            field = field_of(table)
-            if field is not None:
+        kinds = self._kind[rows]
+        column = np.full(len(kinds), null)
+        for name, table in self._tables.items():
+            if (field := field_of(table)) is None:
+                continue
+            values = table.columns[field][2]
+            if isinstance(rows, slice):
+                begin, end, _ = rows.indices(len(self._time))
                 own = slice(*np.searchsorted(table.places, (begin, end)))
-                column[table.places[own] - begin] = table.columns[field][2][own]
+                column[table.places[own] - begin if begin else table.places[own]] = values[own]
+            else:
+                is_own = kinds == self._names.index(name)
+                column[is_own] = values[np.searchsorted(table.places, rows[is_own])]
         return column
 
     def _stamps(self, places: Numbers | slice, wanted: Sequence[str]) -> dict[str, pl.Series]:
@@ -202,6 +230,14 @@ def _duration_field(table: _Buffers) -> str | None:
     return "duration" if table.columns.get("duration", ("",))[0] == "float" else None
 
 
+def _distinct(codes: Numbers) -> list[tuple[int, int, int]]:
+    """Return each code with its first row and its number of rows."""
+    if codes.min() == codes.max():
+        return [(int(codes[0]), 0, len(codes))]
+    rows = pl.DataFrame({"code": codes}).with_row_index()
+    return rows.group_by("code").agg(pl.col("index").min(), pl.len()).rows()
+
+
 def _lists(codes: Numbers, texts: list[str]) -> pl.Series:
     used, places = np.unique(codes, return_inverse=True)
     lists = [None if code == NO_CODE else json.loads(texts[int(code)]) for code in used]
@@ -220,11 +256,17 @@ def _decode(codes: Numbers, texts: pl.Series, places: Numbers | None = None) -> 
         return pl.Series([], dtype=pl.String)
     if places is not None and rows < len(codes):
         codes, places = codes.take(places), None
-    if (codes == codes[0]).all():
-        return _repeat(None if codes[0] == NO_CODE else texts[int(codes[0])], rows)
-    if places is not None:
-        codes = codes.take(places)
-    return texts.gather(pl.Series(np.minimum(codes, np.uint32(len(texts) - 1))))
+    highest, null = int(codes.max()), len(texts) - 1
+    if codes.min() == highest:
+        return _repeat(texts[min(highest, null)], rows)
+    if highest > null:
+        codes = np.minimum(codes, np.uint32(null))
+    return _gather(texts, codes if places is None else codes.take(places))
+
+
+def _gather(texts: pl.Series, codes: Numbers) -> pl.Series:
+    """Return ``texts.gather(codes)``, which starts a query and takes several times as long."""
+    return texts.to_frame()[pl.Series(codes.astype(np.uint32, copy=False))].to_series()
 
 
 def _repeat(text: str | None, rows: int) -> pl.Series:
@@ -238,7 +280,7 @@ def _repeat(text: str | None, rows: int) -> pl.Series:
     if text is None:
         nulls = pl.Series([None], dtype=pl.Binary).new_from_index(0, rows)
         return nulls.cast(pl.String)
-    return pl.Series([text, ""]).gather(pl.Series(np.zeros(rows, dtype=np.uint32)))
+    return _gather(pl.Series([text, ""]), np.zeros(rows, dtype=np.uint32))
 
 
 def _numbers(values: Buffer) -> Numbers:
@@ -255,8 +297,8 @@ def _floats(values: Numbers) -> pl.Series:
 
 def _integers(values: Numbers, null: int) -> pl.Series:
     series = pl.Series(values)
-    if null <= np.iinfo(values.dtype).max and (values == null).any():
-        return pl.select(pl.when(series != null).then(series)).to_series()
+    if null <= np.iinfo(values.dtype).max and (is_null := series == null).any():
+        return series.set(is_null, None)
     return series
 
 

@@ -158,16 +158,20 @@ def _matched(marks: pl.DataFrame, attempts: dict[int, int]) -> tuple[Numbers, Nu
     races: dict[int, dict[int, int]] = {}  # the spans of all attempts, by a row of their hedge
     for row, (bracket, before) in enumerate(zip(brackets, befores, strict=True)):
         span = inside[before]
-        if abs(bracket) == _HEDGE and span in races and (bracket < 0 or attempts[row] > 1):
-            races[row], outer[row], inside[row] = races[span], outer[span], row
-            first = races[row].setdefault(attempts[row], row)
-            end[first] = row if bracket < 0 else _NONE
+        if span in races:
+            if abs(bracket) == _HEDGE and (bracket < 0 or attempts[row] > 1):
+                races[row], outer[row], inside[row] = races[span], outer[span], row
+                first = races[row].setdefault(attempts[row], row)
+                end[first] = row if bracket < 0 else _NONE
+                continue
+            if brackets[span] < 0:
+                span = outer[span]
+        if bracket > 0:
+            outer[row], inside[row] = span, row
+            if bracket == _HEDGE:
+                races[row] = {attempts[row]: row}
             continue
-        if span in races and brackets[span] < 0:
-            span = outer[span]
-        if bracket == _HEDGE:
-            races[row] = {attempts[row]: row}
-        elif bracket < 0 and span != _NONE and brackets[span] == -bracket:
+        if bracket and span != _NONE and brackets[span] == -bracket:
             start[row], end[span], span = span, row, outer[span]
-        outer[row], inside[row] = span, row if bracket > 0 else span
+        outer[row] = inside[row] = span
     return np.asarray(end)[np.asarray(outer[:-1])], np.asarray(start[:-1])

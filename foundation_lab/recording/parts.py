@@ -42,12 +42,16 @@ class Part(Protocol):
 
 
 class MemoryPart:
-    """Rows copied from a recorder."""
+    """Rows copied from a recorder.
+
+    Attributes:
+        rows: Their columns. Strings are numbers there, so some questions need no frame.
+    """
 
     def __init__(self, recorder: Recorder) -> None:
         from foundation_lab.recording.frames import Rows  # noqa: PLC0415  (numpy is heavy)
 
-        self._rows = Rows(recorder)
+        self.rows = Rows(recorder)
         self._spine: pl.DataFrame | None = None
         self.tables = {
             name: TableFacts(
@@ -56,32 +60,32 @@ class MemoryPart:
                 deterministic=recorder.tables[name].deterministic,
                 json=recorder.tables[name].mappings,
             )
-            for name, count in self._rows.counts.items()
+            for name, count in self.rows.counts.items()
         }
 
     def spine(self) -> pl.LazyFrame:
         """Return the spine."""
         if self._spine is None:
-            self._spine = self._rows.spine()
+            self._spine = self.rows.spine()
         return self._spine.lazy()
 
     def schema(self, name: str) -> pl.Schema:
         """Return the columns of `table` with their types."""
-        return self._rows.schema(name)
+        return self.rows.schema(name)
 
     def table(self, name: str) -> pl.LazyFrame:
         """Return the table of an event."""
-        return self._rows.table(name).lazy()
+        return self.rows.table(name).lazy()
 
     def frame(self, name: str, columns: Sequence[str] | None = None) -> pl.LazyFrame:
         """Return the table of an event with the columns of `Recording.frame`, or some of them."""
-        return self._rows.frame(name, columns).lazy()
+        return self.rows.frame(name, columns).lazy()
 
     def batch(self, name: str | None, columns: Sequence[str], rows: slice) -> pl.DataFrame:
         """Return consecutive rows of `frame`, or of the spine if `name` is ``None``."""
         if name is None:
-            return self._rows.spine(columns, rows)
-        return self._rows.frame(name, columns, rows)
+            return self.rows.spine(columns, rows)
+        return self.rows.frame(name, columns, rows)
 
 
 class FolderPart:

@@ -22,6 +22,7 @@ from foundation_lab.telemetry.pattern import dotted, resolve
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
+    from foundation_lab.recording.frames import Rows
     from foundation_lab.recording.parquet_folder import Integrity
     from foundation_lab.recording.parts import Part
     from foundation_lab.telemetry.pattern import EventName
@@ -79,7 +80,7 @@ class Reader:
         if columns and not parts:
             return _without_rows(*self._columns(name, columns).items()).clone()
         if columns and len(parts) == 1 and isinstance(parts[0], MemoryPart):  # needs no query
-            return parts[0].batch(name, self._columns(name, columns).names(), slice(None))
+            return parts[0].rows.frame(name, self._columns(name, columns).names())
         if columns is not None and name not in self._frames:
             return self.lazy_frame(name, columns).collect().rechunk()
         if name not in self._frames:
@@ -192,6 +193,23 @@ class Reader:
             raise InvalidRecording(message)
 
     # -- Private -------------------------------------------------------------------------------
+
+    @property
+    def _in_memory(self) -> Rows | None:
+        """The recorder's columns, if they hold all rows."""
+        match self._parts:
+            case [MemoryPart() as part]:
+                return part.rows
+        return None
+
+    def _tally(self) -> Iterator[tuple[str, str, int]]:
+        """Yield service, event name and a number of rows, by first row; a pair may recur."""
+        if (rows := self._in_memory) is not None:
+            yield from rows.tally()
+            return
+        for batch in self.batches(columns=["service", "event"]):
+            counted = batch.group_by("service", "event", maintain_order=True).len()
+            yield from counted.drop_nulls().iter_rows()
 
     def _name_of(self, event: EventName) -> str:
         """Return the full name of an event that occurred or is in the catalogue."""

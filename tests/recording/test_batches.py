@@ -1,5 +1,5 @@
 from pathlib import Path
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 import polars as pl
 import pytest
@@ -7,10 +7,11 @@ from polars.testing import assert_frame_equal
 
 from foundation_lab import ConnectionManager, Recording, Simulation, lab
 from foundation_lab.errors import UnknownName
-from foundation_lab.recording import batches, frames
+from foundation_lab.recording import batches, digest, frames
 from foundation_lab.recording.columns import ColumnTypeError
+from foundation_lab.recording.excerpt import excerpt
 from foundation_lab.reporting import export, summarise, write_report
-from foundation_lab.telemetry.event import Count, Event
+from foundation_lab.telemetry.event import Count, Event, Metadata
 from tests.recording.models import busy
 
 
@@ -33,12 +34,13 @@ def test_batches_have_equal_sizes_and_make_up_the_frames(recording, rows, monkey
 
 def test_saved_recording_is_the_same_with_any_size_of_batches(recording, tmp_path, monkeypatch):
     whole = busy(steps=8).recording
-    digest = whole.digest
+    expected = whole.digest
     with monkeypatch.context() as small:
         small.setattr(batches, "ROWS", 8)
+        small.setattr(digest, "MANY", 2)
         loaded = Recording.load(recording.save(tmp_path / "second"))
     loaded.verify()
-    assert loaded.digest == digest
+    assert loaded.digest == expected
     assert_frame_equal(loaded.events, whole.events)
     assert_frame_equal(loaded.wide(), whole.wide())
 
@@ -94,6 +96,66 @@ def test_value_that_did_not_fit_is_null_in_its_own_batch(monkeypatch):
         sim.recorder.flush()
     numbers = [batch["number"].to_list() for batch in sim.recording.batches(Counted)]
     assert numbers == [[0, 1], [2, None], [4]]
+
+
+def test_long_text_columns_have_the_digest_of_short_ones(monkeypatch):
+    def digest_of(texts):
+        sim = Simulation()
+        for text in texts:
+            sim.telemetry.emit("shop.order.placed", metadata={"note": text})
+        return sim.recording.digest
+
+    columns = [["ü"] * 3, [""] * 3, ["", "ü", None, "more than twelve bytes"], [None, "a"]]
+    short = list(map(digest_of, columns))
+    monkeypatch.setattr(digest, "MANY", 1)
+    assert list(map(digest_of, columns)) == short
+
+
+@pytest.mark.parametrize("every", [1, 3])
+def test_excerpt_and_summary_are_the_same_in_memory_and_on_disk(every, tmp_path, monkeypatch):
+    monkeypatch.setattr(batches, "ROWS", 200)
+    in_memory = lab.run("first_run", until=1)
+    saved = Recording.load(in_memory.save(tmp_path / "run"))
+    ids = in_memory.frame("request.finished")["correlation_id"][::every]
+    one, other = excerpt(in_memory, ids), excerpt(saved, ids)
+    assert_frame_equal(one.events, other.events)
+    assert_frame_equal(one.wide(), other.wide())
+    kept = in_memory.wide().filter(pl.col("correlation_id").is_in(ids.implode()))
+    assert_frame_equal(
+        one.wide().drop("sequence", "cause"), kept[one.wide().columns].drop("sequence", "cause")
+    )
+    assert summarise(in_memory).services == summarise(saved).services
+
+
+def test_services_of_one_event_are_counted_in_the_order_of_their_first_rows(tmp_path):
+    class Seen(Event, frozen=True):
+        """Something was seen."""
+
+        event_name: ClassVar[str] = "batches.seen"
+        service: Annotated[str | None, Metadata()]
+
+    sim = Simulation()
+    sim.telemetry.emit("shop.order.placed", metadata={"note": "web"})  # the lower code
+    for name in ("db", None, "web", "db"):
+        sim.telemetry.emit(Seen(name))
+    expected = [("db", "batches.seen", 2), ("web", "batches.seen", 1)]
+    assert list(sim.recording._tally()) == expected
+    assert list(Recording.load(sim.recording.save(tmp_path / "run"))._tally()) == expected
+
+
+def test_number_in_the_field_of_a_service_is_not_read_as_the_code_of_a_name():
+    class Numbered(Event, frozen=True):
+        """A service with a number did something."""
+
+        event_name: ClassVar[str] = "batches.numbered"
+        service_id: Annotated[int, Metadata()]
+
+    sim = Simulation()
+    for number in (0, 1, 77):
+        sim.telemetry.emit(Numbered(number))
+    assert sim.recording.events["service"].to_list() == [None] * 3
+    assert sim.recording.frame(Numbered)["service_id"].to_list() == [0, 1, 77]
+    assert summarise(sim.recording).events == sim.aggregates.counts == {"batches.numbered": 3}
 
 
 def test_unknown_column_is_refused_with_the_nearest_name():

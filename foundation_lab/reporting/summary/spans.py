@@ -223,11 +223,9 @@ class Tally:
 
     def __init__(self, recording: Recording) -> None:
         self._counts: dict[str, dict[str, int]] = {}
-        for batch in recording.batches(columns=["service", "event"]):
-            counted = batch.group_by("service", "event", maintain_order=True).len()
-            for service, event, count in counted.drop_nulls().iter_rows():
-                counts = self._counts.setdefault(service, {})
-                counts[event] = counts.get(event, 0) + count
+        for service, event, count in recording._tally():
+            counts = self._counts.setdefault(service, {})
+            counts[event] = counts.get(event, 0) + count
 
     def count(self, subject: str, *events: type[Event]) -> int:
         """Return the number of events of the given classes from one emitter."""
