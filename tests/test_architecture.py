@@ -76,6 +76,23 @@ def test_startup_does_not_import_heavy_packages(statement: str) -> None:
     assert HEAVY & set(run.stderr.split()) == set()
 
 
+@pytest.mark.slow
+def test_run_does_not_import_the_modules_of_sections_that_its_file_lacks(tmp_path: Path) -> None:
+    program = (
+        "import sys\n"
+        f"sys.argv = ['foundation-lab', 'run', 'first_run', '--until=1', r'--out={tmp_path}/run']\n"
+        "from foundation_lab.cli import main\n"
+        "try: main()\n"
+        "finally: print(*sys.modules, file=sys.stderr)"
+    )
+    run = subprocess.run(
+        [sys.executable, "-c", program], cwd=ROOT, capture_output=True, text=True, check=True
+    )
+    loaded = {name.removeprefix(f"{PACKAGE}.") for name in run.stderr.split()}
+    assert "reporting.report" in loaded
+    assert not loaded & {"alerting", "agents", "scenario.fault_kinds", "telemetry.metrics"}
+
+
 def test_module_names_are_specific() -> None:
     modules = (ROOT / PACKAGE).rglob("*.py")
     assert [str(path) for path in modules if path.stem in NAMES_WITHOUT_A_NOUN] == []

@@ -8,6 +8,7 @@ import os
 import re
 import sys
 from contextlib import contextmanager
+from copy import copy
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Final, Literal, NoReturn
 
@@ -18,6 +19,8 @@ from foundation_lab import __version__
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+
+    from typer.models import CommandInfo
 
 
 ORDER = (
@@ -107,7 +110,7 @@ def main() -> NoReturn:
     try:
         from foundation_lab.errors import FoundationLabError, SimulationFailed
 
-        app()
+        _with_only(sys.argv[1:2])()
     except KeyboardInterrupt:  # before a command started
         say("interrupted: nothing was saved")
         sys.exit(INTERRUPTED)
@@ -118,6 +121,18 @@ def main() -> NoReturn:
         say(f"error: {error}")
         sys.exit(UNUSABLE)
     sys.exit(OK)
+
+
+def _with_only(names: list[str]) -> typer.Typer:
+    """Return the application with only the named command, if it exists; each is slow to build."""
+    named = [each for each in app.registered_commands if _name_of(each) in names]
+    reduced = copy(app)
+    reduced.registered_commands = named or app.registered_commands
+    return reduced
+
+
+def _name_of(command: CommandInfo) -> str:
+    return command.name or typer.main.get_command_name(getattr(command.callback, "__name__", ""))
 
 
 def _collect_garbage_rarely() -> None:

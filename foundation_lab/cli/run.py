@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from foundation_lab.cli.output_files import Saved
     from foundation_lab.errors import SimulationFailed
     from foundation_lab.output.reservation import Output
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
     from foundation_lab.reporting import Summary
     from foundation_lab.reporting.evidence import Evidence
@@ -155,7 +156,6 @@ def _record(
     notify: bool,
 ) -> None:
     from foundation_lab import lab
-    from foundation_lab.alerting.series_rules import series_rules
     from foundation_lab.cli.output_files import save
     from foundation_lab.errors import SimulationFailed
     from foundation_lab.output.ownership import RECORDING
@@ -163,7 +163,6 @@ def _record(
     from foundation_lab.reporting import summarise
     from foundation_lab.reporting.evidence import Evidence
     from foundation_lab.reporting.summary.objectives import objectives
-    from foundation_lab.scenario.alert_rules import rules_of
 
     failure = None
     try:
@@ -175,10 +174,8 @@ def _record(
             say(f"note: out of memory; {REMEDY}")
     _report_sent(recording.facts, quiet=quiet)
     saved = save(partial(write_folder, recording), output, RECORDING)
-    if not quiet and series_rules(rules := rules_of(chosen.alerts)):
-        history = lab.replay(recording, rules=rules).alerts
-        for note in (*history.failures, f"rules evaluated as by Prometheus {history.prometheus}"):
-            say(f"note: {note}")
+    if chosen.alerts and not quiet:
+        _report_rules(chosen, recording)
     if page is None and quiet and not as_json:
         verdicts = objectives(recording)
     else:
@@ -223,6 +220,18 @@ def _write_report(evidence: Evidence, summary: Summary, saved: Saved) -> tuple[S
         return saved, write_report(evidence.recording, page, summary=summary, evidence=evidence)
     except OSError as error:
         return saved._replace(disk_error=saved.disk_error or str(error)), None
+
+
+def _report_rules(chosen: Scenario, recording: Recording) -> None:
+    """Print how the rules on series were evaluated, and which evaluations failed."""
+    from foundation_lab import lab
+    from foundation_lab.alerting.series_rules import series_rules
+    from foundation_lab.scenario.alert_rules import rules_of
+
+    if series_rules(rules := rules_of(chosen.alerts)):
+        history = lab.replay(recording, rules=rules).alerts
+        for note in (*history.failures, f"rules evaluated as by Prometheus {history.prometheus}"):
+            say(f"note: {note}")
 
 
 def _report_sent(facts: Facts, *, quiet: bool) -> None:

@@ -17,7 +17,6 @@ from foundation_lab.reporting.palette import (
 from foundation_lab.reporting.style import empty_chart, label, span_text
 from foundation_lab.reporting.summary.spans import alert_spans, breaker_spans, fault_spans
 from foundation_lab.reporting.units import duration_text
-from foundation_lab.telemetry.metrics import Counter, Histogram, Summary
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -162,6 +161,8 @@ def metric(
     Raises:
         ValueError: `width` gives no points or too many, or the recording has no wall-clock start.
     """
+    from foundation_lab.telemetry.metrics import Counter, Histogram, Summary  # noqa: PLC0415  (slow to load)
+
     canvas = Canvas(recording, label(str(metric)), wall_clock=wall_clock)
     width = canvas.timeline.window(width)
     if isinstance(metric, Histogram):

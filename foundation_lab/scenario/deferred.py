@@ -6,12 +6,13 @@ longer than a short run. Errors, dumps and the JSON Schema are the same as witho
 
 from __future__ import annotations
 
-from functools import partial, reduce
+from functools import cached_property, partial, reduce
+from importlib import import_module
 from operator import or_
 from typing import TYPE_CHECKING, Annotated, Any, get_args
 from weakref import WeakKeyDictionary
 
-from pydantic import BaseModel
+from pydantic import BaseModel, TypeAdapter
 from pydantic_core import core_schema, to_json
 
 if TYPE_CHECKING:
@@ -24,6 +25,11 @@ if TYPE_CHECKING:
 def by_kind(sections: Iterable[type[BaseModel]]) -> Any:
     """Return the union of sections, discriminated by their key `kind`."""
     return Annotated[reduce(or_, sections), _ByKind()]
+
+
+def imported(module: str, name: str) -> Any:
+    """Return a stand-in for a type of this package; its module is imported on first use."""
+    return Annotated[Any, _Imported(f"{__package__}.{module}", name)]
 
 
 class Deferred:
@@ -51,6 +57,33 @@ class Deferred:
             defined.add(section)
             handler(core_schema.definitions_schema(own, []))
         return handler(reference)
+
+
+class _Imported:
+    def __init__(self, module: str, name: str) -> None:
+        self._module, self._name = module, name
+
+    def __get_pydantic_core_schema__(
+        self, source: Any, handler: GetCoreSchemaHandler
+    ) -> core_schema.CoreSchema:
+        return core_schema.with_info_plain_validator_function(
+            self._validated, serialization=_BY_VALUE
+        )
+
+    def __get_pydantic_json_schema__(
+        self, schema: core_schema.CoreSchema, handler: GetJsonSchemaHandler
+    ) -> JsonSchemaValue:
+        return handler.generate_json_schema.generate_inner(self._adapter.core_schema)  # type: ignore[attr-defined, no-any-return]
+
+    @cached_property
+    def _adapter(self) -> TypeAdapter[Any]:
+        real = getattr(import_module(self._module), self._name)
+        return TypeAdapter(Annotated[real, _DEFERRED] if isinstance(real, type) else real)
+
+    def _validated(self, value: Any, info: ValidationInfo) -> Any:
+        if info.mode == "json":
+            return self._adapter.validate_json(to_json(value))
+        return self._adapter.validate_python(value)
 
 
 class _ByKind:

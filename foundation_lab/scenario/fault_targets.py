@@ -9,7 +9,6 @@ from foundation_lab import faults, services as classes
 from foundation_lab.scenario.agents import COORDINATOR
 from foundation_lab.scenario.documents.diagnostics import unknown
 from foundation_lab.scenario.faults import (
-    KINDS,
     ClockSkewSpec,
     LoadStepSpec,
     OnServices,
@@ -120,6 +119,8 @@ def _unsupported(fault: FaultSection, target: Any, name: str) -> str | None:
                 f"a rolling deploy of one service needs a replica_set, and {name!r} is a {kind}; "
                 f"write services: [{name}], and add down_for"
             )
+    from foundation_lab.scenario.fault_kinds import KINDS  # noqa: PLC0415  (slow to load)
+
     known = [each for each, spec in KINDS.items() if class_supports(target, spec.fault)]
     one = f"{'an' if target.kind[0] in 'aeiou' else 'a'} {target.kind}"
     return f"{fault.tag()} does not affect {one}, and {name!r} is one; it supports {_or(known)}"

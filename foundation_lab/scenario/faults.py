@@ -6,15 +6,12 @@ from abc import abstractmethod
 from collections.abc import Iterator
 from inspect import get_annotations
 from math import inf
-from types import new_class
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self, TypeAlias, get_args
 
 from pydantic import Field, ValidationInfo, field_validator, model_validator
 
 from foundation_lab import faults
-from foundation_lab.alerting.observation import STAMP_FIELDS
 from foundation_lab.errors import UnknownName
-from foundation_lab.scenario.deferred import by_kind
 from foundation_lab.scenario.derived import Derived, ValueSection, one_of
 from foundation_lab.scenario.distributions import PositiveDuration
 from foundation_lab.scenario.documents.diagnostics import DataPath, refuse
@@ -102,6 +99,8 @@ def _classes(event: str) -> list[type[Event]]:
 
 
 def _no_field(event: str, field: str, known: list[str]) -> str:
+    from foundation_lab.alerting.observation import STAMP_FIELDS  # noqa: PLC0415  (slow to load)
+
     if field in STAMP_FIELDS:
         return f"{field!r} is no field of the event itself; give one that it has"
     return str(UnknownName.among(f"field of {event}", field, known))
@@ -250,7 +249,7 @@ def _refuse_two_schedules(**short: Any) -> None:
         raise ValueError(message)
 
 
-# -- Kinds of faults -------------------------------------------------------------------------------
+# -- Faults with keys of their own -----------------------------------------------------------------
 
 
 class RollingDeploySpec(OnServices, InstantSection, of=faults.RollingDeploy):
@@ -293,44 +292,3 @@ class ClockSkewSpec(OnServices, LastingSection, of=faults.ClockSkew):
     """The clock of a node is wrong, or that of services with their own clock."""
 
     drift: Annotated[float, Field(gt=-1, allow_inf_nan=False)] = 0.0
-
-
-def _section_of(fault: type[faults.Fault], time: type[FaultSection]) -> type[FaultSection]:
-    """Return the section class for a fault of services without keys beyond its fields."""
-    return new_class(f"{fault.__name__}Spec", (OnServices, time), {"of": fault})
-
-
-LASTING = (
-    faults.Latency,
-    faults.ErrorRate,
-    faults.Hang,
-    faults.Reset,
-    faults.LostRequest,
-    faults.LostResponse,
-    faults.Partition,
-    faults.Duplication,
-    faults.Outage,
-    faults.Pause,
-    faults.SlowDown,
-    faults.SlowNode,
-    faults.CpuStress,
-    faults.CapacityLoss,
-)
-
-SECTIONS: list[type[FaultSection]] = [
-    *(_section_of(fault, LastingSection) for fault in LASTING),
-    _section_of(faults.Crash, InstantSection),
-    RollingDeploySpec,
-    _section_of(faults.CacheFlush, InstantSection),
-    QueueRedriveSpec,
-    LoadStepSpec,
-    ClockSkewSpec,
-]
-
-KINDS = {section.tag(): section for section in SECTIONS}
-"""Section class of each `kind`."""
-
-if TYPE_CHECKING:
-    AnyFault: TypeAlias = FaultSection
-else:
-    AnyFault = by_kind(KINDS.values())

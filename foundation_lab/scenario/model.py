@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from datetime import datetime
-from typing import Annotated, Literal
+from typing import TYPE_CHECKING, Annotated, Literal
 
 from pydantic import Field, field_validator, model_validator
 
 from foundation_lab.scenario.agents import AgentsSpec
-from foundation_lab.scenario.alert_rules import AnyRule, check_names
-from foundation_lab.scenario.deferred import Deferred
+from foundation_lab.scenario.deferred import Deferred, imported
 from foundation_lab.scenario.documents.diagnostics import refuse
-from foundation_lab.scenario.faults import AnyFault
-from foundation_lab.scenario.notifications import AnyNotifier, InhibitSpec, RouteSpec, SilenceSpec
 from foundation_lab.scenario.objectives import ObjectiveSpec
 from foundation_lab.scenario.references import references
 from foundation_lab.scenario.section import (
@@ -23,8 +20,26 @@ from foundation_lab.scenario.section import (
 )
 from foundation_lab.scenario.services import ServiceSpec
 from foundation_lab.scenario.services.policies import BudgetSpec
-from foundation_lab.scenario.sweep import SweepSpec
 from foundation_lab.scenario.workloads import WorkloadSpec
+
+if TYPE_CHECKING:
+    from foundation_lab.scenario.alert_rules import AnyRule
+    from foundation_lab.scenario.fault_kinds import AnyFault
+    from foundation_lab.scenario.notifications import (
+        AnyNotifier,
+        InhibitSpec,
+        RouteSpec,
+        SilenceSpec,
+    )
+    from foundation_lab.scenario.sweep import SweepSpec
+else:  # most files have none of these sections, and loading them takes a tenth of a short run
+    AnyFault = imported("fault_kinds", "AnyFault")
+    AnyRule = imported("alert_rules", "AnyRule")
+    AnyNotifier = imported("notifications", "AnyNotifier")
+    InhibitSpec = imported("notifications", "InhibitSpec")
+    RouteSpec = imported("notifications", "RouteSpec")
+    SilenceSpec = imported("notifications", "SilenceSpec")
+    SweepSpec = imported("sweep", "SweepSpec")
 
 
 class Scenario(Section):
@@ -70,7 +85,7 @@ class Scenario(Section):
     """Alerts that mute others."""
     silences: list[SilenceSpec] = Field(default_factory=list)
     """Times at which alerts are muted."""
-    objectives: list[ObjectiveSpec] = Field(default_factory=list)
+    objectives: list[Annotated[ObjectiveSpec, Deferred()]] = Field(default_factory=list)
     """Limits that the results of the run must meet."""
     variants: dict[Name, list[str]] = Field(default_factory=dict)
     """Variants to compare by name, each a list of changes such as services.db.concurrency=8."""
@@ -91,7 +106,10 @@ class Scenario(Section):
     @field_validator("alerts")
     @classmethod
     def _alert_names_are_unique(cls, alerts: list[AnyRule]) -> list[AnyRule]:
-        check_names(alerts)
+        if alerts:
+            from foundation_lab.scenario.alert_rules import check_names  # noqa: PLC0415  (see above)
+
+            check_names(alerts)
         return alerts
 
     @model_validator(mode="after")

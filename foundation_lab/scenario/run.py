@@ -1,4 +1,9 @@
-"""Runs a validated scenario, with its alert rules."""
+"""Runs a validated scenario, with its alert rules.
+
+Alerting is slow to load, so functions import it only where they need it.
+"""
+
+# ruff: noqa: PLC0415
 
 from __future__ import annotations
 
@@ -7,20 +12,16 @@ from typing import TYPE_CHECKING
 import msgspec
 from pydantic import ValidationError
 
-from foundation_lab.alerting import InMemoryNotifier, watch
-from foundation_lab.alerting.series_rules import alert_rules, series_rules
 from foundation_lab.errors import InvalidRecording, SimulationFailed
 from foundation_lab.instants import after
-from foundation_lab.scenario.alert_rules import rules_of, sample_interval
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.model import Scenario
-from foundation_lab.scenario.notifications import recipients
 from foundation_lab.simulation.completion import complete
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from foundation_lab.alerting import Notifier
+    from foundation_lab.alerting import Notifier, Watch
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.retention import Keep
     from foundation_lab.recording.schema import Facts
@@ -45,11 +46,7 @@ def simulated(
     if not scenario.alerts:
         complete(sim, until, progress=progress, live=live)
         return sim
-    rules = rules_of(scenario.alerts)
-    to = recipients(sim.scenario, alert_rules(rules), notifiers, notify=notify)
-    if series_rules(rules):
-        sim.observe(every=sample_interval(rules))
-    with watch(sim, rules, recipients=to, prometheus=scenario.prometheus) as alerts:
+    with _watch(sim, scenario, notifiers, notify=notify) as alerts:
         complete(sim, until, progress=progress, live=live, before_seal=alerts.finish)
     return sim
 
@@ -59,6 +56,8 @@ def repeated(facts: Facts) -> Recording:
     if facts.files:
         message = f"recording {facts.name!r} was imported from files; there is no model to run"
         raise InvalidRecording(message)
+    from foundation_lab.alerting import InMemoryNotifier
+
     if facts.scenario is None:
         message = (
             f"recording {facts.name!r} holds no scenario to run again: its model was written in "
@@ -78,3 +77,18 @@ def repeated(facts: Facts) -> Recording:
     except SimulationFailed as error:
         failed: Recording = error.recording
         return failed
+
+
+def _watch(
+    sim: Simulation, scenario: Scenario, notifiers: Sequence[Notifier], *, notify: bool
+) -> Watch:
+    from foundation_lab.alerting import watch
+    from foundation_lab.alerting.series_rules import alert_rules, series_rules
+    from foundation_lab.scenario.alert_rules import rules_of, sample_interval
+    from foundation_lab.scenario.notifications import recipients
+
+    rules = rules_of(scenario.alerts)
+    to = recipients(sim.scenario, alert_rules(rules), notifiers, notify=notify)
+    if series_rules(rules):
+        sim.observe(every=sample_interval(rules))
+    return watch(sim, rules, recipients=to, prometheus=scenario.prometheus)

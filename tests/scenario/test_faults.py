@@ -9,8 +9,9 @@ import pytest
 
 from foundation_lab import faults, services as made
 from foundation_lab.scenario.build import build
+from foundation_lab.scenario.fault_kinds import KINDS
 from foundation_lab.scenario.fault_targets import service_class, supports
-from foundation_lab.scenario.faults import KINDS, AnyWhen
+from foundation_lab.scenario.faults import AnyWhen
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.services import KINDS as SERVICES
 from foundation_lab.services.service import Service

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, ClassVar
 import msgspec
 import polars as pl
 
-from foundation_lab.alerting import alert_causes
 from foundation_lab.reporting.summary.description import Description, Seconds, Time
 from foundation_lab.reporting.summary.measures import FAMILIES
 from foundation_lab.reporting.summary.spans import alert_spans, down_spans, fault_spans, merge_spans
@@ -305,6 +304,10 @@ def _covered(found: list[Fault]) -> float:
 
 def alerts(recording: Recording) -> tuple[Alert, ...]:
     """Return all alerts that fired, in order."""
+    if events.alert.Firing.event_name not in recording.counts:
+        return ()
+    from foundation_lab.alerting import alert_causes  # noqa: PLC0415  (slow to load)
+
     spans = alert_spans(recording).sort("start", maintain_order=True)
     notifications = _by_alert(recording)
     pending = recording.frame(events.alert.Pending, ["rule", "alert_id", "key", "time"]).rename(
