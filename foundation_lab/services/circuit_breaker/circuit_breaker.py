@@ -20,7 +20,12 @@ from foundation_lab.services.circuit_breaker.opening import (
     break_duration,
     counting_for,
 )
-from foundation_lab.services.circuit_breaker.state_machine import HEALTH, State, StateMachine
+from foundation_lab.services.circuit_breaker.state_machine import (
+    CLOSED,
+    HEALTH,
+    State,
+    StateMachine,
+)
 from foundation_lab.services.policy import Classifier, Types, classifier
 from foundation_lab.services.retry.jitter import as_jitter
 from foundation_lab.services.service import Health, Service
@@ -164,7 +169,7 @@ class CircuitBreaker(Service):
         """
         limit = self.call_timeout if timeout is None else length("timeout", timeout)
         machine = self._machine
-        if machine.state is not State.CLOSED or not self.up:
+        if machine.state is not CLOSED or not self.up:
             self._admit()
         sim, generation = self.sim, machine.generation
         started = sim.now

@@ -102,7 +102,7 @@ class StateMachine:
         """
         limit = self._slow_after
         slow = duration > limit and exceeds(duration, limit, self._sim.now)  # cheap test first
-        if self.state is State.CLOSED:
+        if self.state is CLOSED:
             if self._record(self._sim.now, failed=error is not None, slow=slow):
                 self._open(self._counting.why(), error)
         elif self.state is State.HALF_OPEN:
@@ -363,6 +363,9 @@ ADMITS_ALL: Final = frozenset({State.CLOSED, State.DISABLED, State.METRICS_ONLY}
 
 BROKEN: Final = frozenset({State.OPEN, State.HALF_OPEN})
 """States that continue a series of consecutive openings; any other state ends it."""
+
+CLOSED = State.CLOSED
+"""For code that runs in every call: a member of an enumeration is slow to look up."""
 
 HEALTH: Final = {
     State.CLOSED: Health.HEALTHY,

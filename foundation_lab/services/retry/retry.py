@@ -185,7 +185,9 @@ class Retry(Service):
             if self.budget is not None:
                 self._admit(self.budget)
             progress: _Progress | None = None
-            for attempt in range(1, most + 1):
+            attempt = 0
+            while attempt < most:  # a `range` takes longer to create
+                attempt += 1
                 self._attempt_starts(name, attempt, most)
                 started = sim.now
                 try:
