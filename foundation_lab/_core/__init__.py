@@ -37,6 +37,8 @@ def accelerated(**constants: object) -> Callable[[Function], Function]:
         if _module is None:
             return function
         compiled = _module.function(function.__name__, function, constants)
+        if "<locals>" in function.__qualname__:  # no method, and never inspected
+            return cast("Function", compiled.call)
         return cast("Function", update_wrapper(compiled, function))
 
     return replace

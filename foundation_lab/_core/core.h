@@ -23,8 +23,10 @@
 
 #ifdef __GNUC__
 #define RARELY_CALLED __attribute__((cold)) /* keeps the code of the usual case together */
+#define LIKELY(condition) __builtin_expect(!!(condition), 1)
 #else
 #define RARELY_CALLED
+#define LIKELY(condition) (condition)
 #endif
 
 /* -- Compiled functions ---------------------------------------------------------------------- */
@@ -40,6 +42,8 @@ typedef struct {
     PyObject *constants[MAX_CONSTANTS];
 } Function;
 
+extern Py_LOCAL_SYMBOL PyTypeObject FunctionType;
+
 /* The name of a Python function, its code in C, and the names of its constants in their order. */
 typedef struct {
     const char *name;
@@ -50,7 +54,7 @@ typedef struct {
 extern Py_LOCAL_SYMBOL const Definition process_events_definition, process_definition,
     timeout_definition, claim_definition, release_definition, emit_fields_definition,
     register_definition, name_definition, context_definition, packed_definition, waits_definition,
-    clear_for_reuse_definition;
+    clear_for_reuse_definition, append_bytes_definition;
 
 static inline PyObject *const *constants_of(PyObject *function)
 {
@@ -70,40 +74,40 @@ static inline PyObject *call_python(PyObject *function, PyObject *const *args, s
     X(_generator) X(_later) X(_living) X(_name) X(_next) X(_now) X(_pending) X(_plain) X(_queue) \
     X(_ready) X(_resume) X(_sequence) X(_sim) X(_target) X(_urgent) X(_value) X(_wait_for) \
     X(_waiter) X(append) X(cancelled) X(capacity) X(cause) X(context) X(discipline) X(due) \
-    X(env) X(field_filter) X(first_origin) X(gather) X(name) X(origin) X(pack) X(popleft) \
-    X(register) X(send) X(slots) X(ticket) X(used) X(value) X(waiting) X(width)
+    X(env) X(fget) X(field_filter) X(first_origin) X(gather) X(name) X(origin) X(pack) \
+    X(popleft) X(register) X(send) X(slots) X(ticket) X(used) X(value) X(waiting) X(width)
 
 #define AS_ENUMERATOR(name) N_##name,
 typedef enum { NAMES(AS_ENUMERATOR) NAME_COUNT } Name;
 
-/* Where the instances of a class store an attribute. The entry owns a reference to the class, so
- * the offset always lies within an instance; `version` shows whether the class was modified. */
+/* Where the instances of a class store an attribute. As in the interpreter's own caches, the
+ * version tag identifies the class: each class gets a new one, also after each modification. */
 typedef struct {
-    PyTypeObject *type;
     unsigned int version;
-    int offset; /* 0: the attribute is not in `__slots__` */
+    int offset; /* 0: the attribute is not in `__slots__`, or the entry is unused */
 } Location;
 
 #define LOCATIONS_PER_NAME 32
 
 extern Py_LOCAL_SYMBOL PyObject *names[NAME_COUNT];
-extern Py_LOCAL_SYMBOL Location locations[LOCATIONS_PER_NAME][NAME_COUNT];
+extern Py_LOCAL_SYMBOL Location locations[NAME_COUNT][LOCATIONS_PER_NAME];
 RARELY_CALLED Py_LOCAL_SYMBOL PyObject *get_slowly(PyObject *object, Name name);
 RARELY_CALLED Py_LOCAL_SYMBOL int set_slowly(PyObject *object, Name name, PyObject *value);
 
-/* Return the location of an attribute, or NULL if it is not known. Sets no exception. */
-static inline Py_ALWAYS_INLINE const Location *location_of(PyTypeObject *type, Name name)
+/* Return the offset of an attribute, or 0 if it is not known. Sets no exception. */
+static inline Py_ALWAYS_INLINE int known_offset(PyObject *object, Name name)
 {
-    const Location *known = &locations[type->tp_version_tag % LOCATIONS_PER_NAME][name];
-    return known->type == type && known->version == type->tp_version_tag ? known : NULL;
+    unsigned int version = Py_TYPE(object)->tp_version_tag;
+    Location known = locations[name][version % LOCATIONS_PER_NAME];
+    return LIKELY(known.version == version) ? known.offset : 0;
 }
 
 /* Return the value in a known slot, or NULL without an exception. Unlike other results it is
  * borrowed, so only the functions in this file use it, before any Python code can run. */
 static inline Py_ALWAYS_INLINE PyObject *peek(PyObject *object, Name name)
 {
-    const Location *known = location_of(Py_TYPE(object), name);
-    return known && known->offset ? *(PyObject **)((char *)object + known->offset) : NULL;
+    int offset = known_offset(object, name);
+    return LIKELY(offset) ? *(PyObject **)((char *)object + offset) : NULL;
 }
 
 /* getattr(object, name) */
@@ -116,10 +120,10 @@ static inline Py_ALWAYS_INLINE PyObject *get(PyObject *object, Name name)
 /* setattr(object, name, value) */
 static inline Py_ALWAYS_INLINE int set(PyObject *object, Name name, PyObject *value)
 {
-    const Location *known = location_of(Py_TYPE(object), name);
-    if (!known || !known->offset)
+    int offset = known_offset(object, name);
+    if (!offset)
         return set_slowly(object, name, value);
-    PyObject **slot = (PyObject **)((char *)object + known->offset), *old = *slot;
+    PyObject **slot = (PyObject **)((char *)object + offset), *old = *slot;
     *slot = Py_NewRef(value);
     Py_XDECREF(old);
     return 0;
@@ -143,16 +147,16 @@ static inline Py_ALWAYS_INLINE int attribute_is(PyObject *object, Name name, PyO
 /* Read an int of at most 61 bits, so that sums cannot overflow; return 0 for any other object. */
 static inline Py_ALWAYS_INLINE int as_integer(PyObject *object, long long *number)
 {
-    if (!PyLong_CheckExact(object))
+    if (!LIKELY(PyLong_CheckExact(object)))
         return 0;
 #if PY_VERSION_HEX >= 0x030C0000
-    if (PyUnstable_Long_IsCompact((PyLongObject *)object)) {
+    if (LIKELY(PyUnstable_Long_IsCompact((PyLongObject *)object))) {
         *number = PyUnstable_Long_CompactValue((PyLongObject *)object);
         return 1;
     }
 #else
     Py_ssize_t sign = Py_SIZE(object);
-    if (-1 <= sign && sign <= 1) {
+    if (LIKELY(-1 <= sign && sign <= 1)) {
         *number = sign ? sign * (long long)((PyLongObject *)object)->ob_digit[0] : 0;
         return 1;
     }
@@ -212,18 +216,32 @@ static inline int has_class(PyObject *object, PyObject *cls)
     return (PyObject *)Py_TYPE(object) == cls;
 }
 
-/* `collections.deque` and two of its methods, which check the type of their first argument. */
-extern Py_LOCAL_SYMBOL PyObject *deque_class, *deque_append, *deque_popleft;
+/* A method of `collections.deque`, and its C function, which checks no type. */
+typedef struct {
+    PyObject *descriptor;
+    PyCFunction call;
+} DequeMethod;
+
+extern Py_LOCAL_SYMBOL PyObject *deque_class;
+extern Py_LOCAL_SYMBOL DequeMethod deque_append, deque_popleft;
+Py_LOCAL_SYMBOL PyObject *call_queue(PyObject *queue, Name name, const DequeMethod *inherited,
+                                     PyObject *argument);
+
+/* len(queue) */
+static inline Py_ssize_t length(PyObject *queue)
+{
+    return has_class(queue, deque_class) ? Py_TYPE(queue)->tp_as_sequence->sq_length(queue)
+                                         : PyObject_Size(queue);
+}
 
 /* queue.append(item) */
 static inline int append(PyObject *queue, PyObject *item)
 {
-    PyObject *args[] = {queue, item};
     if (has_class(queue, deque_class))
-        return status_of(PyObject_Vectorcall(deque_append, args, 2, NULL));
+        return status_of(deque_append.call(queue, item));
     if (PyList_CheckExact(queue))
         return PyList_Append(queue, item);
-    return status_of(PyObject_VectorcallMethod(names[N_append], args, 2, NULL));
+    return status_of(call_queue(queue, N_append, &deque_append, item));
 }
 
 /* object.name.append(item) */
@@ -241,8 +259,8 @@ static inline int append_to(PyObject *object, Name name, PyObject *item)
 static inline PyObject *popleft(PyObject *queue)
 {
     if (has_class(queue, deque_class))
-        return PyObject_Vectorcall(deque_popleft, &queue, 1, NULL);
-    return PyObject_VectorcallMethod(names[N_popleft], &queue, 1, NULL);
+        return deque_popleft.call(queue, NULL);
+    return call_queue(queue, N_popleft, &deque_popleft, NULL);
 }
 
 /* Whether an object has the form of an entry of the heap: time, rank, and an event or process. */
@@ -253,6 +271,7 @@ static inline int is_entry(PyObject *object)
 
 Py_LOCAL_SYMBOL int heap_push(PyObject *heap, PyObject *time, PyObject *rank, PyObject *event);
 Py_LOCAL_SYMBOL PyObject *heap_pop(PyObject *heap);
+Py_LOCAL_SYMBOL void release_entry(PyObject *entry);
 Py_LOCAL_SYMBOL PyObject *next_rank(PyObject *counter);
 Py_LOCAL_SYMBOL int time_after(PyObject *env, PyObject *delay, PyObject **time);
 

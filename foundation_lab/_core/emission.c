@@ -150,13 +150,41 @@ const Definition emit_fields_definition = {
 
 /* -- EmitterTable.register ------------------------------------------------------------------- */
 
+/* A property with a compiled getter, once it has been seen. Both references are kept. */
+typedef struct {
+    PyObject *property, *getter;
+} Property;
+
+/* getattr(object, name), with a shortcut to the compiled getter of a property. */
+static inline PyObject *get_property(PyObject *object, Name name, Property *known)
+{
+    PyObject *found = _PyType_Lookup(Py_TYPE(object), names[name]); /* borrowed */
+    if (!found || !Py_IS_TYPE(found, &PyProperty_Type)
+        || Py_TYPE(object)->tp_getattro != PyObject_GenericGetAttr)
+        return get(object, name);
+    if (found == known->property)
+        return ((Function *)known->getter)->call(known->getter, &object, 1, NULL);
+    if (!known->property) {
+        Py_INCREF(found);
+        PyObject *getter = PyObject_GetAttr(found, names[N_fget]);
+        if (getter && Py_IS_TYPE(getter, &FunctionType) && !known->property)
+            *known = (Property){Py_NewRef(found), Py_NewRef(getter)};
+        Py_DECREF(found);
+        if (status_of(getter))
+            return NULL;
+    }
+    return get(object, name);
+}
+
 static PyObject *register_emitter(PyObject *self, PyObject *const *args, size_t flags,
                                   PyObject *keywords)
 {
     if (PyVectorcall_NARGS(flags) != 2 || keywords)
         return call_python(self, args, flags, keywords);
     PyObject *table = args[0], *row[2] = {NULL, NULL}, *pending = NULL, *number = NULL;
-    if ((row[0] = get(args[1], N_context)) && (row[1] = get(args[1], N_name))
+    static Property context, name;
+    if ((row[0] = get_property(args[1], N_context, &context))
+        && (row[1] = get_property(args[1], N_name, &name))
         && (pending = get(table, N__pending))) {
         if (!PyList_CheckExact(pending)) {
             number = call_python(self, args, flags, keywords);

@@ -63,6 +63,31 @@ static int sink(PyObject *heap)
     return rise(heap, index);
 }
 
+/* An entry that has left a heap, filled with None: reuse is much cheaper than a new tuple. */
+static PyObject *spare;
+
+static inline void replace(PyObject *entry, Py_ssize_t index, PyObject *item)
+{
+    PyObject *old = PyTuple_GET_ITEM(entry, index);
+    PyTuple_SET_ITEM(entry, index, Py_NewRef(item));
+    Py_DECREF(old);
+}
+
+/* (time, rank, event) */
+static inline PyObject *new_entry(PyObject *time, PyObject *rank, PyObject *event)
+{
+    PyObject *entry = spare;
+    if (!entry || Py_REFCNT(entry) != 1) /* `gc.get_objects` may have found it */
+        return PyTuple_Pack(3, time, rank, event);
+    spare = NULL;
+    replace(entry, 0, time);
+    replace(entry, 1, rank);
+    replace(entry, 2, event);
+    if (!PyObject_GC_IsTracked(entry)) /* the collector drops tuples of plain values */
+        PyObject_GC_Track(entry);
+    return entry;
+}
+
 /* heappush(heap, (time, rank, event)) */
 int heap_push(PyObject *heap, PyObject *time, PyObject *rank, PyObject *event)
 {
@@ -70,12 +95,9 @@ int heap_push(PyObject *heap, PyObject *time, PyObject *rank, PyObject *event)
         PyErr_SetString(PyExc_TypeError, "the event queue is not a list");
         return -1;
     }
-    PyObject *entry = PyTuple_New(3);
+    PyObject *entry = new_entry(time, rank, event);
     if (!entry)
         return -1;
-    PyTuple_SET_ITEM(entry, 0, Py_NewRef(time));
-    PyTuple_SET_ITEM(entry, 1, Py_NewRef(rank));
-    PyTuple_SET_ITEM(entry, 2, Py_NewRef(event));
     int status = PyList_Append(heap, entry);
     Py_DECREF(entry);
     return status < 0 ? -1 : rise(heap, PyList_GET_SIZE(heap) - 1);
@@ -91,6 +113,24 @@ PyObject *heap_pop(PyObject *heap)
     if (sink(heap) < 0)
         Py_CLEAR(entry);
     return entry;
+}
+
+/* Release an entry whose form was checked. An exception to rule 1. */
+void release_entry(PyObject *entry)
+{
+    /* From Python 3.14 on, a tuple remembers its hash. */
+    if (PY_VERSION_HEX >= 0x030E0000 || spare || Py_REFCNT(entry) != 1) {
+        Py_DECREF(entry);
+        return;
+    }
+    PyObject *items[3];
+    for (int i = 0; i < 3; i++) {
+        items[i] = PyTuple_GET_ITEM(entry, i);
+        PyTuple_SET_ITEM(entry, i, Py_NewRef(Py_None));
+    }
+    spare = entry;
+    for (int i = 2; i >= 0; i--)
+        Py_DECREF(items[i]);
 }
 
 /* next(counter) */

@@ -5,8 +5,9 @@
 #include <structmember.h>
 
 PyObject *names[NAME_COUNT];
-Location locations[LOCATIONS_PER_NAME][NAME_COUNT];
-PyObject *deque_class, *deque_append, *deque_popleft;
+Location locations[NAME_COUNT][LOCATIONS_PER_NAME];
+PyObject *deque_class;
+DequeMethod deque_append, deque_popleft;
 
 /* -- Attributes ------------------------------------------------------------------------------ */
 
@@ -28,14 +29,9 @@ static int offset_of(PyTypeObject *type, Name name)
 static void locate(PyTypeObject *type, Name name)
 {
     unsigned int version = type->tp_version_tag; /* 0 until the first lookup after a change */
-    if (!version || location_of(type, name))
-        return;
-    Py_INCREF(type);
-    Location found = {type, version, offset_of(type, name)};
-    Location *entry = &locations[version % LOCATIONS_PER_NAME][name];
-    PyTypeObject *replaced = entry->type;
-    *entry = found;
-    Py_XDECREF(replaced);
+    Location *entry = &locations[name][version % LOCATIONS_PER_NAME];
+    if (version && entry->version != version)
+        *entry = (Location){version, offset_of(type, name)};
 }
 
 PyObject *get_slowly(PyObject *object, Name name)
@@ -50,13 +46,47 @@ int set_slowly(PyObject *object, Name name, PyObject *value)
     return PyObject_SetAttr(object, names[name], value);
 }
 
+/* -- Queues ---------------------------------------------------------------------------------- */
+
+/* Find a method of `deque`, which must take its arguments as `flags` say. */
+static int find_method(DequeMethod *method, Name name, int flags)
+{
+    PyObject *found = PyObject_GetAttr(deque_class, names[name]);
+    if (!found)
+        return -1;
+    if (!Py_IS_TYPE(found, &PyMethodDescr_Type) || (PyObject *)PyDescr_TYPE(found) != deque_class
+        || ((PyMethodDescrObject *)found)->d_method->ml_flags != flags) {
+        Py_DECREF(found);
+        PyErr_Format(PyExc_ImportError, "deque.%U has an unknown signature", names[name]);
+        return -1;
+    }
+    *method = (DequeMethod){found, ((PyMethodDescrObject *)found)->d_method->ml_meth};
+    return 0;
+}
+
+/* queue.name(argument), or queue.name() for NULL; fastest if `queue` inherits it from `deque`. */
+PyObject *call_queue(PyObject *queue, Name name, const DequeMethod *inherited, PyObject *argument)
+{
+    PyTypeObject *type = Py_TYPE(queue);
+    if ((PyObject *)type->tp_base == deque_class && type->tp_getattro == PyObject_GenericGetAttr
+        && type->tp_dictoffset && _PyType_Lookup(type, names[name]) == inherited->descriptor) {
+        PyObject *own = PyObject_GenericGetDict(queue, NULL);
+        int is_replaced = own ? PyDict_Contains(own, names[name]) : -1;
+        Py_XDECREF(own);
+        if (is_replaced <= 0) /* an object can change its class only to one of the same layout */
+            return is_replaced ? NULL : inherited->call(queue, argument);
+    }
+    PyObject *args[] = {queue, argument};
+    return PyObject_VectorcallMethod(names[name], args, argument ? 2 : 1, NULL);
+}
+
 /* -- Compiled functions ---------------------------------------------------------------------- */
 
 static const Definition *const definitions[] = {
     &process_events_definition, &process_definition,     &timeout_definition,  &claim_definition,
     &release_definition,        &emit_fields_definition, &register_definition, &name_definition,
     &context_definition,        &packed_definition,      &waits_definition,
-    &clear_for_reuse_definition,
+    &clear_for_reuse_definition, &append_bytes_definition,
 };
 
 /* There is no `tp_clear`, so that no field ever becomes NULL. As with a tuple, every reference
@@ -98,14 +128,25 @@ static PyObject *function_reduce(PyObject *self, PyObject *Py_UNUSED(nothing))
     return PyObject_GetAttrString(((Function *)self)->python, "__qualname__");
 }
 
-static PyMethodDef function_methods[] = {{"__reduce__", function_reduce, METH_NOARGS, NULL}, {0}};
+/* The same as calling the function itself, but the interpreter has a shortcut for built-ins. */
+static PyObject *function_call(PyObject *self, PyObject *const *args, Py_ssize_t count,
+                               PyObject *keywords)
+{
+    return ((Function *)self)->call(self, args, (size_t)count, keywords);
+}
+
+static PyMethodDef function_methods[] = {
+    {"__reduce__", function_reduce, METH_NOARGS, NULL},
+    {"call", (PyCFunction)(void (*)(void))function_call, METH_FASTCALL | METH_KEYWORDS, NULL},
+    {0},
+};
 
 static PyGetSetDef function_properties[] = {
     {"__dict__", PyObject_GenericGetDict, NULL, NULL, NULL},
     {0},
 };
 
-static PyTypeObject FunctionType = {
+PyTypeObject FunctionType = {
     PyVarObject_HEAD_INIT(NULL, 0)
     .tp_name = "foundation_lab._core._compiled.Function",
     .tp_basicsize = sizeof(Function),
@@ -168,8 +209,8 @@ static int set_globals(void)
     if (!collections)
         return -1;
     int found = (deque_class = PyObject_GetAttrString(collections, "deque"))
-                && (deque_append = PyObject_GetAttr(deque_class, names[N_append]))
-                && (deque_popleft = PyObject_GetAttr(deque_class, names[N_popleft]));
+                && !find_method(&deque_append, N_append, METH_O)
+                && !find_method(&deque_popleft, N_popleft, METH_NOARGS);
     Py_DECREF(collections);
     return found ? 0 : -1;
 }
@@ -180,7 +221,8 @@ static int execute(PyObject *module)
         PyErr_SetString(PyExc_ImportError, "it does not support subinterpreters");
         return -1;
     }
-    if ((!deque_popleft && set_globals() < 0) || PyType_Ready(&FunctionType) < 0)
+    memset(locations, 0, sizeof locations); /* a restarted interpreter repeats version tags */
+    if ((!deque_popleft.call && set_globals() < 0) || PyType_Ready(&FunctionType) < 0)
         return -1;
     return PyModule_AddStringConstant(module, "CHECKSUM", Py_STRINGIFY(CHECKSUM));
 }

@@ -1,4 +1,4 @@
-/* `packed` and `clear_for_reuse` of `recording/columns.py`. */
+/* `packed`, `clear_for_reuse` and `append_bytes` of `recording/columns.py`. */
 #include "core.h"
 
 /* Every `width`th item of a list from `place` on, with the other arguments of `packed`. */
@@ -145,3 +145,26 @@ static PyObject *clear_for_reuse(PyObject *self, PyObject *const *args, size_t f
 }
 
 const Definition clear_for_reuse_definition = {"clear_for_reuse", clear_for_reuse, {NULL}};
+
+/* From this size on, allocators move a buffer without copying it. */
+#define LARGE (1 << 25)
+
+static PyObject *append_bytes(PyObject *self, PyObject *const *args, size_t flags,
+                              PyObject *keywords)
+{
+    if (PyVectorcall_NARGS(flags) != 2 || keywords || !PyByteArray_CheckExact(args[0])
+        || !PyBytes_CheckExact(args[1]))
+        return call_python(self, args, flags, keywords);
+    PyObject *buffer = args[0];
+    Py_ssize_t size = PyByteArray_GET_SIZE(buffer), added = PyBytes_GET_SIZE(args[1]);
+    if (size >= LARGE || added >= LARGE || size + added < ((PyByteArrayObject *)buffer)->ob_alloc)
+        return status_of(PySequence_InPlaceConcat(buffer, args[1])) ? NULL : Py_NewRef(Py_None);
+    /* Resizing runs no Python code. Removing less than half keeps the capacity, and cannot fail. */
+    if (PyByteArray_Resize(buffer, size + added + size / 4 * 3)
+        || PyByteArray_Resize(buffer, size + added))
+        return NULL;
+    memcpy(PyByteArray_AS_STRING(buffer) + size, PyBytes_AS_STRING(args[1]), added);
+    Py_RETURN_NONE;
+}
+
+const Definition append_bytes_definition = {"append_bytes", append_bytes, {NULL}};

@@ -38,7 +38,7 @@ static PySendResult send_to(PyObject *process, PyObject *value, PyObject **resul
     if (!generator)
         return PYGEN_ERROR;
     if (PyGen_CheckExact(generator)) {
-        outcome = PyIter_Send(generator, value, result);
+        outcome = PyGen_Type.tp_as_async->am_send(generator, value, result);
     } else if ((*result = PyObject_CallMethodOneArg(generator, names[N_send], value))) {
         outcome = PYGEN_NEXT;
     } else if (PyErr_ExceptionMatches(PyExc_StopIteration)) {
@@ -235,16 +235,16 @@ static int step_later(const Loop *loop)
             status = notify(loop, waiter, event);
         Py_DECREF(waiter);
     }
-    Py_DECREF(entry);
+    release_entry(entry);
     return status;
 }
 
 static int step(const Loop *loop)
 {
     Py_ssize_t due;
-    if ((due = PyObject_Size(loop->urgent)))
+    if ((due = length(loop->urgent)))
         return due < 0 ? -1 : step_urgent(loop);
-    if ((due = PyObject_Size(loop->ready)))
+    if ((due = length(loop->ready)))
         return due < 0 ? -1 : step_ready(loop);
     return step_later(loop);
 }

@@ -25,11 +25,13 @@ from foundation_lab.recording.columns import (
     NO_INT,
     TYPE_ERRORS,
     Codebook,
+    append_bytes,
     clear_for_reuse,
     packed,
 )
 from foundation_lab.recording.tables import EmitterTable
 from foundation_lab.simulation import Lifo, run_loop
+from foundation_lab.simulation.process import Process
 from foundation_lab.simulation.queue_disciplines import Ticket
 from foundation_lab.telemetry.event import Event, Label, Seconds
 
@@ -247,6 +249,74 @@ def test_finalizer_may_append_to_a_list_that_is_being_cleared():
     values = [1.5, Value(), *map(float, range(100))]
     clear_for_reuse(values)
     assert values == ["late"]
+
+
+def test_entry_of_the_event_queue_does_not_change_while_something_refers_to_it():
+    def ticks(gap):
+        for step in range(20):
+            yield gap
+            found = sim._later if step % 3 else []
+            empty = [each for each in gc.get_objects(0) if type(each) is tuple and len(each) == 3]
+            empty = [each for each in empty if all(item is None for item in each)]
+            kept.extend((entry, [*entry]) for entry in (*found, *empty))
+
+    sim, kept = Simulation(), []
+    sim.process(ticks(1.0))
+    sim.process(ticks(0.7))
+    sim.run()
+    assert len(kept) > 20
+    assert all([*entry] == items for entry, items in kept)
+
+
+@pytest.mark.parametrize("method", ["append", "popleft"])
+@pytest.mark.parametrize("on_class", [True, False])
+def test_replaced_method_of_a_queue_discipline_is_called(method, on_class, monkeypatch):
+    sim, tills = shop()
+    spy = mock.Mock(wraps=getattr(tills.discipline, method))
+    monkeypatch.setattr(type(tills.discipline) if on_class else tills.discipline, method, spy)
+    sim.run()
+    assert spy.called
+
+
+@given(st.lists(st.tuples(st.binary(max_size=40), st.integers(0, 5))))
+def test_appended_bytes_are_those_of_the_python_function(steps):
+    buffer, expected = bytearray(), bytearray()
+    for data, removed in steps:
+        append_bytes(buffer, data)
+        expected += data
+        del buffer[:removed], expected[:removed]
+        assert buffer == expected
+
+
+def test_buffer_that_is_being_read_is_not_moved():
+    buffer = bytearray(b"ab")
+    with memoryview(buffer), pytest.raises(BufferError):
+        append_bytes(buffer, b"c" * 100)
+    assert buffer == b"ab"
+
+
+def test_replaced_name_of_processes_is_recorded(monkeypatch):
+    shop()[0].run()
+    sim, _ = shop()
+    monkeypatch.setattr(Process, "name", property(lambda _: "anonymous"))
+    sim.run()
+    assert set(sim.recording.events["process"]) == {"anonymous", "main"}
+
+
+def test_cycle_through_a_reused_entry_of_the_event_queue_is_collected():
+    def ticks():
+        yield 1.0
+        yield 1.0
+        gc.collect()  # stops tracking the entry of the first wait
+        yield 1.0
+
+    sim = Simulation()
+    sim.process(ticks())
+    sim.run(until=2.5)
+    gone = weakref.ref(sim)
+    del sim
+    gc.collect()
+    assert gone() is None
 
 
 def test_failed_allocation_raises_memory_error_and_leaves_whole_rows():
