@@ -61,6 +61,7 @@ class _CloudWatch(msgspec.Struct, rename="pascal"):
 
     id: str = ""
     label: str = "value"
+    status_code: str = "Complete"
     timestamps: list[Any] = []
     values: list[Any] = []
     datapoints: list[dict[str, Any]] = []
@@ -109,6 +110,9 @@ def kind_of_tables(head: bytes, keys: set[str]) -> type | None:
 def json_tables(path: Path, text: bytes, kind: Any, contents: Contents) -> Iterator[pl.DataFrame]:
     """Yield the tables with rows, with all columns as text; see `kind_of_tables` for `kind`."""
     for position, document in documents(path, text, kind, contents):
+        for each in getattr(document, "metric_data_results", ()):
+            if each.status_code != "Complete":
+                contents.note(path, f"{each.label} may lack values ({each.status_code})")
         for columns in document.tables():
             if len(set(map(len, columns.values()))) > 1:
                 contents.skip(path, position, f"columns of different lengths: {', '.join(columns)}")

@@ -182,6 +182,8 @@ def _read_json(path: Path, head: bytes, options: Options, contents: Contents) ->
     keys = {key.decode() for key in set(re.findall(rb'"(\w+)"\s*:', head))}
     if not re.search(rb'"timestamp"\s*:\s*"?\d{15,16}\b', head):
         keys.discard("timestamp")  # microseconds distinguish Zipkin's spans from log records
+    if "rootServiceName" in keys:
+        keys.discard("spans")  # Tempo's search returns a few of them, and not as Jaeger does
     if kind := kind_of_tables(head, keys):
         parsing = msgspec.structs.replace(options.parsing, decimal="point")
         for frame in json_tables(path, _utf8(read_content(path)), kind, contents):

@@ -113,3 +113,9 @@ def test_values_that_are_left_out_are_listed(read, row, reason):
 def test_table_without_plain_numbers_is_refused(read, text, reason):
     with pytest.raises(InvalidFile, match=reason):
         read(text)
+
+
+def test_incomplete_answer_of_cloudwatch_is_noted(tmp_path):
+    answer = {"MetricDataResults": [SAME_LABEL[0] | {"StatusCode": "PartialData"}]}
+    recording = formats.read(write_lines(tmp_path / "cpu.json", answer))
+    assert "CPU may lack values (PartialData)" in str(recording)

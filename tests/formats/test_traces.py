@@ -155,6 +155,7 @@ def test_spans_that_the_sdk_prints_are_read(tmp_path):
 
 def test_traces_that_tempo_found_are_requests(calls):
     found = {"rootServiceName": "shop", "rootTraceName": "buy", "durationMs": 250}
+    found["spanSets"] = [{"spans": [{"spanID": "b", "durationNanos": "7"}], "matched": 1}]
     rows = calls({"traces": [found | {"traceID": "a", "startTimeUnixNano": f"{START}000"}]})
     assert rows.select("service", "operation", "duration").rows() == [("shop", "buy", 0.25)]
 

@@ -104,7 +104,7 @@ class JsonColumns:
             types = set(map(type, values)) - {NoneType}
             below.types |= types
             if types == {str} and len(below.texts) <= FEW_TEXTS:
-                below.texts |= set(values) - {None}
+                below.texts |= {each for each in values if each is not None}
             if dict in types:
                 inner = [each if type(each) is dict else {} for each in values]
                 yield from self._columns(inner, f"{above}{key}.", below)
