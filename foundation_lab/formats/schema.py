@@ -15,9 +15,11 @@ from typing import Final
 
 import polars as pl
 
+from foundation_lab.recording import schema
+
 CALL: Final = "call.finished"
 LOG: Final = "log.record"
-SAMPLE: Final = "metric.sample"
+SAMPLE: Final = schema.SAMPLE
 REQUEST: Final = "foundation.request.finished"
 
 ROWS: Final[dict[str, pl.DataType]] = {

@@ -7,7 +7,6 @@ Functions import the scenario modules on first use because their models are slow
 from __future__ import annotations
 
 import warnings
-from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.errors import EventsNotKept
@@ -37,19 +36,21 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 
-_HOMES = {
-    "find": "experiments.search",
-    "sensitivity": "experiments.sensitivity",
-    "sweep": "experiments.sweep",
-    **dict.fromkeys(("Replayed", "Reproduction", "replay", "reproduce"), "lab.replaying"),
-}
-"""The names that are loaded on first use, with their modules."""
+_EXPERIMENTS = ("find", "sensitivity", "sweep")
+_REPLAYING = ("Replayed", "Reproduction", "replay", "reproduce")
 
 
 def __getattr__(name: str) -> object:
-    if name not in _HOMES:
+    """Load the names of `experiments` and `replaying` on first use."""
+    if name in _REPLAYING:
+        from foundation_lab.lab import replaying
+
+        return getattr(replaying, name)
+    if name not in _EXPERIMENTS:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(f"foundation_lab.{_HOMES[name]}"), name)
+    from foundation_lab.experiments import search, sensitivity, sweep
+
+    return {"find": search.find, "sensitivity": sensitivity.sensitivity, "sweep": sweep.sweep}[name]
 
 
 def __dir__() -> list[str]:
@@ -57,7 +58,7 @@ def __dir__() -> list[str]:
     own = (
         name for name, value in globals().items() if getattr(value, "__module__", "") == __name__
     )
-    return [name for name in (*own, *_HOMES) if not name.startswith("_")]
+    return [name for name in (*own, *_EXPERIMENTS, *_REPLAYING) if not name.startswith("_")]
 
 
 def run(

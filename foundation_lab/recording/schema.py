@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Final
 
 import msgspec
 import polars as pl
@@ -25,6 +25,9 @@ SPINE: dict[str, pl.DataType] = {
 
 STAMPS = ("sequence", "time", "node", "process", "correlation_id", "cause")
 """The spine columns at the start of each typed frame, before the event's own fields."""
+
+SAMPLE: Final = "metric.sample"
+"""The name of the events that hold the samples of imported metrics."""
 
 KINDS: dict[str, pl.DataType] = {
     "float": pl.Float64(),

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.formats.schema import SAMPLE
+from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.reporting.summary.incidents import fault_plans
 from foundation_lab.reporting.units import count_text, duration_text, share_text
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.formats.schema import SAMPLE
+from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.reporting.canvas import Canvas
 from foundation_lab.reporting.palette import SERIES_COLOURS
 from foundation_lab.reporting.style import label

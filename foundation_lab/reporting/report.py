@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import msgspec
 
 from foundation_lab.clock import Clock
-from foundation_lab.formats.schema import SAMPLE
 from foundation_lab.output.ownership import REPORT
 from foundation_lab.output.reservation import expanded, reserved
+from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.reporting.answer import USUAL_FAILURES, answer, reasons
 from foundation_lab.reporting.summary.objectives import LEAST_SUCCESS
 from foundation_lab.reporting.summary.summary import summarise

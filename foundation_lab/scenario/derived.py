@@ -11,7 +11,7 @@ from collections.abc import Callable
 from inspect import Parameter, cleandoc, get_annotations, signature
 from math import inf
 from types import GenericAlias, new_class
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self, cast
 
 from pydantic import AliasChoices, BeforeValidator, Field, model_validator
 from pydantic.fields import FieldInfo
@@ -82,11 +82,12 @@ def built_value(value: Any, _: object = None) -> Any:
 class Derived(Section):
     """Base class of sections that are derived from a class or function, given as `of`."""
 
-    origins: ClassVar[tuple[Callable[..., Any], ...]] = ()
+    # The types are not in the annotations, which pydantic examines again for each subclass.
+    origins: ClassVar = cast("tuple[Callable[..., Any], ...]", ())
     """The constructor, and other functions whose arguments have keys."""
-    converters: ClassVar[dict[Callable[..., Any], dict[str, Converter]]] = {}
+    converters: ClassVar = cast("dict[Callable[..., Any], dict[str, Converter]]", {})
     """Functions that convert values of the file to arguments, by origin and argument."""
-    file_types: ClassVar[dict[str, Any]] = {}
+    file_types: ClassVar = cast("dict[str, Any]", {})
     """Types that this section has in addition to `FILE_TYPES`."""
 
     if TYPE_CHECKING:

@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.event import Event
 
+_SPAN = {"start": pl.Float64, "end": pl.Float64, "duration": pl.Float64, "open": pl.Boolean}
+
 
 def paired(
     begun: pl.DataFrame, ended: pl.DataFrame, keys: Sequence[str], until: float
@@ -31,6 +33,9 @@ def paired(
         The columns of `begun` without `time`, then `start`, `end`, `duration` (seconds) and
         `open` (whether there is no end event); in the order of `begun`.
     """
+    if begun.is_empty():  # as most are; the queries would take a fortieth of a short run
+        kept = {name: dtype for name, dtype in begun.schema.items() if name not in {"time", *_SPAN}}
+        return pl.DataFrame(schema={**kept, **_SPAN})
     occurrence = pl.int_range(pl.len()).over(list(keys)).alias("__occurrence")
     ends = ended.select(*keys, occurrence, pl.col("time").alias("end"))
     return (
@@ -40,10 +45,7 @@ def paired(
             start=pl.col("time"), open=pl.col("end").is_null(), end=pl.col("end").fill_null(until)
         )
         .with_columns(duration=pl.col("end") - pl.col("start"))
-        .select(
-            pl.exclude("time", "__occurrence", "start", "end", "duration", "open"),
-            pl.col("start", "end", "duration", "open"),
-        )
+        .select(pl.exclude("time", "__occurrence", *_SPAN), *_SPAN)
     )
 
 
