@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from foundation_lab.learning.workers import Numbers
     from foundation_lab.recording.traces import Request
 
+_INTERVALS: Final = 100
 _MAX_GAPS: Final = 10
 _FEWEST_REQUESTS: Final = 30
 """Among fewer requests, a long gap may be chance."""
@@ -68,16 +69,29 @@ def entries_of(endpoints: dict[str, list[Request]]) -> dict[str, list[Request]]:
 
 
 def rates_of(requests: list[Request], horizon: float, sample_rate: float) -> dict[str, Any]:
-    """Return Poisson arrivals with the recorded rates; after the horizon, the mean rate holds."""
+    """Return arrivals at the recorded rates, which continue after the horizon.
+
+    A steady load is one rate. A changing load is the recorded count in each of 100 intervals. If
+    the counts would be noisy or hide a short peak, it is a table of rates.
+    """
     times = np.array([each.start for each in requests]) * NANO
     counts, edges = np.histogram(times, int(np.clip(len(times) // 20, 1, 500)), (0, horizon))
     mean = len(times) / horizon / sample_rate
     changes = _changes(counts, 0)
     if not changes:
         return {"kind": "poisson", "rate": mean}
+    ends = [0, *changes, len(counts)]
+    if sample_rate == 1 and len(counts) >= _INTERVALS >= len(counts) / np.diff(ends).min():
+        counts = np.histogram(times, _INTERVALS, (0, horizon))[0].tolist()
+        return {
+            "kind": "counts",
+            "interval": horizon / _INTERVALS,
+            "repeats": True,
+            "counts": counts,
+        }
     table = [
         [float(edges[begin]), float(counts[begin:end].mean() / edges[1] / sample_rate)]
-        for begin, end in pairwise([0, *changes, len(counts)])
+        for begin, end in pairwise(ends)
     ]
     return {"kind": "piecewise", "table": [*table, [horizon, mean]]}
 

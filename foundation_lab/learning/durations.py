@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 _EDGES: Final = np.concatenate([np.linspace(0, 0.9, 31)[:-1], 1 - np.geomspace(0.1, 1e-4, 30)])
 _SHARES: Final = (_EDGES[1:] + _EDGES[:-1]) / 2
 _SCORES: Final = [NormalDist().inv_cdf(share) for share in _SHARES]
+_SHOWS_P99: Final = 500
 _TOLERANCE: Final = 0.025
 """The mean distance between the quantiles of model and sample that is accepted, per mean."""
 
@@ -46,10 +47,13 @@ def duration_of(nanoseconds: Numbers, negligible: float = 0.0) -> float | dict[s
         tail = np.abs(gaps / np.diff(_EDGES) / np.maximum(wanted, mean))[in_tail].max(initial=0)
         return float(max((np.abs(gaps).sum() + 2 * abs(gaps.sum())) / mean, body) + tail / 10)
 
-    keys = {"p50", "p90", "largest"}
+    keys = {"p50", "p90", "largest"} | ({"p99"} if len(times) >= _SHOWS_P99 else set())
     while error(keys) > _TOLERANCE and len(keys) < len(known):
         best = min((keys | {key} for key in known if key not in keys), key=error)
         if error(best) > 0.95 * error(keys):
             break
         keys = best
-    return {"kind": "quantiles", **{key: value for key, value in known.items() if key in keys}}
+    chosen = {key: value for key, value in known.items() if key in keys}
+    # In a busy service, 1 % more work makes the waits up to 10 % longer, so the mean must be right.
+    factor = float(np.clip(mean / quantiles(**chosen).mean, 1 - _TOLERANCE, 1 + _TOLERANCE))
+    return {"kind": "quantiles", **{key: value * factor for key, value in chosen.items()}}

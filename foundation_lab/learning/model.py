@@ -37,6 +37,7 @@ _LEAST_REQUESTS: Final = 100_000
 """The number of requests with which the readable form is judged."""
 
 _FEW_TRACES: Final = 200
+_ALL_KINDS: Final = 20_000
 
 _MAX_WORDS: Final = 70_000
 """Keeps the readable form within the limits of scenario files."""
@@ -202,7 +203,7 @@ class Model:
 
     def _describe(self) -> None:
         """Find the readable form, with fewer kinds of requests if the file would be too large."""
-        for kinds in (2000, 100, 20, 5, 1):
+        for kinds in (_ALL_KINDS, 2000, 100, 20, 5, 1):
             self._sections, own = self._system.readable(kinds)
             text = self.text
             if len(text.split()) <= _MAX_WORDS and " " * (2 * MAX_DEPTH - 20) not in text:
@@ -214,7 +215,7 @@ class Model:
             raise InvalidRecording(message)
         if kinds <= 100:
             self._traces.notes.append(
-                f"Only the {kinds} most frequent kinds of requests to an endpoint were kept."
+                f"To keep the file small, {kinds} kinds of requests stand for all to an endpoint."
             )
         self._calibrate(own)
 

@@ -7,26 +7,21 @@ kinds of requests: the plans are divided by one column, and each kind becomes an
 
 from __future__ import annotations
 
-from collections import Counter
-from difflib import SequenceMatcher
 from itertools import groupby
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
 
+from foundation_lab.learning.alignment import aligned
 from foundation_lab.learning.durations import duration_of
 
 if TYPE_CHECKING:
-    from foundation_lab.learning.plans import Plan, Shape, Stage
+    from foundation_lab.learning.plans import Plan, Stage
     from foundation_lab.learning.workers import Numbers
-
-    Column = tuple[Shape, int]
-    """A stage and the number of its repetitions."""
 
 _NEGLIGIBLE: Final = 100
 """Nanoseconds of mean own time below which a step is left out."""
 
-_MAX_COLUMNS: Final = 150
 _FEW: Final = 6
 """Up to this number of kinds, own times that differ are reason enough to keep them apart."""
 
@@ -52,7 +47,7 @@ class Readable:
     Args:
         plans: The plans.
         calls: The step that calls each target.
-        kinds: The maximum number of different sequences of calls; the rarest are left out.
+        kinds: The maximum number of different sequences of calls; see `aligned`.
 
     Attributes:
         steps: The steps, as the data of a scenario file.
@@ -75,23 +70,20 @@ class Readable:
             self.steps = [*self._of(plans, kinds), *errors]
 
     def _of(self, plans: list[Plan], kinds: int) -> list[Any]:
-        runs = [tuple((s, len(list(same))) for s, same in groupby(plan.shapes)) for plan in plans]
-        places, width = _aligned([each for each, _ in Counter(runs).most_common(kinds)])
+        table, width = aligned(plans, kinds)
         self._traces = np.array([plan.request.trace for plan in plans])
         self._cells: list[dict[int, _Cell]] = [{} for _ in range(width)]
         self._has = np.zeros((len(plans), width), dtype=bool)
         # The own time before the first stage, and after each column.
         self._works = np.zeros((len(plans), width + 1))
-        rows = [row for row, each in enumerate(runs) if each in places]
-        for row in rows:
-            plan, at = plans[row], 0
-            self._works[row, 0] = plan.works[0]
-            for column, (_, times) in zip(places[runs[row]], runs[row], strict=True):
+        for row, (plan, places) in enumerate(table):
+            self._works[row, 0], at = plan.works[0], 0
+            for column, times in places:
                 end = at + times
                 self._cells[column][row] = _Cell(plan.stages[at:end], plan.works[at + 1 : end])
                 self._has[row, column], self._works[row, column + 1] = True, plan.works[end]
                 at = end
-        return self._part(np.array(rows), np.arange(width), self._works[rows, 0])
+        return self._part(np.arange(len(plans)), np.arange(width), self._works[:, 0].copy())
 
     def _part(self, rows: Numbers, columns: Numbers, lead: Numbers) -> list[Any]:
         """Return the steps for a part of the table; `lead` is the own time before it."""
@@ -189,32 +181,6 @@ def _choice(ways: list[tuple[int, list[Any]]]) -> list[Any]:
         return [with_options(some[0][1], chance=some[0][0] / total)]
     ways = sorted(ways, key=lambda way: -way[0])
     return [{"choose": [{"weight": n / total, "steps": _single(steps)} for n, steps in ways]}]
-
-
-def _aligned(kinds: list[tuple[Column, ...]]) -> tuple[dict[tuple[Column, ...], list[int]], int]:
-    """Return the place of each stage in a sequence that contains all kinds, and its length."""
-    columns: list[Column] = []
-    for kind in sorted(kinds, key=len, reverse=True):
-        if _places(kind, columns) is None:
-            edits = SequenceMatcher(None, columns, kind, autojunk=False).get_opcodes()
-            columns = [
-                each
-                for edit, a, b, c, d in edits
-                for each in (*columns[a:b], *(() if edit == "equal" else kind[c:d]))
-            ]
-        if len(columns) > _MAX_COLUMNS and kinds[1:]:
-            return _aligned(kinds[: len(kinds) * 3 // 4])
-    return {kind: _places(kind, columns) or [] for kind in kinds}, len(columns)
-
-
-def _places(kind: tuple[Column, ...], columns: list[Column]) -> list[int] | None:
-    places = [-1]
-    try:
-        for each in kind:
-            places.append(columns.index(each, places[-1] + 1))
-    except ValueError:
-        return None
-    return places[1:]
 
 
 def _first_cut(has: Numbers) -> int:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import textwrap
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.distributions.percentiles import LEVELS
@@ -15,7 +16,7 @@ HEADER: Final = "# Learned from traces by foundation-lab."
 """The first line, by which a file is recognised as one that may be replaced."""
 
 _WIDTH: Final = 110
-_TIMES: Final = {"work", "delay", "seconds", "base", "largest", *LEVELS}
+_TIMES: Final = {"work", "delay", "seconds", "base", "interval", "largest", *LEVELS}
 _BLOCKS: Final = {"services", "endpoints", "workloads", "variants", "calls", "recorded"}
 
 
@@ -31,6 +32,11 @@ def _block(data: Any, path: tuple[str, ...], comments: Mapping[Any, str]) -> Ite
         note = f"  # {_printable(comments[place][:200])}" if place in comments else ""
         if not _is_block(key, value, 2 * len(path) + len(head) + len(line)):
             yield f"{head} {line}{note}"
+            continue
+        if key == "counts" and path[0] == "workloads" and isinstance(value, list):
+            yield from textwrap.wrap(
+                f"{head} {line}", _WIDTH - 2 * len(path), subsequent_indent="  "
+            )
             continue
         lines = _block(value, place, comments)
         yield f"- {next(lines)}" if is_list else f"{head}{note}"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 import numpy as np
@@ -16,6 +16,7 @@ from foundation_lab.learning.policies import policies_of
 from foundation_lab.learning.readable import Readable
 from foundation_lab.learning.sampling import sampled_workers
 from foundation_lab.learning.workers import unknown_workers, workers_of
+from foundation_lab.quantities import MOST_OBJECTS
 from foundation_lab.recording.traces import NANO, TOLERANCE, valid_name
 from foundation_lab.scenario.recorded import COLUMNS
 
@@ -25,6 +26,9 @@ if TYPE_CHECKING:
     from foundation_lab.learning.readable import Own
     from foundation_lab.learning.workers import Workers
     from foundation_lab.recording.traces import Request
+
+_STRATIFIED: Final = 200
+"""The number of recorded requests to an endpoint from which the readable form stratifies draws."""
 
 
 class System:
@@ -74,6 +78,12 @@ class System:
         """Return `services` and `workloads` in the readable form, and the steps with quantiles."""
         found = {name: Readable(own, self._calls[name], kinds) for name, own in self.plans.items()}
         sections = self._sections({name: each.steps for name, each in found.items()}, None)
+        # Over as many requests as were recorded, a run is like the recording in another order.
+        for target, plans in self.plans.items():
+            if len(plans) >= _STRATIFIED and found[target].own:
+                name, _, endpoint = target.partition(".")
+                number = min(round(len(plans) / self.sample_rate), MOST_OBJECTS)
+                sections["services"][name].setdefault("stratify", {})[endpoint] = number
         return sections, [step for each in found.values() for step in each.own]
 
     def exact(self, file: str) -> dict[str, Any]:

@@ -237,4 +237,5 @@ def _number(arrivals: Arrivals, seconds: float) -> float:
         case Counts():
             rows = zip(arrivals.starts, arrivals.counts, strict=True)
             number = sum(count for start, count in rows if start < seconds)
+            number *= 1 if arrivals.period is None else max(1, seconds / arrivals.period)
     return number

@@ -123,19 +123,23 @@ class Counts(msgspec.Struct, frozen=True):
         starts: Start of each interval, in seconds after the start; rising.
         counts: Number of arrivals in each interval; a fraction is the probability of one more.
         interval: Length of all intervals in seconds, or of each.
+        period: Seconds after which the intervals begin again; `None` if they do not.
     """
 
     starts: tuple[float, ...]
     counts: tuple[float, ...]
     interval: float | tuple[float, ...]
+    period: float | None = None
 
     def times(self, stream: random.Random, start: float) -> Iterator[float]:
         """Yield arrival times."""
         lengths = self.interval if isinstance(self.interval, tuple) else repeat(self.interval)
-        for begin, expected, length in zip(self.starts, self.counts, lengths, strict=False):
-            number = math.floor(expected + stream.random()) if expected % 1 else int(expected)
-            for instant in sorted(stream.random() for _ in range(number)):
-                yield start + begin + instant * length
+        rows = [*zip(self.starts, self.counts, lengths, strict=False)]
+        for origin in count(start, self.period) if self.period else [start]:
+            for begin, expected, length in rows:
+                number = math.floor(expected + stream.random()) if expected % 1 else int(expected)
+                for instant in sorted(stream.random() for _ in range(number)):
+                    yield origin + begin + instant * length
 
 
 @converts_arguments
@@ -256,6 +260,7 @@ def counts_per_interval(
     interval: PositiveSeconds | Sequence[PositiveSeconds],
     *,
     starts: Sequence[Seconds] | None = None,
+    repeats: bool = False,
 ) -> Counts:
     """Return a given number of arrivals in each interval, at random times.
 
@@ -263,6 +268,7 @@ def counts_per_interval(
         counts: Number of arrivals in each interval.
         interval: Length of all intervals in seconds, or a list with the length of each.
         starts: Start of each interval in seconds; by default each follows the one before.
+        repeats: Whether the intervals begin again after the last; by default the arrivals end.
 
     Examples:
         >>> from foundation_lab import Simulation, counts_per_interval
@@ -300,4 +306,8 @@ def counts_per_interval(
                 f"takes {length:g} s; put the starts in order, or set another interval"
             )
             raise ValueError(message)
-    return Counts(tuple(begins), tuple(counts), interval)
+    if repeats and sum(counts) < 1:
+        message = "repeats needs counts that add up to 1 or more; raise them, or leave repeats out"
+        raise ValueError(message)
+    period = begins[-1] + lengths[-1] - min(begins[0], 0) if repeats else None
+    return Counts(tuple(begins), tuple(counts), interval, period)

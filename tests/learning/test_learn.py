@@ -179,11 +179,33 @@ def test_readable_form_keeps_the_tail_that_decides_a_fan_out():
     assert fit["p95_model"][0] == pytest.approx(fit["p95"][0], rel=0.07)
 
 
-def test_rate_that_changes_becomes_a_table():
-    arrivals = {"kind": "piecewise", "table": [[0, 10], [50, 40]]}
+def test_rate_that_changes_becomes_a_table_if_counts_would_be_noisy():
+    arrivals = {"kind": "piecewise", "table": [[0, 5], [50, 25]]}
     (web,) = readable(run(arrivals, api=server("db", 0.1), db=server(0.1)))["workloads"].values()
     table = [number for row in web["arrivals"]["table"] for number in row]
-    assert table == pytest.approx([0, 10, 50, 40, 100, 25], rel=0.1)
+    assert table == pytest.approx([0, 5, 50, 25, 100, 15], rel=0.15)
+
+
+def test_rate_that_changes_becomes_counts_that_repeat():
+    recording = run({"kind": "piecewise", "table": [[0, 10], [50, 40]]}, api=server(0.1))
+    model = lab.learn(recording, form="readable")
+    same, more = (lab.run(model, variant=v).frame("request.started") for v in (None, "more_load"))
+    recorded = recording.frame("request.finished")
+    assert len(same) == len(recorded)
+    assert len(more) == pytest.approx(len(recorded) + (recorded["time"] < 50).sum(), rel=0.02)
+    assert max(map(len, model.text.splitlines())) <= 110
+
+
+@pytest.mark.parametrize("kinds", [20_000, 30])
+def test_readable_form_keeps_the_load_of_rare_kinds_of_requests(kinds, monkeypatch):
+    monkeypatch.setattr("foundation_lab.learning.model._ALL_KINDS", kinds)
+    names = "abcdefghij"
+    calls = [{"call": f"{name}.get", "chance": 0.25} for name in names]
+    recording = run(horizon=60, api=server(0.01, *calls), **dict.fromkeys(names, server(0.01)))
+    found = lab.learn(recording, form="readable").scenario().services["api"].endpoints["get"]
+    assert sum(site.times for site in call_sites(found)) == pytest.approx(2.5, rel=0.07)
+    if kinds > 30:
+        assert [step.call for step in found[1:]] == [each["call"] for each in calls]
 
 
 @pytest.mark.slow

@@ -108,6 +108,9 @@ def test_learned_model_gives_each_request_its_own_recorded_work(source):
     part = [round(each, 6) for each in latencies(again)[:15]]
     assert whole.index(part[0]) > 5
     assert part == whole[whole.index(part[0]) :][:15]
+    notes = []
+    model.scenario(overrides=[replay(source)], note=notes.append)
+    assert "servers take their times from the steps of their endpoints" in notes[-1]
 
 
 @pytest.mark.slow

@@ -134,3 +134,18 @@ def test_tandem_of_queues_has_the_means_of_a_jackson_network(system):
     for name, mean in means.items():
         expected = mean / (1 - mean)
         assert calls.filter(service=name)["duration"].mean() == pytest.approx(expected, rel=0.08)
+
+
+def test_stratified_draws_have_their_exact_shares_in_a_random_order(system):
+    work = "{work: {kind: quantiles, p50: 1, p90: 5}, chance: 0.5}"
+    steps = (
+        f"[{work}, {{choose: [{{weight: 3, steps: []}}, {{steps: leaf.one}}]}}, error_rate: 0.1]"
+    )
+    load = "arrivals: {kind: counts, counts: [400], interval: 1}"
+    path = system(server(steps), load=load, horizon=10_000)
+    served = lab.run(path, overrides=["services.api.stratify={get: 200}"]).frame("server.finished")
+    api = served.filter(service_id="api")
+    assert (len(served) - len(api), len(api.filter(outcome="error"))) == (100, 40)
+    assert [(api["work"] > limit).sum() for limit in (0, 1, 5)] == [200, 100, 20]
+    with pytest.raises(InvalidFile, match="no such endpoint; remove"):
+        load_scenario(path, overrides=["services.api.stratify={put: 200}"])

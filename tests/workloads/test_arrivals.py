@@ -165,3 +165,10 @@ def test_each_arrival_starts_a_request_with_its_own_correlation_id() -> None:
     assert frame["time"].to_list() == [0, 1, 1.1, 2.1, 3.3, 4.3]
     assert frame["correlation_id"].n_unique() == 3
     assert frame["outcome"].drop_nulls().to_list() == ["ok"] * 3
+
+
+def test_counts_that_repeat_begin_again_after_the_last_interval() -> None:
+    found = times(counts_per_interval([3, 0, 1], 10, repeats=True), 60)
+    assert [int(each // 10) for each in found] == [0, 0, 0, 2, 3, 3, 3, 5]
+    with pytest.raises(ValueError, match="leave repeats out"):
+        counts_per_interval([0, 1e-12], 10, repeats=True)

@@ -55,10 +55,12 @@ def traffic_of(spec: ReplaySpec, path: Path, services: Services) -> tuple[Traffi
         if route
     ]
     timed = ", ".join(sorted({name for each in requests for name in each.service_times}))
+    times = f"recorded service times for {timed or 'no backend'}"
+    if not timed and any(endpoints_of(each[-1].partition(".")[0], services) for each in numbers):
+        times = "servers take their times from the steps of their endpoints"
     text = (
         f"{len(requests):,} requests in {end - begin:g} s, "
-        f"{sum(each.key is not None for each in requests):,} with keys; "
-        f"recorded service times for {timed or 'no backend'}"
+        f"{sum(each.key is not None for each in requests):,} with keys; {times}"
     )
     text += f"; {len(unknown):,} to unknown endpoints are left out" if unknown else ""
     return Traffic(end - begin, list(map(list, numbers)), requests), text

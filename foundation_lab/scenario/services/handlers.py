@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import math
+from bisect import bisect_right
 from collections.abc import Callable, Generator
 from functools import partial
 from itertools import accumulate, cycle
 from operator import methodcaller
-from statistics import NormalDist
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.errors import BackendError, DeadlinePassed
@@ -15,6 +15,7 @@ from foundation_lab.scenario.distributions import distribution
 from foundation_lab.scenario.recorded import RecordedSteps, requests_in
 from foundation_lab.scenario.services.service import REQUEST_PROPERTIES, route
 from foundation_lab.scenario.services.steps import CallSite, spelled_out
+from foundation_lab.scenario.services.strata import Strata
 from foundation_lab.services.server.call import ServerCall
 
 if TYPE_CHECKING:
@@ -26,18 +27,19 @@ Running = Generator[Any, Any, Any]
 Handler = Callable[[ServerCall], Running]
 
 
-def handler_of(steps: Steps, services: Parts) -> Handler:
+def handler_of(steps: Steps, services: Parts, strata: float = 0) -> Handler:
     """Return the function that runs steps for a request.
 
     Args:
         steps: The steps.
         services: The services; those that the steps call must be there by the first request.
+        strata: The number of runs of the steps over which draws are stratified; 0 for none.
     """
     if isinstance(steps, list):
-        handlers = [handler_of(each, services) for each in steps]
+        handlers = [handler_of(each, services, strata) for each in steps]
         return handlers[0] if len(handlers) == 1 else partial(_in_sequence, handlers)
     step = spelled_out(steps)
-    handler = _action(step, services)
+    handler = _action(step, services, strata * step.chance * step.repeat * step.fan_out)
     if step.ignore_errors:
         handler = partial(_ignoring_errors, handler)
     if step.fan_out > 1:
@@ -46,14 +48,12 @@ def handler_of(steps: Steps, services: Parts) -> Handler:
         handler = partial(_in_sequence, [handler] * step.repeat)
     if step.background:
         handler = partial(_in_background, handler)
-    return handler if step.chance == 1 else partial(_by_chance, step.chance, handler)
+    return handler if step.chance == 1 else _choice([handler, _nothing], [step.chance], strata)
 
 
-def _action(step: EndpointStep, services: Parts) -> Handler:  # noqa: PLR0911  (one for each key)
-    if step.correlation:
-        services.scores = services.scores or _Scores()
-        times = distribution(step.work or step.delay or 0.0)
-        return partial(_correlated, step, times, services.scores)
+def _action(step: EndpointStep, services: Parts, strata: float) -> Handler:  # noqa: PLR0911  (one for each key)
+    if step.correlation or (strata and getattr(step.work or step.delay, "kind", "") == "quantiles"):
+        return _by_score(step, services, strata)
     if step.recorded is not None:
         return _Replay(step.recorded, services)
     if step.work is not None:
@@ -64,14 +64,25 @@ def _action(step: EndpointStep, services: Parts) -> Handler:  # noqa: PLR0911  (
     if step.call is not None:
         return _calling(CallSite((), step.call).names, services)
     if step.parallel is not None:
-        return partial(_in_parallel, [handler_of(each, services) for each in step.parallel])
+        return partial(_in_parallel, [handler_of(each, services, strata) for each in step.parallel])
     if step.choose is not None:
-        handlers = [handler_of(each.steps, services) for each in step.choose]
-        limits = list(accumulate(each.weight for each in step.choose))
-        return lambda call: call.random.choices(handlers, cum_weights=limits)[0](call)
+        total = sum(each.weight for each in step.choose)
+        shares = [each.weight / total for each in step.choose]
+        handlers = [
+            handler_of(each.steps, services, strata * share)
+            for each, share in zip(step.choose, shares, strict=True)
+        ]
+        return _choice(handlers, shares, strata)
     if step.error_rate is not None:
-        return partial(_by_chance, step.error_rate, _fail)
-    return handler_of([] if step.steps is None else step.steps, services)
+        return _choice([_fail, _nothing], [step.error_rate], strata)
+    return handler_of([] if step.steps is None else step.steps, services, strata)
+
+
+def _choice(handlers: list[Handler], shares: list[float], strata: float) -> Handler:
+    """Return a handler that runs one of some handlers; the last takes the share that is left."""
+    limits = [*accumulate(shares)][: len(handlers) - 1]
+    draw = Strata(strata).share if strata else methodcaller("random")
+    return lambda call: handlers[bisect_right(limits, draw(call.random))](call)
 
 
 def _calling(names: list[str], services: Parts) -> Handler:
@@ -109,9 +120,8 @@ def _in_background(handler: Handler, call: ServerCall) -> Running:
     yield from ()
 
 
-def _by_chance(chance: float, handler: Handler, call: ServerCall) -> Running:
-    if call.random.random() < chance:
-        yield from handler(call)
+def _nothing(_: ServerCall) -> Running:
+    yield from ()
 
 
 def _ignoring_errors(handler: Handler, call: ServerCall) -> Running:
@@ -149,25 +159,33 @@ class _Scores:
     """
 
     def __init__(self) -> None:
-        self._left: list[int] = []
+        self._strata = Strata(100)
 
     def of(self, call: ServerCall) -> float:
         """Return the score of the trace that a request belongs to."""
         shared = _baggage(call)
         if self not in shared:
-            self._left = self._left or call.random.sample(range(100), 100)
-            share = (self._left.pop() + call.random.uniform(1e-9, 1 - 1e-9)) / 100
-            shared[self] = NormalDist().inv_cdf(share)
+            shared[self] = self._strata.score(call.random)
         return float(shared[self])
 
 
-def _correlated(step: EndpointStep, times: Any, scores: _Scores, call: ServerCall) -> Running:
-    spread = math.sqrt(1 - step.correlation**2)
-    seconds = times.at(call.random.normalvariate(step.correlation * scores.of(call), spread))
-    if step.work is None:
-        yield seconds
-    else:
-        yield from call.work(seconds)
+def _by_score(step: EndpointStep, services: Parts, strata: float) -> Handler:
+    """Return the handler of work or a delay with quantiles that are correlated or stratified."""
+    times: Any = distribution(step.work or step.delay or 0.0)
+    own, correlation = Strata(strata), step.correlation
+    spread = math.sqrt(1 - correlation**2)
+    if correlation:
+        services.scores = services.scores or _Scores()
+
+    def handle(call: ServerCall) -> Running:
+        shared = correlation and correlation * services.scores.of(call)
+        seconds = times.at(shared + spread * own.score(call.random))
+        if step.work is None:
+            yield seconds
+        else:
+            yield from call.work(seconds)
+
+    return handle
 
 
 class _Replay:
@@ -209,6 +227,7 @@ class _Replay:
                     *[partial(self._run, each, call) for each in step.parallel]
                 )
             elif step.error_rate:
-                yield from _by_chance(step.error_rate, _fail, call)
+                if call.random.random() < step.error_rate:
+                    _fail(call)
             else:
                 yield step.delay

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self
 
-from pydantic import Field
+from pydantic import Field, model_validator
 
 from foundation_lab import services as classes
-from foundation_lab.scenario.section import Name
+from foundation_lab.scenario.section import Many, Name
 from foundation_lab.scenario.services.handlers import handler_of
 from foundation_lab.scenario.services.service import CallPosition, Parts, Reference, ServiceSection
 from foundation_lab.scenario.services.steps import CallSite, Steps, call_sites
@@ -24,12 +24,24 @@ class ServerSpec(ServiceSection, of=classes.Server):
 
     endpoints: Annotated[dict[Name, Steps], Field(min_length=1)]
     """The steps of each endpoint, by name: a number is own work in seconds, a name is a call."""
+    stratify: dict[Name, Many] = Field(default_factory=dict)
+    """A number of requests, by endpoint. Within so many requests, the draws of `chance`, `choose`,
+    `error_rate` steps and `quantiles` cover their range evenly, in random order. Runs then differ
+    less. A number far below the requests of a run shortens the queues of a busy server."""
+
+    @model_validator(mode="after")
+    def _stratifies_endpoints(self) -> Self:
+        for name in self.stratify:
+            if name not in self.endpoints:
+                message = f"stratify names {name!r}, but there is no such endpoint; remove the name"
+                raise ValueError(message)
+        return self
 
     def build(self, sim: Simulation, name: str, services: Parts) -> classes.Server:
         """Return the service."""
         server = classes.Server(sim, name, **self.arguments(services))
         for endpoint, steps in self.endpoints.items():
-            server.endpoint(handler_of(steps, services), endpoint)
+            server.endpoint(handler_of(steps, services, self.stratify.get(endpoint, 0)), endpoint)
         return server
 
 
