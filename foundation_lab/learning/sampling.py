@@ -3,8 +3,8 @@
 A request waits for recorded requests, which is visible for each number of workers, and for others
 that are hidden. The M/M/c queue gives the chance and the mean of a hidden wait from the load and
 from the recorded requests that were present. The time to the first sign of life is then the visible
-wait, perhaps a hidden one, and an own time of any distribution, which is fitted by expectation
-maximisation. The most likely number of workers decides which waits are taken out.
+wait, perhaps a hidden one, and an own time of any smooth distribution. The most likely number of
+workers decides which waits are taken out.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
+from foundation_lab.learning.histograms import edges_for, smooth_shares
 from foundation_lab.learning.workers import GOLDEN, Numbers, Visits, Workers, ample, maximum
 
 if TYPE_CHECKING:
@@ -23,13 +24,20 @@ if TYPE_CHECKING:
 _NEIGHBOURS: Final = 150
 """The number of arrivals from which the rate at one time is estimated."""
 
-_EVIDENCE: Final = 2.0
+_EVIDENCE: Final = 0.5
 """The logarithm of the likelihood ratio from which waiting is taken out of own times."""
 
-_BINS: Final = 40
+_STIFF: Final = 0.3
+"""The penalty on rough histograms of own times. It keeps long waits out of their tails."""
+
+_FLEXIBLE: Final = 0.003
+"""The penalty in the test for a queue: own times with two peaks or a long tail are no evidence."""
+
+_SPREAD: Final = ((0.7, 0.8), (0.3, 2.5))
+"""Shares of the hidden waits, with factors on their mean. Calls arrive in bursts and the load is
+uncertain, so long waits are more frequent than in M/M/c."""
+
 _RATES: Final = 12
-_ROUNDS: Final = 25
-_SMOOTHING: Final = (0.2, 0.6, 0.2)
 _MAX_FITTED: Final = 3000
 """The number of requests to an endpoint to which one histogram is fitted."""
 
@@ -57,7 +65,8 @@ def sampled_workers(requests: list[Request], sample_rate: float, arrivals: Numbe
     if len(requests) >= _NEIGHBOURS and busy:
         best = maximum(lambda number: sample.likelihood(sample.waits(number)), least, most)
         waits, none = sample.waits(best), np.zeros(len(requests))
-        if sample.likelihood(waits) - sample.likelihood(_Waits(none, none, none + 1)) >= _EVIDENCE:
+        without = sample.likelihood(_Waits(none, none, none + 1), _FLEXIBLE)
+        if sample.likelihood(waits, _FLEXIBLE) - without >= _EVIDENCE:
             for request, time in zip(requests, sample.own_times(waits).tolist(), strict=True):
                 request.begin = max(request.sign_of_life - round(time), request.start)
             return Workers(best, least, "estimated")
@@ -113,19 +122,15 @@ class _Sample:
         mean = np.maximum(mean * service / workers * self._variability, 1)
         return _Waits(visible, np.minimum(chance, 0.99)[self._state], mean[self._state])
 
-    def likelihood(self, waits: _Waits) -> float:
+    def likelihood(self, waits: _Waits, stiffness: float = _STIFF) -> float:
         """Return the log-likelihood of the times to the first sign of life."""
-        total = 0.0
-        for rows in self._endpoints:
-            _, at_once, after_wait = self._fitted(_parts(rows)[0], waits)
-            total += np.log((at_once + after_wait).sum(axis=1)).sum()
-        return total
+        return sum(self._fitted(_parts(rows)[0], waits, stiffness)[0] for rows in self._endpoints)
 
     def own_times(self, waits: _Waits) -> Numbers:
         """Return an own time for each request, drawn from those that it may have had."""
         own: Numbers = (self._first - waits.visible).astype(float)
         for rows in (part for each in self._endpoints for part in _parts(each)):
-            edges, at_once, after_wait = self._fitted(rows, waits)
+            _, edges, at_once, after_wait = self._fitted(rows, waits, _STIFF)
             sums = np.c_[after_wait, at_once.sum(axis=1)].cumsum(axis=1)
             draws = np.arange(1, len(rows) + 1) * GOLDEN % 1  # evenly spread, without a seed
             place = (sums < draws[:, None] * sums[:, -1:]).sum(axis=1)
@@ -147,23 +152,24 @@ class _Sample:
         hidden = waits @ shares * self._variability * (1 - self._sample_rate)
         return float(np.interp(duration, service[:, 0] + hidden, service[:, 0]))
 
-    def _fitted(self, rows: Numbers, waits: _Waits) -> tuple[Numbers, Numbers, Numbers]:
+    def _fitted(
+        self, rows: Numbers, waits: _Waits, stiffness: float
+    ) -> tuple[float, Numbers, Numbers, Numbers]:
         """Fit a histogram of own times to the requests of an endpoint.
 
         Returns:
-            Its edges; then the density of each request and bin, without and with a hidden wait.
+            The log-likelihood and the edges; then the density of each request and bin, without and
+            with a hidden wait.
         """
-        low, high = np.quantile(self._first[rows], [0.02, 1]) + 1000
-        edges = np.r_[0, np.geomspace(low / 2, high, _BINS)]
+        edges = edges_for(self._first[rows])
         times = (self._first - waits.visible)[rows, None]
         chance, mean = waits.chance[rows, None], waits.mean[rows, None]
         at_once = (1 - chance) * np.diff(edges > times, axis=1) / np.diff(edges)
-        after_wait = chance * np.diff(np.exp(np.minimum(edges - times, 0) / mean)) / np.diff(edges)
-        both, shares = at_once + after_wait, np.full(_BINS, 1 / _BINS)
-        for _ in range(_ROUNDS):
-            shares *= (1 / (both @ shares)) @ both / len(rows)
-            shares = np.convolve(np.r_[shares[0], shares, shares[-1]], _SMOOTHING, "valid")
-        return edges, at_once * shares, after_wait * shares
+        before = np.minimum(edges - times, 0) / mean
+        longer = np.sum([share * np.exp(before / factor) for share, factor in _SPREAD], axis=0)
+        after_wait = chance * np.diff(longer) / np.diff(edges)
+        shares, likelihood = smooth_shares(at_once + after_wait, edges, times, stiffness)
+        return likelihood, edges, at_once * shares, after_wait * shares
 
 
 def _parts(rows: Numbers) -> list[Numbers]:

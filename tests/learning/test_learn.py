@@ -224,6 +224,16 @@ def test_sampled_calls_that_wait_for_each_other_show_the_workers_under_a_constan
     assert (db.workers, own_seconds(db.endpoints["get"])) == (1, pytest.approx(0.1, rel=0.15))
 
 
+def test_slow_cases_in_sampled_traces_are_not_taken_for_waiting():
+    api = server(WORK, {"work": 1, "chance": 0.1})
+    model = lab.learn(one_in_ten(run(horizon=400, api=api)), sample_rate=0.1)
+    steps = model.scenario().services["api"].endpoints["get"]
+    assert (model.services["basis"].item(), own_seconds(steps)) == (
+        "unknown",
+        pytest.approx(0.2, rel=0.15),
+    )
+
+
 def test_sampled_traces_give_the_full_load():
     model = lab.learn(one_in_ten(run(horizon=300, api=server(WORK))), sample_rate=0.1)
     assert len(lab.run(model).frame("request.finished")) == pytest.approx(3000, rel=0.15)
