@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from itertools import pairwise
+from statistics import median
 from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
@@ -17,6 +19,28 @@ _INTERVALS: Final = 100
 _MAX_GAPS: Final = 10
 _FEWEST_REQUESTS: Final = 30
 """Among fewer requests, a long gap may be chance."""
+
+
+def drop_streams(requests: list[Request]) -> list[str]:
+    """Remove rare entries whose requests outlast all traffic of the busiest one; name them.
+
+    These are streams or long polls. They would stretch the model over a time without traffic.
+    """
+    roots: dict[str, list[Request]] = defaultdict(list)
+    for each in requests:
+        if each.is_root:
+            roots[each.target].append(each)
+    busiest = max(roots.values(), key=len)
+    period = max(each.end for each in busiest) - busiest[0].start
+    streams = [
+        target
+        for target, own in roots.items()
+        if _FEWEST_REQUESTS * len(own) <= len(busiest)
+        and median(each.end - each.start for each in own) > period
+    ]
+    traces = {each.trace for target in streams for each in roots[target]}
+    requests[:] = [each for each in requests if each.trace not in traces]
+    return streams
 
 
 def close_gaps(requests: list[Request]) -> list[float]:

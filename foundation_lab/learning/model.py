@@ -13,7 +13,7 @@ import polars as pl
 
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.formats import read
-from foundation_lab.learning.arrivals import close_gaps, spread_seconds
+from foundation_lab.learning.arrivals import close_gaps, drop_streams, spread_seconds
 from foundation_lab.learning.assessment import MORE_LOAD, PERCENTILES, fit_of, services_of
 from foundation_lab.learning.correlation import correlations
 from foundation_lab.learning.scenario_text import HEADER, scenario_text
@@ -50,7 +50,8 @@ class Model:
 
     - Services and endpoints: the outermost span of each visit to a service. Ids in paths are
       merged, and a name that had to change is kept in a comment. If a service has more than 50
-      operations, the rare ones become one endpoint.
+      operations, rare words in their names count as ids, too; what is still rare becomes one
+      endpoint.
     - Workers: which request began when another ended; for each host, then added up.
       `queue_limit`: rejections that happen only at the longest queue.
     - Order: two calls are parallel if they overlap in more than 5 % of the requests.
@@ -62,6 +63,8 @@ class Model:
     - `background`: messages, and calls that go on after their caller or after their answer. A
       consumer whose spans have no parent gets a workload of its own.
     - `correlation`, in the readable form: how much a slow request is slow throughout.
+    - `stratify`, in the readable form: the number of recorded requests. A run then has the recorded
+      mix of slow and rare cases, in another order.
 
     Flaws of traces:
 
@@ -70,7 +73,9 @@ class Model:
     - A request whose parent span is missing gets a caller from its trace, by times.
     - A constant offset of a host's clock is removed. Hosts without names count as one.
     - Times in whole seconds, as in access logs, give arrivals and own times, but no workers.
-    - A gap that is longer than the rest of the traces is left out.
+    - A gap or a stream that is longer than the rest of the traces is left out.
+    - A server's span that only wraps another of the same service, as that of a sidecar does, makes
+      one request with it.
     - Of more than a million spans, those of the busiest period are used.
 
     Attributes:
@@ -111,6 +116,8 @@ class Model:
         self._traces = traces_of(recording)
         requests, notes = self._traces.requests, self._traces.notes
         is_imported = bool(recording.facts.files)
+        if is_imported and (streams := drop_streams(requests)):
+            notes.append(f"Left out, as longer than all other traffic: {', '.join(streams)}.")
         if is_coarse := is_imported and spread_seconds(requests):
             notes.append(
                 "Times are whole seconds, which hide queues; arrivals were spread within them."
@@ -262,6 +269,8 @@ class Model:
             fault = f"{{kind: slow_down, service: '{name}', factor: 2, start: 0}}"
             variants[f"slow_{name}"] = [f"faults=[{fault}]"]
         comments: dict[tuple[str, ...], str] = {}
+        for name in sections["services"]:
+            comments["services", name, "stratify"] = "recorded requests; draws are spread over them"
         for target, original in self._traces.originals.items():
             comments["services", *target.replace(".", ".endpoints.").split(".")] = original
         for name, basis, least in self.services["service", "basis", "at_least"].iter_rows():

@@ -212,10 +212,12 @@ class Visits:
     def delayed(self, sent: Numbers) -> Numbers:
         """Return which requests waited before their spans, as the times of their senders show.
 
-        Waiting for the most workers that were seen must explain most of the delays.
+        Waiting for the most workers that were seen must explain most of the delays, and a worker
+        that becomes free must soon take the next request.
         """
         arrivals = np.minimum(sent + int(np.quantile(self.start - sent, 0.05)), self.start)
         waits = self.begins(int(self.present.max()) + 1, arrivals) - arrivals
         found: Numbers = waits > TOLERANCE
         is_shown = found.sum() >= 2 * EVIDENCE and 2 * waits.sum() > (self.start - arrivals).sum()
-        return found & bool(is_shown)
+        idle, busy = (self.start - arrivals - waits)[found], np.mean(self.ends - self.start)
+        return found & bool(is_shown and 4 * np.median(idle) < busy)

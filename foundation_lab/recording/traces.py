@@ -34,7 +34,7 @@ MAX_SPANS: Final = 1_000_000
 """Of more spans, only those of the busiest period are used."""
 
 MAX_ENDPOINTS: Final = 50
-"""If a service has more operations, the rare ones become one endpoint."""
+"""If a service has more operations, the rare ones are grouped."""
 
 _FEW: Final = 5
 
@@ -48,6 +48,7 @@ _PEERS: Final = ("peer.service", "db.system.name", "db.system", "server.address"
 
 _COARSEST_TICK: Final = 1_000_000
 _MAX_NAME: Final = 35
+_WORD: Final = re.compile(r"[^\s/:=,()]+")
 _ID: Final = r"/(?:\d+|[0-9a-fA-F-]{16,})\b"
 
 
@@ -127,6 +128,8 @@ def traces_of(recording: Recording, *, whole: bool = False) -> Traces:
     known = {span.sequence for span in spans}
     for span in spans:
         inside[span.parent if span.parent in known else None].append(span)
+    if recording.facts.files:
+        _unwrap(spans, inside)
     _find_targets(spans, inside)
     requests = _requests(inside, _workloads(inside), _usual_steps(spans, inside))
     if not requests:
@@ -284,6 +287,22 @@ def _is_detached(span: _Span, client: _Span) -> bool:
     return is_message or (outlasts and client.outcome == "ok")
 
 
+def _unwrap(spans: list[_Span], inside: _Tree) -> None:
+    """Make one request of two spans of a server, if the outer one nearly always wraps another.
+
+    Sidecars and middleware record such spans. As two requests, they would hold two workers.
+    """
+    balance, pairs = Counter[_Name](), []
+    for span in spans:
+        if span.kind == "server":
+            inner = inside.get(span.sequence, [])
+            wraps = [(each.service, each.kind) for each in inner] == [(span.service, "server")]
+            balance[span.name] += 1 if wraps else -9
+            pairs += [(span, inner[0])] if wraps else []
+    for outer, wrapped in [pair for pair in pairs[::-1] if balance[pair[0].name] > 0]:
+        outer.operation, wrapped.kind = wrapped.operation, "internal"
+
+
 def _find_targets(spans: list[_Span], inside: _Tree) -> None:
     """Set the target of the spans of clients that have nothing inside.
 
@@ -317,15 +336,31 @@ def _rename(requests: list[Request]) -> dict[str, str]:
     for recorded, operations in counts.items():
         service, endpoints = valid_name(recorded, services), set[str]()
         originals[service] = recorded
-        kept = len(operations)
-        if kept > MAX_ENDPOINTS:  # their names probably contain ids
-            kept = min(sum(number >= _FEW for number in operations.values()), MAX_ENDPOINTS)
-        for rank, (operation, _) in enumerate(operations.most_common()):
-            if rank <= kept:
-                text = operation if rank < kept else "other operations"
-                endpoint = valid_name(re.sub(r"^/?[\w.]+\.\w+/(?=\w+\.?$)", "", text), endpoints)
-                originals[f"{service}.{endpoint}"] = text
-            names[recorded, operation] = service, endpoint
+        found: dict[str, str] = {}
+        for operation, text in _grouped(operations).items():
+            if text not in found:
+                found[text] = valid_name(re.sub(r"^/?[\w.]+\.\w+/(?=\w+\.?$)", "", text), endpoints)
+                originals[f"{service}.{found[text]}"] = text
+            names[recorded, operation] = service, found[text]
     for request in requests:
         request.service, request.endpoint = names[request.service, request.endpoint]
     return {name: text for name, text in originals.items() if name.split(".")[-1] != text}
+
+
+def _grouped(operations: Counter[str]) -> dict[str, str]:
+    """Return the name of the endpoint of each operation, the most frequent first.
+
+    If there are too many operations, their names probably contain ids. Words that few names have
+    are then replaced, and the operations that are still rare become one endpoint.
+    """
+    names = {name: name for name, _ in operations.most_common()}
+    if len(names) <= MAX_ENDPOINTS:
+        return names
+    words = Counter(word for name in names for word in {*_WORD.findall(name)})
+    totals = Counter[str]()
+    for rank, name in enumerate(names):
+        if operations[name] < _FEW or rank >= MAX_ENDPOINTS:
+            names[name] = _WORD.sub(lambda m: m[0] if words[m[0]] >= _FEW else "{id}", name)
+        totals[names[name]] += operations[name]
+    kept = {name for name, n in totals.most_common(MAX_ENDPOINTS) if n >= _FEW} - {"{id}"}
+    return {name: text if text in kept else "other operations" for name, text in names.items()}

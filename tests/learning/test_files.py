@@ -85,6 +85,17 @@ def test_rare_operations_become_one_endpoint(traces):
     assert list(found) == ["other_operations"]
 
 
+def test_ids_in_the_names_of_many_operations_do_not_merge_different_routes(traces):
+    spans = [("web", f"GET /{route}/k{{}}x", SERVER, 0, 0, 30) for route in ("order", "user")]
+    assert sorted(endpoints(traces(spans))) == ["GET_order_id", "GET_user_id"]
+
+
+def test_span_of_a_sidecar_holds_no_second_worker(traces):
+    spans = [("web", "ingress", SERVER, 0, 0, 30), ("web", "home", SERVER, 1, 1, 29)]
+    path = traces([*spans, ("cart", "get", SERVER, 2, 10, 20)])
+    assert endpoints(path) == {"home": [{"work": "10ms"}, "cart.get", {"work": "10ms"}]}
+
+
 def test_access_log_with_whole_seconds_shows_no_queue(tmp_path):
     line = '::1 - - [10/Oct/2024:13:00:{:02} +0000] "GET / HTTP/1.1" 200 9 "-" "curl" rt=0.{:03}\n'
     path = tmp_path / "access.log"

@@ -200,3 +200,20 @@ def test_days_between_traces_are_not_taken_for_low_load(zipkin):
 def test_one_trace_gives_a_model_and_a_warning(zipkin, form):
     model = lab.learn(zipkin(Shop(traces=1).spans), form=form)
     assert "rests on only 1 trace:" in repr(model)
+
+
+def test_stream_that_outlasts_the_traffic_does_not_lower_the_load(zipkin):
+    spans = Shop(traces=40).spans
+    root = next(each for each in spans if each["parentId"] is None)
+    stream = root | {"traceId": "f" * 32, "name": "events", "start": -600, "end": 5}
+    model = lab.learn(zipkin([*spans, stream]))
+    assert model.scenario().horizon < 5
+    assert "longer than all other traffic: web.events." in model.remarks()[-1]
+
+
+def test_messages_that_are_delivered_late_show_no_queue(zipkin):
+    spans, draw = Shop(publish, traces=150).spans, random.Random(3)
+    for span in (each for each in spans if each["kind"] == "CONSUMER"):
+        span["start"] += 5 + draw.expovariate(1)
+        span["end"] = span["start"] + 0.06
+    assert "mail" not in workers(lab.learn(zipkin(spans)))
