@@ -189,7 +189,8 @@ class _Generator:
         low, middle, high = times = sorted(self.random.sample(sorted(set(NUMBERS)), 3))
         rates = self.random.choices(RATES, k=3)
         if "endpoints" in properties:
-            return {"endpoints": {each: self.steps() for each in "ab"[: self.pick([1, 1, 2])]}}
+            endpoints = {each: self.steps() for each in "ab"[: self.pick([1, 1, 2])]}
+            return {"endpoints": endpoints, "stratify": {"b": 5} if "b" in endpoints else None}
         if "cpu" in properties:
             key = self.pick(["cpu", "io"])
             return {"cpu": None, "io": None, key: self.value(properties[key]["anyOf"][0])}
@@ -218,7 +219,8 @@ class _Generator:
             "EmpiricalDuration": {"values": times, "scale": None},
             "BootstrapArrivals": {"gaps": times, "times": None, "block": self.pick([1, 2])},
             "Timestamps": {"seconds": sorted(times * 2), "period": self.pick([None, high + 1])},
-            "CountsPerInterval": {"counts": rates, "interval": high, "starts": None},
+            "CountsPerInterval": {"counts": rates, "interval": high, "starts": None}
+            | {"repeats": rates[0] > max(rates[1], 1)},
             "Piecewise": {"table": [[0, rates[0]], [middle, rates[1]]], "end": None},
             "Switching": {"rates": rates, "stays": [middle, high, 1]},
             "Diurnal": {"low": low, "high": high},
