@@ -13,7 +13,7 @@ from math import inf
 from typing import Any
 
 from foundation_lab import agents
-from foundation_lab.scenario import faults
+from foundation_lab.scenario import fault_kinds
 from foundation_lab.scenario.fault_targets import class_supports
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.services import KINDS
@@ -143,8 +143,8 @@ class _Generator:
         if "agents" in data:
             targets |= dict.fromkeys(MEMBERS, agents.Agent)
             targets |= dict.fromkeys(["ada -> bela", "ada <-> coordinator"], agents.Direction)
-        kind = self.pick([*faults.KINDS, "crash", "crash", "crash", "outage", "load_step"])
-        spec = faults.KINDS[kind]
+        kind = self.pick([*fault_kinds.KINDS, "crash", "crash", "crash", "outage", "load_step"])
+        spec = fault_kinds.KINDS[kind]
         able = [name for name, of in targets.items() if class_supports(of, spec.fault)]
         if kind in {"rolling_deploy", "load_step"}:
             able = list(self.services)

@@ -14,7 +14,7 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.errors import InvalidFile
-from foundation_lab.scenario import faults, services, workloads
+from foundation_lab.scenario import fault_kinds, services, workloads
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.load import scenario_of
@@ -75,5 +75,5 @@ def test_random_scenario_runs_to_its_end_after_its_remedies(seed: int) -> None:
 
 def test_generator_covers_every_kind_of_service_workload_and_fault() -> None:
     text = json.dumps([random_scenario(seed) for seed in range(300)])
-    kinds = [*services.KINDS, *workloads.KINDS, *faults.KINDS]
+    kinds = [*services.KINDS, *workloads.KINDS, *fault_kinds.KINDS]
     assert [kind for kind in kinds if f'"kind": "{kind}"' not in text] == []
