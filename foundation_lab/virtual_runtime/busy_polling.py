@@ -10,19 +10,26 @@ from __future__ import annotations
 import asyncio
 import queue
 import threading
+import weakref
+from collections import Counter
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.virtual_runtime.locks import ident_of_running
 from foundation_lab.virtual_runtime.system_waits import Waits, cooperative
 from foundation_lab.virtual_runtime.thread_scheduler import ThreadScheduler
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from foundation_lab.virtual_runtime.patched_time import Clock
     from foundation_lab.virtual_runtime.patches import Patch
 
 POLLS: Final = 5000
 """Number of polls at one instant after which the caller sleeps."""
+
+YIELDS: Final = 500
+"""The same for sleeps of 0 s by one thread or task, which take longer in reality."""
 
 PAUSE: Final = 0.01
 """Virtual seconds of that sleep."""
@@ -30,29 +37,41 @@ PAUSE: Final = 0.01
 _sleep: Final = asyncio.sleep
 
 
-def polling_patches() -> Iterator[Patch]:
-    """Yield the replacements of the methods with which threads and tasks poll each other."""
-    instant, polls = 0.0, 0
+def polling_patches(clock: Clock) -> Iterator[Patch]:
+    """Yield the replacements of the functions with which threads and tasks poll."""
+    instant, counts = 0.0, Counter[object]()
     yield_once = vars(asyncio.tasks)["__sleep0"]
 
-    def are_too_many(waits: Waits) -> bool:
-        nonlocal instant, polls
-        instant, polls = waits.sim.now, polls + 1 if waits.sim.now == instant else 1
-        return polls > POLLS
+    def count(waits: Waits, caller: object = None) -> int:
+        nonlocal instant
+        if waits.sim.now != instant:
+            instant = waits.sim.now
+            counts.clear()
+        counts[caller] += 1
+        return counts[caller]
 
     def poll(waits: Waits, real: Any, polled: object) -> Any:
-        if are_too_many(waits):
+        if count(waits) > POLLS:
             waits.block(PAUSE)
         return real(polled)
 
     def sleep(waits: Waits, real: Any, scheduler: object, seconds: float) -> None:
-        real(scheduler, PAUSE if seconds == 0 and are_too_many(waits) else seconds)
+        is_due = seconds == 0 and count(waits, ident_of_running()) > YIELDS
+        real(scheduler, PAUSE if is_due else seconds)
 
     def sleep_of_a_task() -> Any:
-        waits = Waits.active
-        is_due = waits is not None and waits.can_block() and are_too_many(waits)
+        waits, loop = Waits.active, asyncio._get_running_loop()
+        if waits is None or loop is None or not waits.can_block():
+            return yield_once()
+        task = asyncio.current_task(loop)
+        is_due = task is not None and count(waits, weakref.ref(task)) > YIELDS
         return _sleep(PAUSE) if is_due else yield_once()
 
+    def pause() -> None:
+        if Waits.active is not None and Waits.active.can_block():
+            Waits.active.block(PAUSE)
+
+    yield clock, "when_busy", pause
     yield asyncio.tasks, "__sleep0", sleep_of_a_task  # what ``asyncio.sleep(0)`` awaits
     yield cooperative(ThreadScheduler, "sleep", sleep)
     yield cooperative(threading.Event, "is_set", poll)

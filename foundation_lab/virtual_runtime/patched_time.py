@@ -24,6 +24,9 @@ if TYPE_CHECKING:
 READS_AT_ONCE = 1_000_000
 """Default limit of clock reads at one virtual instant."""
 
+BUSY: Final = 5000
+"""Number of reads at one instant that may be a busy wait."""
+
 
 @contextmanager
 def patched_clock(
@@ -109,7 +112,12 @@ class Clock(Lateness):
         sim: The simulation.
         cost: Seconds by which each read advances the clock.
         at_once: Limit of reads at one virtual instant.
+
+    Attributes:
+        when_busy: Called after every `BUSY` reads at one instant; it may sleep.
     """
+
+    when_busy: Callable[[], None] | None = None
 
     def __init__(self, sim: Simulation, cost: float, at_once: int) -> None:
         super().__init__(cost)
@@ -133,6 +141,9 @@ class Clock(Lateness):
         if now != self._instant:
             self._instant, self._reads = now, 0
         self._reads += 1
+        if self.when_busy is not None and not self._reads % BUSY:
+            self.when_busy()
+            now = self._sim.now
         if self._reads > self._at_once:
             self._reads = 0
             message = (

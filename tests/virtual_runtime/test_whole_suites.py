@@ -148,6 +148,12 @@ def test_a_suite_may_rely_on_the_usual_timing_of_real_threads_and_tasks(pytester
             while not done:
                 time.sleep(0)
 
+        def test_a_busy_wait_for_a_thread():
+            done, deadline = [], time.time() + 1
+            threading.Timer(0.005, done.append, [1]).start()
+            while not done:
+                assert time.time() < deadline
+
         def test_two_tasks_spin():
             done = []
 
@@ -160,5 +166,46 @@ def test_a_suite_may_rely_on_the_usual_timing_of_real_threads_and_tasks(pytester
                 await asyncio.gather(spin(), spin())
 
             asyncio.run(main())
+
+        def test_many_tasks_that_yield_once_do_not_spin():
+            async def main():
+                tasks = [asyncio.create_task(asyncio.sleep(0)) for _ in range(600)]
+                for _ in range(2):
+                    await asyncio.sleep(0)
+                assert all(task.done() for task in tasks)
+
+            asyncio.run(main())
     """)
-    run_pytest(pytester, "--lab-virtual", "--lab-wall-limit=30").assert_outcomes(passed=3)
+    run_pytest(pytester, "--lab-virtual", "--lab-wall-limit=30").assert_outcomes(passed=5)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("handler", "action", "passed"),
+    [
+        ("signal.default_int_handler", "interrupt", 2),
+        ("signal.default_int_handler", "lambda: signal.raise_signal(signal.SIGINT)", 0),
+        ("interrupt", "lambda: signal.raise_signal(signal.SIGINT)", 0),
+    ],
+)
+def test_only_a_signal_in_a_thread_interrupts_the_run(pytester, handler, action, passed):
+    pytester.makepyfile(f"""
+        import signal, threading
+
+        def interrupt(*_):
+            raise KeyboardInterrupt
+
+        def test_it(monkeypatch):
+            monkeypatch.setattr(threading, "excepthook", lambda _: None)
+            before = signal.signal(signal.SIGINT, {handler})
+            try:
+                threading.Thread(target={action}).start()
+            finally:
+                signal.signal(signal.SIGINT, before)
+
+        def test_next():
+            pass
+    """)
+    result = run_pytest(pytester, "--lab-virtual", inside=bool(passed))
+    result.assert_outcomes(passed=passed)
+    assert result.ret == (pytest.ExitCode.OK if passed else pytest.ExitCode.INTERRUPTED)
