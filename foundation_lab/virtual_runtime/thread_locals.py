@@ -9,6 +9,7 @@ from __future__ import annotations
 import _thread
 import gc
 import sys
+import threading
 import weakref
 from contextlib import suppress
 from itertools import pairwise
@@ -51,6 +52,18 @@ class LocalValues:
                 args, options = _arguments_of(local)
                 with suppress(Exception):  # must not end a thread that never uses the object
                     type(local).__init__(local, *args, **options)
+
+
+def owner_of_values() -> threading.Thread:
+    """Return the running thread, for the `threading.local` that is written in Python.
+
+    `threading.current_thread` does not know a real thread that is still starting. It would create a
+    substitute, and recurse endlessly if a tool has patched locks to read such values.
+    """
+    for thread in tuple(vars(threading)["_limbo"].values()):
+        if thread.ident == threading.get_ident():
+            return thread  # type: ignore[no-any-return]
+    return threading.current_thread()
 
 
 def _existing() -> list[Any]:

@@ -272,6 +272,7 @@ def test_coroutine_passed_to_a_loop_in_an_older_thread_warns(sim: Simulation, ol
     thread = threading.Thread(target=older.run_forever)
     thread.start()
     try:
+        asyncio.run_coroutine_threadsafe(asyncio.sleep(0), older).result()  # the loop has started
         with virtual_time(sim), pytest.warns(RuntimeWarning, match="older than virtual time"):
             future = asyncio.run_coroutine_threadsafe(asyncio.sleep(0, "done"), older)
         assert future.result() == "done"

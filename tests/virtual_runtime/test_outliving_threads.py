@@ -144,6 +144,20 @@ def test_an_executor_of_processes_that_a_daemon_has_used_ends_with_its_block():
     assert not was_alive
 
 
+def test_a_real_thread_has_its_own_local_values_while_it_starts():
+    class Starting(threading.Thread):
+        def _set_native_id(self):  # called before `threading` knows the thread
+            super()._set_native_id()
+            local.value = "early"
+
+    with locks_for_all_threads():
+        local, seen = threading.local(), []
+        thread = Starting(target=lambda: seen.append(getattr(local, "value", None)))
+        thread.start()
+        thread.join()
+    assert seen == ["early"]
+
+
 def test_an_older_pool_of_threads_waits_for_work_in_virtual_time():
     with ThreadPoolExecutor(2) as pool:
         for _ in range(2):

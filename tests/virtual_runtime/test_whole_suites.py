@@ -154,6 +154,18 @@ def test_a_suite_may_rely_on_the_usual_timing_of_real_threads_and_tasks(pytester
             while not done:
                 assert time.time() < deadline
 
+        def test_a_thread_spins_on_a_lock():
+            done, lock = [], threading.Lock()
+
+            def spin():
+                while not done:
+                    with lock:
+                        pass
+
+            threading.Thread(target=spin).start()
+            time.sleep(0.005)
+            done.append(1)
+
         def test_two_tasks_spin():
             done = []
 
@@ -176,7 +188,7 @@ def test_a_suite_may_rely_on_the_usual_timing_of_real_threads_and_tasks(pytester
 
             asyncio.run(main())
     """)
-    run_pytest(pytester, "--lab-virtual", "--lab-wall-limit=30").assert_outcomes(passed=5)
+    run_pytest(pytester, "--lab-virtual", "--lab-wall-limit=30").assert_outcomes(passed=6)
 
 
 @pytest.mark.slow
