@@ -217,10 +217,12 @@ def test_it_ended():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("body", ["pass", "with lock: pass"])
-def test_an_endlessly_computing_thread_fails_its_test(pytester: Pytester, body: str) -> None:
+@pytest.mark.parametrize(("body", "fixture"), [("pass", ""), ("with lock: pass", "virtual_time")])
+def test_an_endlessly_computing_thread_fails_its_test(
+    pytester: Pytester, body: str, fixture: str
+) -> None:
     code = f"""
-def test_it():
+def test_it({fixture}):
     lock = threading.Lock()
 
     def work():

@@ -221,3 +221,17 @@ def test_only_a_signal_in_a_thread_interrupts_the_run(pytester, handler, action,
     result = run_pytest(pytester, "--lab-virtual", inside=bool(passed))
     result.assert_outcomes(passed=passed)
     assert result.ret == (pytest.ExitCode.OK if passed else pytest.ExitCode.INTERRUPTED)
+
+
+@pytest.mark.slow
+def test_the_watchdog_lets_threads_run_while_the_main_program_spins(pytester):
+    pytester.makepyfile("""
+        import threading
+
+        def test_it():
+            done = []
+            threading.Timer(0.15, done.append, [1]).start()
+            while not done:
+                pass
+    """)
+    run_pytest(pytester, "--lab-virtual", "--lab-wall-limit=4").assert_outcomes(passed=1)

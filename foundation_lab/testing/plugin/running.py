@@ -30,7 +30,7 @@ LAST_EVENTS = 20
 DIFFERENCES = """\
 This test ran in virtual time. If it passes in real time, it may depend on one of these limits:
   - computing and waiting for other processes take no virtual time
-  - threads switch only where one waits: not in C code, nor in a loop such as 'while not done: pass'
+  - threads switch only where one waits, and not while it waits in C code
   - all threads share one thread of the operating system
   - file times, and clocks of C code and of other processes, are real
   - servers of asyncio that listen on all addresses or on another host than localhost are in
