@@ -69,3 +69,14 @@ def test_every_page_is_in_the_navigation(tmp_path):
     navigation = str(YAML(typ="safe").load(tmp_path / "mkdocs.yml")["nav"])
     pages = [page.relative_to(ROOT / "docs").as_posix() for page in ROOT.glob("docs/**/*.md")]
     assert [page for page in pages if f"'{page}'" not in navigation] == []
+
+
+def test_reference_lists_the_methods_of_base_classes_without_a_page() -> None:
+    classes = {each.name: each.value for each in reference.public_names()}
+    listed = {
+        name: reference._inherited(classes[name], list(classes.values()))
+        for name in ("Simulation", "Environment", "Recording")
+    }
+    assert "run_async" in listed["Simulation"]
+    assert "Store" in listed["Environment"]
+    assert "frame" in listed["Recording"]
