@@ -111,7 +111,7 @@ def _locks_of(module: ModuleType, names: dict[str, Any]) -> Iterator[tuple[Any, 
     owners = [each for each in list(names.values()) if _may_own_locks(each, called)]
     found = [(one, *each) for one in (module, *owners) for each in list(_attributes(one).items())]
     # A condition releases its lock without the wrapper.
-    shared = [each._lock for _, _, each in found if type(each) is threading.Condition]
+    shared = [vars(each)["_lock"] for _, _, each in found if type(each) is threading.Condition]
     for place, name, value in found:
         if type(value) in _WRAPPERS and value not in shared:
             yield place, name
