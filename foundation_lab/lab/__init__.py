@@ -19,15 +19,10 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.alerting import Notifier, Recipients
-    from foundation_lab.experiments.search import find as find
-    from foundation_lab.experiments.sensitivity import sensitivity as sensitivity
-    from foundation_lab.experiments.sweep import sweep as sweep
-    from foundation_lab.lab.replaying import (
-        Replayed as Replayed,
-        Reproduction as Reproduction,
-        replay as replay,
-        reproduce as reproduce,
-    )
+    from foundation_lab.experiments.search import find
+    from foundation_lab.experiments.sensitivity import sensitivity
+    from foundation_lab.experiments.sweep import sweep
+    from foundation_lab.lab.replaying import Replayed, Reproduction, replay, reproduce
     from foundation_lab.learning.model import Form, Model
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
@@ -36,29 +31,39 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 
-_EXPERIMENTS = ("find", "sensitivity", "sweep")
-_REPLAYING = ("Replayed", "Reproduction", "replay", "reproduce")
+__all__ = [
+    "Replayed",
+    "Reproduction",
+    "aggregate",
+    "find",
+    "finish",
+    "learn",
+    "read_alertmanager",
+    "read_rules",
+    "replay",
+    "reproduce",
+    "run",
+    "sensitivity",
+    "sweep",
+]
 
 
 def __getattr__(name: str) -> object:
     """Load the names of `experiments` and `replaying` on first use."""
-    if name in _REPLAYING:
+    if name not in __all__:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    if name in {"Replayed", "Reproduction", "replay", "reproduce"}:
         from foundation_lab.lab import replaying
 
         return getattr(replaying, name)
-    if name not in _EXPERIMENTS:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     from foundation_lab.experiments import search, sensitivity, sweep
 
     return {"find": search.find, "sensitivity": sensitivity.sensitivity, "sweep": sweep.sweep}[name]
 
 
 def __dir__() -> list[str]:
-    """List only the public functions and classes, for completion in notebooks."""
-    own = (
-        name for name, value in globals().items() if getattr(value, "__module__", "") == __name__
-    )
-    return [name for name in (*own, *_EXPERIMENTS, *_REPLAYING) if not name.startswith("_")]
+    """List only the public names, for completion in notebooks."""
+    return __all__
 
 
 def run(
