@@ -29,7 +29,7 @@ HEADINGS: Final = {
     "time": (
         "time", "timestamp", "@timestamp", "datetime", "end_time", "finished_at",
         "end_time_unix_nano", "end_timestamp", "ts", "time_iso8601", "time_local",
-        "__realtime_timestamp", "timestamp_utc", "time_utc",
+        "__realtime_timestamp", "timestamp_utc", "time_utc", "asctime",
     ),
     "duration": _DURATIONS,
     "service": ("service", "service_name", "service.name"),

@@ -20,6 +20,8 @@ class Dialect(NamedTuple):
             `foundation_lab.formats.columns`. Without a heading, the role has no column.
         unit: The unit of the durations in `columns`, unless heading or values name one.
         rows: ``heading=value`` if only some rows are calls.
+        is_mixed: Whether it is the log of an application, in which only the objects with both a
+            duration and a status are calls.
     """
 
     name: str
@@ -27,6 +29,7 @@ class Dialect(NamedTuple):
     columns: str = ""
     unit: str | None = None
     rows: str = ""
+    is_mixed: bool = False
 
     def roles(self) -> dict[str, list[str]]:
         """Return the possible headings of each role in `columns`."""
@@ -57,6 +60,7 @@ W3C: Final = Dialect(
 )
 
 _K6_CALLS = "http_req_duration|grpc_req_duration"
+_API_GATEWAY = "start=requestTimeEpoch|requestTime duration=responseLatency"
 
 DIALECTS: Final = (
     JMETER,
@@ -190,6 +194,47 @@ DIALECTS: Final = (
         "access log of pino",
         "responseTime res.statusCode",
         "duration=responseTime outcome=res.statusCode operation=req.url method=req.method",
+        "ms",
+    ),
+    Dialect(
+        "access log of express-winston",
+        "meta.responseTime meta.res.statusCode",
+        "duration=meta.responseTime outcome=meta.res.statusCode operation=meta.req.url "
+        "method=meta.req.method",
+        "ms",
+    ),
+    Dialect(
+        "log of Serilog",
+        "@t @mt|@m",
+        "time=@t duration=Elapsed outcome=StatusCode operation=RequestPath method=RequestMethod "
+        "correlation_id=@tr success= error=",
+        "ms",
+        is_mixed=True,
+    ),
+    Dialect(
+        "log of Serilog",
+        "Timestamp MessageTemplate",
+        "time=Timestamp duration=Properties.Elapsed outcome=Properties.StatusCode "
+        "operation=Properties.RequestPath method=Properties.RequestMethod error=",
+        "ms",
+        is_mixed=True,
+    ),
+    Dialect(
+        "access log of API Gateway",
+        "requestTimeEpoch|requestTime routeKey",
+        f"{_API_GATEWAY} operation=routeKey method=",
+        "ms",
+    ),
+    Dialect(
+        "access log of API Gateway",
+        "requestTimeEpoch|requestTime httpMethod resourcePath|responseLatency",
+        f"{_API_GATEWAY} operation=resourcePath",
+        "ms",
+    ),
+    Dialect(
+        "access log of Kong",
+        "started_at latencies.request",
+        "start=started_at duration=latencies.request",
         "ms",
     ),
 )

@@ -145,7 +145,8 @@ def _holds_access_log(table: Table, message: str, options: Options) -> bool:
 def _wanted(options: Options) -> list[str]:
     """Return the headings by which the first row of a table is found."""
     named = [each for each in options.headings.values() if each != NO_COLUMN]
-    return named or [*KNOWN, *map(letters, KNOWN), *TIME_HEADINGS, "value"]
+    joined = (letters(each) for each in KNOWN if not each.startswith("@"))  # "t" is a usual value
+    return named or [*KNOWN, *joined, *TIME_HEADINGS, "value"]
 
 
 def _read_text(path: Path, head: bytes, options: Options, contents: Contents) -> None:

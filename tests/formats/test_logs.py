@@ -24,6 +24,18 @@ AWS = (
     '192.0.2.7:1 10.0.0.1:80 0.000 {s}.000 0.000 {status} 200 1 2 "GET http://a:80{path} HTTP/1.1"'
 )
 HAPROXY = "::1:5 [02/Mar/2026:12:00:0{start}.000] in~ shop/a 0/0/1/7/{s}000 {status} 9 - - ---- 1/1"
+SERILOG = {
+    "StatusCode": "#{status}",
+    "Elapsed": "#{s}000.0",
+    "RequestMethod": "GET",
+    "RequestPath": "{path}",
+}
+GATEWAY = {
+    "requestTime": "02/Mar/2026:12:00:0{start} +0000",
+    "httpMethod": "GET",
+    "status": "{status}",
+    "responseLatency": "{s}000",
+}
 
 
 def as_json(**keys):
@@ -211,6 +223,25 @@ LOGS = {
             responseTime="#{s}000",
         )
     ),
+    "Serilog": log(as_json(**{"@t": END, "@mt": "HTTP"}, **SERILOG)),
+    "Serilog, nested": log(as_json(Timestamp=END, MessageTemplate="HTTP", Properties=SERILOG)),
+    "API Gateway, REST": log(as_json(**GATEWAY, resourcePath="{path}")),
+    "API Gateway, HTTP": log(as_json(**GATEWAY, routeKey="GET {path}")),
+    "Kong": log(
+        as_json(
+            request={"method": "GET", "uri": "{path}"},
+            response={"status": "#{status}"},
+            latencies={"request": "#{s}000"},
+            started_at="#{t0}000",
+        )
+    ),
+    "express-winston": log(
+        '{{"timestamp": "' + END + '", "message": "HTTP", "meta": {{"responseTime": {s}000, '
+        '"req": {{"url": "{path}", "method": "GET"}}, "res": {{"statusCode": {status}}}}}}}'
+    ),
+    "Python's logging": log(
+        as_json(asctime=END, duration_ms="#{s}000", status="#{status}", route="GET {path}")
+    ),
     "own JSON": log(
         as_json(time=END, durationMs="#{s}000", statusCode="#{status}", route="GET {path}")
     ),
@@ -283,6 +314,18 @@ def assert_both_requests(recording):
 @pytest.mark.parametrize("name", LOGS)
 def test_every_format_gives_the_same_requests(read, name):
     assert_both_requests(read(LOGS[name]))
+
+
+@pytest.mark.parametrize("requests", ["", LOGS["Serilog"]], ids=["alone", "with requests"])
+def test_other_events_of_serilog_are_log_records(read, requests):
+    others = ({"StatusCode": 200, "ElapsedMilliseconds": 3}, {"Elapsed": "00:00:01"}, {})
+    event = {"@t": NOON, "@m": "slow", "@l": "Warning", "RequestPath": "/cart"}
+    recording = read(requests + "".join(json.dumps(event | each) + "\n" for each in others))
+    records = recording.frame("log.record").select("message", "level")
+    assert records.rows() == [("slow", "Warning")] * 3
+    assert sum(recording.counts.values()) == 3 + requests.count("\n")
+    if requests:
+        assert_both_requests(recording)
 
 
 @pytest.mark.parametrize("name", ["nginx", "IIS", "Caddy", "JMeter"])

@@ -30,8 +30,8 @@ def unnamed(query, values, **config):
 
 @pytest.fixture
 def read(tmp_path):
-    return lambda text: formats.ImportedSeries(
-        formats.read(write_lines(tmp_path / "cpu.csv", text))
+    return lambda text, reader=formats.read: formats.ImportedSeries(
+        reader(write_lines(tmp_path / "cpu.csv", text))
     )
 
 
@@ -84,6 +84,10 @@ def test_latencies_at_equal_distances_may_be_a_metric():
     frame = pl.DataFrame({"time": range(0, 150, 15), "latency_ms": 7})
     assert "use read_series" in formats.read(frame).describe()
     assert "use read_series" not in formats.read(frame[[0, 1, 3]]).describe()
+
+
+def test_true_of_psql_is_no_heading(read):
+    assert list(read(f"at,depth,open\n{A},1,t\n{B},2,f", formats.read_series).names) == ["depth"]
 
 
 def test_any_frame_can_be_read_as_series():

@@ -32,13 +32,16 @@ if TYPE_CHECKING:
     from foundation_lab.formats.options import Options
     from foundation_lab.tables.table import Table
 
-MESSAGES: Final = ("message", "msg", "log", "textPayload", "line")
+MESSAGES: Final = (
+    "message", "msg", "log", "textPayload", "line",
+    "@m", "@mt", "RenderedMessage", "MessageTemplate",
+)  # fmt: skip
 """The usual headings of the text of a log record."""
 
 _OF_RECORDS: Final = {
     "message": MESSAGES,
     "service": (*HEADINGS["service"], "SYSLOG_IDENTIFIER", "_SYSTEMD_UNIT"),
-    "level": ("level", "log.level", "severity", "PRIORITY"),
+    "level": ("level", "log.level", "severity", "PRIORITY", "levelname", "@l"),
     "logger": ("logger", "log.logger", "logger_name"),
     "error": HEADINGS["error"],
     "correlation_id": HEADINGS["correlation_id"],
@@ -110,7 +113,8 @@ def _read_objects(
         raise InvalidFile(f"{path}: {problem}. The first object has: {keys or 'no keys'}")
     table = table_of(path, rows, options)
     present = [table.column(heading, "duration").is_not_null() for heading in signs]
-    is_call = reduce(or_, present, pl.repeat(value=False, n=len(rows), eager=True))
+    combine = and_ if dialect.is_mixed else or_
+    is_call = reduce(combine, present or [pl.repeat(value=False, n=len(rows), eager=True)])
     if present and dialect is any_log and "operation" in found and not options.headings:
         # An application also logs how long its start took, or the status of a job.
         has_operation = table.column(found["operation"], "operation").is_not_null()
@@ -129,11 +133,13 @@ def _read_objects(
 
 
 def _signs_of_calls(found: Mapping[str, str], dialect: Dialect, options: Options) -> list[str]:
-    """Return the keys of which each call has at least one."""
+    """Return the keys of which each call has at least one, or all in a mixed log."""
     signs = [found[role] for role in ("duration", "outcome", "start") if role in found]
     timed = sum(role in found for role in TIMES) == 2
     if not dialect.marks and not (timed or options.headings or "operation" in found):
         return []  # many records have a status
+    if dialect.is_mixed and not (options.headings or found.keys() >= {"duration", "outcome"}):
+        return []
     return signs[:2]
 
 
