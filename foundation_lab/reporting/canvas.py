@@ -146,11 +146,18 @@ class Canvas:
         )
 
     def line(self, name: str, points: pl.DataFrame, **line: Any) -> None:
-        """Add a line through `time` (s) and `value`, with gaps for nulls unless downsampled."""
-        if len(points) > self._limit:
-            points = points.filter(pl.col("value").is_finite())
+        """Add a line through `time` (s) and `value`, with gaps for nulls.
+
+        A downsampled line keeps its gaps only if they are few.
+        """
         times, values = (points[each].to_numpy() for each in ("time", "value"))
-        kept = self._sample(times, values)
+        kept = np.arange(len(points))
+        if len(points) > self._limit:
+            known = np.isfinite(values)
+            gaps = kept[1:][known[:-1] & ~known[1:]]
+            kept = kept[known][self._sample(times[known], values[known])]
+            if len(gaps) <= self._limit // 10:
+                kept = np.union1d(kept, gaps)
         x = self.timeline.at(times[kept])
         self.add("scatter", x=x, y=values[kept], name=name, mode="lines", line=line)
 

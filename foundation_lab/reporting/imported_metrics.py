@@ -25,6 +25,11 @@ _MOST_RESETS: Final = 0.1
 _POINTS: Final = 500
 """The largest number of points in a line."""
 
+_GAP: Final = 10
+"""The multiple of the usual time between samples from which a line is interrupted."""
+
+_SCALES: Final = {"trillions": 1e12, "billions": 1e9, "millions": 1e6}
+
 
 def imported_metrics(recording: Recording) -> list[Chart]:
     """Return a chart for each of the first metrics by name, except for buckets of histograms."""
@@ -51,16 +56,28 @@ def _chart(recording: Recording, name: str, samples: pl.DataFrame, notes: list[s
         samples = samples.with_columns((increase / pl.col("time").diff()).over("labels"))
         unit = "increase per second"
     known = samples.filter(value.is_finite())
+    largest = known.select(value.abs().max()).item() or 0
+    if scale := next((word for word, size in _SCALES.items() if largest >= 10 * size), None):
+        samples, unit = samples.with_columns(value / _SCALES[scale]), f"{unit}, in {scale}"
     sizes = known.group_by("labels").agg(value.max()).sort("value", "labels")
     shown = sizes["labels"].tail(len(SERIES_COLOURS)).sort()
     for text, legend, colour in zip(shown, _legends(shown), SERIES_COLOURS, strict=False):
-        own = samples.filter(labels=text).select("time", "value")
+        own = _with_gaps(samples.filter(labels=text).select("time", "value"))
         canvas.line(label(legend or name, 100), own, color=colour, width=1.5)
     if len(shown) < len(sizes):
         canvas.notes.append(f"the {len(shown)} largest of {len(sizes):,} series")
     canvas.notes += notes
     canvas.y_axes(title={"text": unit})
     return canvas.finish()
+
+
+def _with_gaps(points: pl.DataFrame) -> pl.DataFrame:
+    """Add a null where samples are missing, unless a single point would be left without a line."""
+    step = pl.col("time").diff()
+    is_long = step > _GAP * step.median()
+    is_gap = is_long & ~is_long.shift(1) & ~is_long.shift(-1)
+    gaps = points.select((pl.col("time") - step / 2).filter(is_gap))
+    return pl.concat([points, gaps], how="diagonal").sort("time", maintain_order=True)
 
 
 def _legends(texts: pl.Series) -> list[str]:

@@ -38,6 +38,19 @@ def test_long_series_is_downsampled_and_keeps_its_peak():
     assert (len(values), max(values)) == (500, 9)
 
 
+@pytest.mark.parametrize("rows", [100, 2000])
+def test_line_has_a_gap_where_samples_are_missing(rows):
+    frame = pl.DataFrame({"time": [n for n in range(rows) if not 40 < n < 70], "up": 1})
+    (chart,) = imported_metrics(formats.read_series(frame))
+    assert sum(map(math.isnan, lines(chart)["up"])) == 1
+
+
+def test_large_values_are_shown_in_millions():
+    (chart,) = imported_metrics(recording({"memory_bytes": [5e6, 9e8]}))
+    assert lines(chart) == {"memory_bytes": [5, 900]}
+    assert chart.layout["yaxis"]["title"]["text"] == "value, in millions"
+
+
 def test_report_says_what_it_leaves_out():
     columns = {f"m{n}": [1] for n in range(MOST_METRICS)}
     page = render(recording(columns | {f'a{{n="{n}"}}': [n] for n in range(12)}))
