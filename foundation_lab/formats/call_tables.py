@@ -52,8 +52,8 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
         InvalidFile: A column is missing, or a value is ambiguous.
     """
     found = choose(table.headings, dialect, options.headings)
-    if found.keys().isdisjoint(ROLES) and "outcome" not in options.headings:
-        found |= _statuses_by_value(table)
+    if "outcome" not in options.headings:
+        found |= _outcome_by_value(table, found)
     # Servers log some requests, or all, without a duration; those still count.
     timed = dialect is TABLE and options.headings.get("duration") != NO_COLUMN
     _require_times(table, found, timed=timed)
@@ -141,15 +141,26 @@ def _nested_text(value: object) -> str | None:
     return None if value is None else str(value)
 
 
-def _statuses_by_value(table: Table) -> dict[str, str]:
-    """Return the `outcome` if a column such as ``code`` has only statuses of HTTP."""
+def _outcome_by_value(table: Table, found: Mapping[str, str]) -> dict[str, str]:
+    """Return a column of HTTP statuses as `outcome`; only note it if words give the outcome."""
+    if found.keys().isdisjoint(ROLES):
+        return {"outcome": heading} if (heading := _http_statuses(table)) else {}
+    if "outcome" in found and "id" not in found:
+        first = texts_of(table, found["outcome"], "outcome").drop_nulls().head(1)
+        if first.str.contains(r"^\D+$").any() and (heading := _http_statuses(table)):
+            table.note(f"the HTTP statuses are not used; to use them, set outcome={heading}")
+    return {}
+
+
+def _http_statuses(table: Table) -> str | None:
+    """Return the heading of a column such as ``code`` that has only statuses of HTTP."""
     names = r"(.*(http|res\w*|reply|return|status))?code|.*status"
     for heading in table.headings:
         if re.fullmatch(names, letters(heading)) and table.headings.count(heading) == 1:
             texts = texts_of(table, heading, "outcome").drop_nulls()
             if texts.str.contains(r"^(?:[1-5]\d\d|0+)$").all() and (texts == "200").any():
-                return {"outcome": heading}
-    return {}
+                return heading
+    return None
 
 
 def _in_seconds(table: Table, found: Mapping[str, str]) -> bool:

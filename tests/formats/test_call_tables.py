@@ -1,6 +1,7 @@
 """Calls in CSV and Parquet files."""
 
 import gzip
+import json
 from datetime import UTC, datetime, timedelta
 
 import polars as pl
@@ -248,3 +249,16 @@ def test_large_ids_in_json_stay_distinct_beside_a_decimal_one(tmp_path):
 def test_only_codes_of_responses_are_statuses(tmp_path, heading, outcome):
     text = f"time,duration_ms,{heading}\n1700000000,1,200\n1700000001,1,501\n"
     assert formats.read(write(tmp_path / "log.csv", text)).calls["outcome"][1] == outcome
+
+
+@pytest.mark.parametrize(
+    ("status", "given", "is_noted"),
+    [("ok", {}, True), ("200", {}, False), ("ok", {"outcome": "status"}, False)],
+)
+def test_http_statuses_beside_a_status_in_words_are_noted(tmp_path, status, given, is_noted):
+    rows = (
+        {"time": 1700000000 + n, "duration_ms": 1, "status": status, "statusCode": code}
+        for n, code in enumerate((200, 500))
+    )
+    path = write(tmp_path / "app.log", "\n".join(map(json.dumps, rows)))
+    assert ("set outcome=statusCode" in str(formats.read_calls(path, **given))) == is_noted
