@@ -30,8 +30,11 @@ static void locate(PyTypeObject *type, Name name)
 {
     unsigned int version = type->tp_version_tag; /* 0 until the first lookup after a change */
     Location *entry = &locations[name][version % LOCATIONS_PER_NAME];
-    if (version && entry->version != version)
-        *entry = (Location){version, offset_of(type, name)};
+    if (!version || entry->version == version)
+        return;
+    Py_INCREF(type); /* the lookup compares keys, which can run Python code */
+    *entry = (Location){version, offset_of(type, name)};
+    Py_DECREF(type);
 }
 
 PyObject *get_slowly(PyObject *object, Name name)
@@ -197,9 +200,21 @@ static PyObject *function(PyObject *Py_UNUSED(module), PyObject *args)
     return PyErr_Format(PyExc_LookupError, "the compiled core has no function %s", name);
 }
 
+/* Whether `Py_Finalize` has run. Objects and version tags in global variables are then invalid. */
+static int is_finalized;
+
+static void note_finalization(void)
+{
+    is_finalized = 1;
+}
+
 /* Set the global variables. They stay until the process ends. */
 static int set_globals(void)
 {
+    if (Py_AtExit(note_finalization) < 0) {
+        PyErr_SetString(PyExc_ImportError, "the interpreter has too many exit functions");
+        return -1;
+    }
 #define AS_TEXT(name) #name,
     static const char *const texts[] = {NAMES(AS_TEXT)};
     for (int i = 0; i < NAME_COUNT; i++)
@@ -221,7 +236,10 @@ static int execute(PyObject *module)
         PyErr_SetString(PyExc_ImportError, "it does not support subinterpreters");
         return -1;
     }
-    memset(locations, 0, sizeof locations); /* a restarted interpreter repeats version tags */
+    if (is_finalized) {
+        PyErr_SetString(PyExc_ImportError, "it does not support a restarted interpreter");
+        return -1;
+    }
     if ((!deque_popleft.call && set_globals() < 0) || PyType_Ready(&FunctionType) < 0)
         return -1;
     return PyModule_AddStringConstant(module, "CHECKSUM", Py_STRINGIFY(CHECKSUM));

@@ -350,7 +350,7 @@ def test_failed_allocation_registers_an_emitter_wholly_or_not_at_all():
     capi = pytest.importorskip("_testcapi")
     main, failures = Simulation().telemetry.main, 0
     for allocation in range(12):
-        emitters = EmitterTable(1000, Codebook())
+        emitters = EmitterTable(1 << 31, Codebook())  # Python 3.14 reuses smaller integers
         gc.disable()
         try:
             capi.set_nomemory(allocation, allocation + 1)

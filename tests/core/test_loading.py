@@ -1,6 +1,11 @@
 """The choice between the compiled core and pure Python."""
 
+import os
+import shutil
+import subprocess
 import sys
+import sysconfig
+from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -60,3 +65,32 @@ def test_missing_or_damaged_module_leaves_pure_python(folder, monkeypatch, error
     module, description = _core._load()
     assert module is None
     assert reason in description
+
+
+RESTART = """
+#include <Python.h>
+int main(void) {
+    for (int start = 0; start < 2; start++) {
+        Py_Initialize();
+        PyRun_SimpleString("from foundation_lab import _core; print(_core.DESCRIPTION)");
+        Py_Finalize();
+    }
+}
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not _core.IS_COMPILED or not shutil.which("cc"), reason="needs a C compiler")
+def test_restarted_interpreter_leaves_pure_python(tmp_path):
+    libraries, version = sysconfig.get_config_vars("LIBDIR", "LDVERSION")
+    if not Path(f"{libraries}/libpython{version}.so").exists():
+        pytest.skip("needs Python as a shared library")
+    source, program = tmp_path / "restart.c", tmp_path / "restart"
+    source.write_text(RESTART)
+    flags = [f"-I{sysconfig.get_path('include')}", f"-L{libraries}", f"-Wl,-rpath,{libraries}"]
+    subprocess.run(["cc", source, *flags, f"-lpython{version}", "-o", program], check=True)
+    paths = os.pathsep.join([str(Path(_core.__file__).parents[2]), *sys.path])
+    environment = {"PYTHONHOME": sys.base_prefix, "PYTHONPATH": paths}
+    first, second = subprocess.check_output([program], env=environment, text=True).splitlines()
+    assert first == "compiled core"
+    assert "cannot be loaded (it does not support a restarted interpreter)" in second
