@@ -39,6 +39,8 @@ _LEAST_REQUESTS: Final = 100_000
 _FEW_TRACES: Final = 200
 _ALL_KINDS: Final = 20_000
 
+_NARROW: Final = "Seeds differ less than days do, so confidence intervals are too narrow."
+
 _MAX_WORDS: Final = 70_000
 """Keeps the readable form within the limits of scenario files."""
 
@@ -63,8 +65,9 @@ class Model:
     - `background`: messages, and calls that go on after their caller or after their answer. A
       consumer whose spans have no parent gets a workload of its own.
     - `correlation`, in the readable form: how much a slow request is slow throughout.
-    - `stratify`, in the readable form: the number of recorded requests. A run then has the recorded
-      mix of slow and rare cases, in another order.
+    - `stratify`, in the readable form: the number of requests in the recorded period. A run then
+      has the recorded mix of slow and rare cases, in another order.
+    - `quantiles`, in the readable form: the recorded ones, scaled by up to 2.5 % to keep the mean.
 
     Flaws of traces:
 
@@ -204,9 +207,22 @@ class Model:
                 f"The model rests on only {count_text(traces, 'trace')}: it lacks the rare cases "
                 "that decide p99. If they are a sample, give the sample rate."
             )
+        if remedies := self._for_wider_intervals():
+            remarks.append(f"{_NARROW} To widen them, {' and '.join(remedies)}.")
         return [*remarks, *self._traces.notes]
 
     # -- private -------------------------------------------------------------------------------
+
+    def _for_wider_intervals(self) -> list[str]:
+        """Return the edits that remove what all seeds have in common with the recording."""
+        if self.form == "exact":
+            return ["use the readable form"]
+        remedies = []
+        if any("stratify" in each for each in self._sections["services"].values()):
+            remedies.append("delete `stratify`")
+        if any("counts" in each["arrivals"] for each in self._sections["workloads"].values()):
+            remedies.append("replace `counts` by rates")
+        return remedies
 
     def _describe(self) -> None:
         """Find the readable form, with fewer kinds of requests if the file would be too large."""
@@ -269,8 +285,10 @@ class Model:
             fault = f"{{kind: slow_down, service: '{name}', factor: 2, start: 0}}"
             variants[f"slow_{name}"] = [f"faults=[{fault}]"]
         comments: dict[tuple[str, ...], str] = {}
+        if self._for_wider_intervals():
+            comments["seed",] = _NARROW
         for name in sections["services"]:
-            comments["services", name, "stratify"] = "recorded requests; draws are spread over them"
+            comments["services", name, "stratify"] = "so many requests have the recorded mix"
         for target, original in self._traces.originals.items():
             comments["services", *target.replace(".", ".endpoints.").split(".")] = original
         for name, basis, least in self.services["service", "basis", "at_least"].iter_rows():
