@@ -53,6 +53,23 @@ class replaced(undone_by):  # noqa: N801  (as its base)
         super().__enter__()
 
 
+class replaced_below_mocks(replaced):  # noqa: N801  (as its base)
+    """Like `replaced`, but a mock that has taken the place of a patch stays after the block."""
+
+    def __init__(self, patches: Iterable[Patch]) -> None:
+        super().__init__(patches)
+        self._own: dict[tuple[Any, str], object] = {}
+        self._undo = self._restore_own
+
+    def __enter__(self) -> None:
+        super().__enter__()
+        self._own = {(place, name): vars(place)[name] for place, name, _ in self._before}
+
+    def _restore_own(self) -> None:
+        mocked = {key for key, own in self._own.items() if vars(key[0]).get(key[1]) is not own}
+        _restore([each for each in self._before if each[:2] not in mocked])
+
+
 def outermost(block: Callable[[], Iterator[None]]) -> Callable[[], AbstractContextManager[None]]:
     """Make a context manager of a generator; inside of its own block, it does nothing."""
     state, enter = SimpleNamespace(is_open=False), contextmanager(block)

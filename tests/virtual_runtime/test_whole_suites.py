@@ -1,5 +1,8 @@
 """What ``--lab-virtual`` does between tests, and for tests that were written for real time."""
 
+import sqlite3
+from unittest import mock
+
 import pytest
 
 from tests.testing.inner import run_pytest
@@ -59,6 +62,58 @@ def test_a_mock_of_a_wider_scope_lasts_for_all_its_tests(pytester):
         @pytest.mark.parametrize("number", range(2))
         def test_it(offline, number):
             assert (socket.create_connection, sqlite3.connect) == offline
+    """)
+    run_pytest(pytester, "--lab-virtual").assert_outcomes(passed=2)
+
+
+def test_a_test_in_real_time_neither_removes_a_mock_nor_makes_it_permanent(pytester):
+    pytester.makepyfile("""
+        import sqlite3, pytest
+        from unittest import mock
+
+        @pytest.fixture(scope="class")
+        def offline():
+            with mock.patch("sqlite3.connect", side_effect=ConnectionError):
+                yield
+
+        @pytest.mark.usefixtures("offline")
+        class TestOffline:
+            @pytest.mark.parametrize("_", [0, pytest.param(1, marks=pytest.mark.real_time), 2])
+            def test_it(self, _):
+                with pytest.raises(ConnectionError):
+                    sqlite3.connect(":memory:").close()
+
+        @pytest.mark.parametrize("_", [0, pytest.param(1, marks=pytest.mark.real_time), 2])
+        def test_online(_):
+            sqlite3.connect(":memory:").close()
+    """)
+    with mock.patch("sqlite3.connect", sqlite3.connect):  # the inner mock restores a replacement
+        run_pytest(pytester, "--lab-virtual").assert_outcomes(passed=6)
+
+
+@pytest.mark.parametrize(
+    "last", ["@pytest.mark.real_time", "@pytest.mark.usefixtures('virtual_time')"]
+)
+def test_a_fixture_that_began_in_virtual_time_ends_in_it_after_any_test(pytester, last):
+    pytester.makepyfile(f"""
+        import threading, pytest
+
+        @pytest.fixture(scope="module")
+        def worker():
+            stop, stopped = threading.Event(), threading.Event()
+            thread = threading.Thread(target=lambda: (stop.wait(), stopped.set()))
+            thread.start()
+            yield
+            stop.set()
+            assert stopped.wait(1)
+            thread.join()
+
+        def test_first(worker):
+            pass
+
+        {last}
+        def test_last():
+            pass
     """)
     run_pytest(pytester, "--lab-virtual").assert_outcomes(passed=2)
 
