@@ -14,6 +14,7 @@ import typer
 import foundation_lab
 from docs.site import markers
 from foundation_lab.cli import app
+from foundation_lab.simulation.engine import INTERNAL, Simulation
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -109,7 +110,9 @@ def pages(names: list[Name]) -> Iterator[tuple[str, str]]:
         home = next(h for h in homes if getattr(import_module(h), each.name, None) is each.value)
         source = f"[{each.package}](index.md) · `from {home} import {each.name}`"
         members = _inherited(each.value, exported)
-        body = _directive(each.definition, inherited_members=members)
+        hidden = sorted(INTERNAL) if each.value in Simulation.__mro__ else []
+        filters = ["!^_", *(f"!^{name}$" for name in hidden)]
+        body = _directive(each.definition, inherited_members=members, filters=filters)
         yield each.page, f"---\ntitle: {each.name}\n---\n{source}\n\n{body}"
     sections = [f"## {family}\n\n{markers.events(family)}" for family in sorted(markers.families())]
     yield "reference/events.md", "\n".join([_EVENTS, *sections])

@@ -83,7 +83,6 @@ plugins:
               warn_missing_types: false
               warn_unknown_params: false
             docstring_section_style: list
-            filters: ["!^_"]
             heading_level: 1
             members_order: source
             merge_init_into_class: true
