@@ -165,6 +165,7 @@ def test_loaded_scenario_contains_the_counts_of_its_traffic_file(tmp_path: Path)
         "counts": [4, 5],
         "interval": 60,
         "starts": [0, 60],
+        "repeats": False,
     }
 
 
