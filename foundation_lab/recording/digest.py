@@ -106,7 +106,8 @@ class _ColumnHash:
 def _joined(texts: pl.Series) -> bytes | memoryview:
     """Return texts without nulls as one sequence of UTF-8 bytes."""
     if len(texts) < MANY:
-        return texts.str.join("").cast(pl.Binary).item()  # type: ignore[no-any-return]
+        # In polars 1.37, `str.join` panics on a column that repeats one literal.
+        return "".join(texts.to_list()).encode()
     if (texts == texts[0]).all():
         return texts[0].encode() * len(texts)  # type: ignore[no-any-return]
     array = texts.to_arrow(compat_level=pl.CompatLevel.oldest())
