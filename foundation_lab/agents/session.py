@@ -163,7 +163,7 @@ class Session:
 
     @property
     def engaged(self) -> list[Agent]:
-        """The agents that are assigned to this session; after its end, those not free yet."""
+        """The assigned agents; after the coordination has ended, those that are still busy."""
         return list(self._engaged.values())
 
     def ask(self, agent_id: str, type: str, body: Any = None) -> Message:  # noqa: A002

@@ -115,9 +115,6 @@ def run(
         >>> lab.run("first_run", until="1s").counts["foundation.request.finished"]
         54
     """
-    from foundation_lab.scenario.run import simulated
-    from foundation_lab.scenario.volume import refuse_excessive_load
-
     chosen = _chosen(scenario, variant, overrides, seed, until)
     if chosen.keep != "events":
         message = (
@@ -125,16 +122,14 @@ def run(
             "lab.aggregate, or set keep='events'"
         )
         raise EventsNotKept(message)
-    refuse_excessive_load(chosen)
-    chosen, notifiers = _with_recipients(chosen, notifiers, recipients)
-    sim = simulated(
+    sim = _simulated(
         chosen,
-        chosen.horizon,
-        row_limit=row_limit,
-        notifiers=notifiers,
+        notifiers,
+        recipients,
+        live=live,
         progress=progress,
-        live=_live_figure if live else None,
         notify=notify,
+        row_limit=row_limit,
     )
     return sim.recording
 
@@ -163,20 +158,15 @@ def aggregate(
         >>> lab.aggregate("first_run", until=1).counts["foundation.request.finished"]
         54
     """
-    from foundation_lab.scenario.run import simulated
-    from foundation_lab.scenario.volume import refuse_excessive_load
-
     chosen = _chosen(scenario, variant, overrides, seed, until)
-    refuse_excessive_load(chosen)
-    chosen, notifiers = _with_recipients(chosen, notifiers, recipients)
-    sim = simulated(
+    sim = _simulated(
         chosen,
-        chosen.horizon,
-        keep="aggregates",
-        notifiers=notifiers,
+        notifiers,
+        recipients,
+        live=live,
         progress=progress,
-        live=_live_figure if live else None,
         notify=notify,
+        keep="aggregates",
     )
     return sim.aggregates
 
@@ -208,17 +198,28 @@ def _chosen(
     return load_scenario(scenario, variant=variant, overrides=overrides, seed=seed, until=until)
 
 
-def _with_recipients(
-    scenario: Scenario, notifiers: Sequence[Notifier], recipients: Recipients | None
-) -> tuple[Scenario, Sequence[Notifier]]:
-    """Return the scenario with the routes of the recipients, and their notifiers."""
-    if recipients is None:
-        return scenario, notifiers
-    from foundation_lab.alerting.recipients import recipients_of
-    from foundation_lab.scenario.notifications import as_keys
+def _simulated(
+    scenario: Scenario,
+    notifiers: Sequence[Notifier],
+    recipients: Recipients | None,
+    *,
+    live: bool,
+    **options: Any,
+) -> Simulation:
+    """Run a scenario to its horizon, with the routes and notifiers of the recipients."""
+    from foundation_lab.scenario.run import simulated
+    from foundation_lab.scenario.volume import refuse_excessive_load
 
-    to = recipients_of(recipients, notifiers)
-    return scenario.model_validate({**scenario.model_dump(), **as_keys(to)}), to.as_notifiers()
+    refuse_excessive_load(scenario)
+    if recipients is not None:
+        from foundation_lab.alerting.recipients import recipients_of
+        from foundation_lab.scenario.notifications import as_keys
+
+        to = recipients_of(recipients, notifiers)
+        scenario = scenario.model_validate({**scenario.model_dump(), **as_keys(to)})
+        notifiers = to.as_notifiers()
+    figure = _live_figure if live else None
+    return simulated(scenario, scenario.horizon, notifiers=notifiers, live=figure, **options)
 
 
 def read_rules(path: str | Path, note: Callable[[str], object] = warnings.warn) -> list[Any]:

@@ -238,7 +238,7 @@ class Model:
             raise InvalidRecording(message)
         if kinds <= 100:
             self._traces.notes.append(
-                f"To keep the file small, {kinds} kinds of requests stand for all to an endpoint."
+                f"To keep the file small, each endpoint has at most {kinds} sequences of calls."
             )
         self._calibrate(own)
 
@@ -288,7 +288,7 @@ class Model:
         if self._for_wider_intervals():
             comments["seed",] = _NARROW
         for name in sections["services"]:
-            comments["services", name, "stratify"] = "so many requests have the recorded mix"
+            comments["services", name, "stratify"] = "requests per repetition of the recorded mix"
         for target, original in self._traces.originals.items():
             comments["services", *target.replace(".", ".endpoints.").split(".")] = original
         for name, basis, least in self.services["service", "basis", "at_least"].iter_rows():

@@ -183,7 +183,7 @@ def test_rate_that_changes_becomes_a_table_if_counts_would_be_noisy():
     arrivals = {"kind": "piecewise", "table": [[0, 5], [50, 25]]}
     (web,) = readable(run(arrivals, api=server("db", 0.1), db=server(0.1)))["workloads"].values()
     table = [number for row in web["arrivals"]["table"] for number in row]
-    assert table == pytest.approx([0, 5, 50, 25, 100, 15], rel=0.15)
+    assert table == pytest.approx([0, 5, 50, 25, 100, 15], rel=0.1)
 
 
 def test_rate_that_changes_becomes_counts_that_repeat():
