@@ -27,7 +27,7 @@ _FEW: Final = 6
 
 
 class Own(NamedTuple):
-    """A step of own work or delay, with the sample that it stands for."""
+    """A step of own work or delay, with its recorded times and the trace of each."""
 
     step: dict[str, Any]
     traces: Numbers
@@ -72,6 +72,8 @@ class Readable:
     def _of(self, plans: list[Plan], kinds: int) -> list[Any]:
         table, width = aligned(plans, kinds)
         self._traces = np.array([plan.request.trace for plan in plans])
+        # The times of a substitute say nothing about the trace of the plan that it replaces.
+        self._is_original = np.array([a.plan is b for a, b in zip(table, plans, strict=True)])
         self._cells: list[dict[int, _Cell]] = [{} for _ in range(width)]
         self._has = np.zeros((len(plans), width), dtype=bool)
         # The own time before the first stage, and after each column.
@@ -158,7 +160,8 @@ class Readable:
         if some.mean() < 0.99:
             step["chance"] = float(some.mean())
         if isinstance(step[key], dict):
-            self.own.append(Own(step, self._traces[rows[some]], times[some]))
+            recorded = some & self._is_original[rows]
+            self.own.append(Own(step, self._traces[rows[recorded]], times[recorded]))
         return [step]
 
 

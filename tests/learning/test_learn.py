@@ -1,9 +1,13 @@
 """`lab.learn` on recordings of systems whose truth is known."""
 
+import numpy as np
 import polars as pl
 import pytest
 
 from foundation_lab import formats, lab
+from foundation_lab.learning.correlation import correlations
+from foundation_lab.learning.system import System
+from foundation_lab.recording.traces import traces_of
 from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.services.steps import call_sites, own_seconds
 from tests.learning.random_systems import imported, one_in_ten, random_system, scenario
@@ -265,6 +269,15 @@ def test_readable_form_keeps_that_slow_requests_are_slow_throughout():
     assert entry["p50"] < 0.048  # with independent times, it would be 0.067
     assert entry["p50_model"] == pytest.approx(entry["p50"], rel=0.08)
     assert entry["p95_model"] == pytest.approx(entry["p95"], rel=0.08)
+
+
+@pytest.mark.parametrize("kinds", [20_000, 3, 1])
+def test_correlation_across_services_survives_a_limit_on_kinds_of_requests(kinds):
+    alike = {"work": {"kind": "quantiles", "p50": 0.01, "p99": 0.2}, "correlation": 0.9}
+    api = server(alike, "a", alike, "b", *({"call": name, "chance": 0.5} for name in "cdef"))
+    recording = run(api=api, a=server(alike), **dict.fromkeys("bcdef", server(0.001)))
+    _, own = System(traces_of(recording).requests, 1, is_coarse=False).readable(kinds)
+    assert correlations(own, np.ones(2)) == pytest.approx([0.9] * 3, abs=0.15)
 
 
 def test_exact_form_has_variants_and_repeats_its_arrivals():
