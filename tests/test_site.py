@@ -12,8 +12,9 @@ from ruamel.yaml import YAML
 
 import foundation_lab
 from docs.site import reference
-from docs.site.__main__ import stage
+from docs.site.__main__ import build, stage
 from tests.cli.test_cli import command_line
+from tests.reporting.test_browser import CHROMIUM, FLAGS
 
 ROOT = Path(__file__).parents[1]
 
@@ -80,3 +81,40 @@ def test_reference_lists_the_methods_of_base_classes_without_a_page() -> None:
     assert "run_async" in listed["Simulation"]
     assert "Store" in listed["Environment"]
     assert "frame" in listed["Recording"]
+
+
+QUESTIONS = {
+    "how do I test a retry with my own client?": "start/test_without_sleep/",
+    "which service made p99 worse?": "start/outage/",
+    "how do I write a nightly batch?": "workloads/",
+    "what does half_open_rule do?": "services/circuit_breaker/",
+    "what would two more replicas bring?": "services/autoscaling/",
+    "can I import nginx logs from our kiosks?": "telemetry_files/",  # no page has all these words
+    "why does my test hang?": "testing/virtual_time/",
+    "bulkhaed": "services/bulkhead/",
+}
+
+
+@pytest.mark.slow
+@pytest.mark.browser
+def test_search_answers_questions_with_the_right_page(tmp_path):
+    stage(tmp_path)
+    for page in tmp_path.glob("pages/reference/*/*.md"):
+        page.write_text("# Left out, because docstrings take most of the build's time\n")
+    assert build(tmp_path) == 0
+
+    def serve(route):
+        file = tmp_path / "site" / route.request.url.removeprefix("http://manual.test/")
+        route.fulfill(path=file / "index.html" if file.is_dir() else file)
+
+    playwright = pytest.importorskip("playwright.sync_api")
+    with playwright.sync_playwright() as started:
+        context = started.chromium.launch(executable_path=CHROMIUM, args=FLAGS).new_context()
+        context.route("**", serve)
+        page = context.new_page()
+        page.goto("http://manual.test/", wait_until="networkidle")
+        page.locator(".md-search__button").first.click()
+        for question, answer in QUESTIONS.items():
+            page.get_by_placeholder("Search").first.fill(question)
+            first = page.locator('ol a[href*="h="]').first
+            playwright.expect(first).to_have_attribute("href", re.compile(answer), timeout=30_000)

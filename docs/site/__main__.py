@@ -25,13 +25,16 @@ CODE_OR_LINK = re.compile(
 )
 
 
-def main(folder: Path) -> int:
-    """Build the site in a folder, and return the exit code."""
-    stage(folder)
+def build(folder: Path) -> int:
+    """Build the site from the pages that `stage` has written, and return the exit code."""
     command = [sys.executable, "-m", "zensical", "build", "--strict", "--clean"]
     done = subprocess.run(command, cwd=folder, check=False, stderr=subprocess.PIPE, text=True)
     sys.stderr.write(done.stderr)
-    return done.returncode or int("griffe:" in done.stderr)  # --strict ignores those on docstrings
+    if done.returncode or "griffe:" in done.stderr:  # --strict ignores warnings on docstrings
+        return 1
+    (worker,) = folder.glob("site/assets/javascripts/workers/search.*.js")
+    worker.write_bytes(worker.read_bytes() + (ROOT / "docs/site/search.js").read_bytes())
+    return 0
 
 
 def stage(folder: Path) -> None:
@@ -96,4 +99,6 @@ def _linked(text: str, page: Path, links: dict[str, str], files: set[Path]) -> s
 
 
 if __name__ == "__main__":
-    sys.exit(main(Path(sys.argv[1]) if sys.argv[1:] else ROOT / "build/docs"))
+    output = Path(sys.argv[1]) if sys.argv[1:] else ROOT / "build/docs"
+    stage(output)
+    sys.exit(build(output))
