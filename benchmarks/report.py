@@ -36,11 +36,13 @@ PROGRAMS = (
 )
 
 HEAD = """\
-`make bench` writes this page. It lists the measurements that have a bar.
-`python benchmarks/NAME.py` prints all those of a program, and its docstring states the method.
+`make bench` writes this page. It lists the measurements that have a target (the column `bar`).
+`python benchmarks/NAME.py` prints all measurements of one benchmark, whose docstring states its
+method.
 
-Times are CPU times: the median of several rounds, both sides in turn. Both sides must compute the
-same results. `ratio` is theirs / ours, so above 1 this package needs less.
+Each benchmark runs this package (`ours`) and a baseline (`theirs`) alternately. Both must compute
+the same results. Times are median CPU times over several rounds. `ratio` is theirs / ours, so a
+ratio above 1 means that this package does better.
 """
 
 
@@ -93,7 +95,7 @@ def _run(name: str, rounds: int | None, scale: float) -> tuple[str, list[Row]] |
 
 def _summary(rows: list[Row]) -> str:
     met, unknown = (sum(row.met is verdict for row in rows) for verdict in (True, None))
-    return f"{met} of {len(rows)} bars are met; {unknown} could not be measured."
+    return f"{met} of {len(rows)} targets are met; {unknown} could not be measured."
 
 
 if __name__ == "__main__":
