@@ -13,9 +13,9 @@ from foundation_lab.formats.contents import name_of
 from foundation_lab.formats.dialects import JMETER, TABLE
 from foundation_lab.formats.options import NO_COLUMN, UNITS
 from foundation_lab.formats.otlp_values import SPAN_KINDS
+from foundation_lab.formats.outcomes import ROLES, outcomes_of, with_flags
 from foundation_lab.formats.schema import CALL
 from foundation_lab.formats.spans import LATEST
-from foundation_lab.formats.table_outcomes import ROLES, outcomes_of, with_flags
 from foundation_lab.tables.headings import named_unit
 from foundation_lab.tables.numbers import in_unit
 

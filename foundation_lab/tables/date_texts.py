@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.tables.date_spellings import respelled
 from foundation_lab.tables.zone_names import named_offsets
 
 if TYPE_CHECKING:
@@ -153,7 +152,7 @@ def _with_others(table: Table, dates: Dates, column: pl.Series) -> Dates:
     if not _has_format(text.drop_nulls().head(1)):  # this row is refused, whatever follows
         return dates
     if not text.str.contains(_full_pattern("dmy")).all():
-        text = respelled(text)
+        text = _respelled(text)
         dates = _with_clear(dates, text)
         dates = _completed(dates, _short_months(_unparsed(text, dates)))
     order = _order(table, _unparsed(text, dates))
@@ -167,7 +166,7 @@ def _has_format(row: pl.Series) -> bool:
     patterns = (_full_pattern("dmy"), _SHORT_MONTH, *_CLEAR)
     if row.str.contains(patterns[0]).all() or _instant(row[0]) is not None:
         return True
-    row = respelled(row)
+    row = _respelled(row)
     return any(row.str.contains(pattern).all() for pattern in patterns)
 
 
@@ -302,3 +301,42 @@ def _instant(text: str) -> datetime | None:
         return datetime.fromisoformat(text.strip())
     except ValueError:
         return None
+
+
+# -- Dates of other languages and programs ---------------------------------------------------------
+
+_MONTHS: Final = {
+    "Jan": "januar|jänner|janvier|janv|enero|ene|gennaio|gen|janeiro|januari",
+    "Feb": "februar|février|févr|febrero|febbraio|fevereiro|fev|februari",
+    "Mar": "märz|mär|mrz|mars|marzo|março|maart|mrt",
+    "Apr": "avril|avr|abril|abr|aprile",
+    "May": "mai|mayo|maggio|mag|maio|mei",
+    "Jun": "juni|juin|junio|giugno|giu|junho",
+    "Jul": "juli|juillet|juil|julio|luglio|lug|julho",
+    "Aug": "août|agosto|ago|augustus",
+    "Sep": "septembre|septiembre|settembre|setembro|set",
+    "Oct": "oktober|okt|octobre|octubre|ottobre|ott|outubro|out",
+    "Nov": "novembre|noviembre|novembro",
+    "Dec": "dezember|dez|décembre|déc|diciembre|dicembre|dic|dezembro",
+}
+"""The months in German, French, Spanish, Italian, Portuguese and Dutch."""
+
+_REPLACEMENTS: Final = {
+    **{rf"\b(?:{names})\b": month for month, names in _MONTHS.items()},
+    r"\s(?:de|um|à|at)\s": " ",
+    r"(\d{4})[年년]\s*(\d\d?)[月월]\s*(\d\d?)[日일]": "${1}-${2}-${3} ",
+    r"^\s*(\d\d?)\. (\d\d?)\. (\d{4})": "${1}.${2}.${3}",
+    r"^\s*(\d\d)([a-z]{3})(\d\d)": "${1} ${2} ${3}",  # SAS: 02MAR2026
+    **{
+        rf"^\s*(?:(\d{{4}})[-\s]?Q{quarter}|Q{quarter}[-/\s](\d{{4}}))\s*$": f"${{1}}${{2}}-{month}"
+        for quarter, month in enumerate((1, 4, 7, 10), 1)
+    },
+}
+
+
+def _respelled(text: pl.Series) -> pl.Series:
+    """Return dates such as ``2. März 2026`` and ``2026-Q1`` as ``2. Mar 2026`` and ``2026-1``."""
+    old = new = text.unique().drop_nulls()
+    for pattern, replacement in _REPLACEMENTS.items():
+        new = new.str.replace_all(f"(?i){pattern}", replacement)
+    return text.replace(old, new)

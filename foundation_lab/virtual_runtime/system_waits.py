@@ -13,7 +13,7 @@ import select
 import selectors
 import socketserver
 import sys
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any, ClassVar, Final
@@ -23,7 +23,7 @@ from foundation_lab.simulation.process import Process
 from foundation_lab.simulation.timer import Timer
 from foundation_lab.virtual_runtime import clock_dispatch
 from foundation_lab.virtual_runtime.locks import VirtualLock
-from foundation_lab.virtual_runtime.originals import running_thread
+from foundation_lab.virtual_runtime.originals import fcntl, running_thread
 from foundation_lab.virtual_runtime.patches import replaced
 
 if TYPE_CHECKING:
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.virtual_runtime.patches import Patch
+
 
 _real_now: Final = partial(clock_dispatch.real, "monotonic")
 _real_select: Final = select.select
@@ -224,7 +225,7 @@ def _is_in_a_thread() -> bool:
 
 
 def file_patches() -> Iterator[Patch]:
-    """Yield the replacements of the functions that wait for files."""
+    """Yield the replacements of the functions that wait for files or for their locks."""
     yield cooperative(select, "select", _select)
     for name in ("SelectSelector", "PollSelector", "EpollSelector", "KqueueSelector"):
         if hasattr(selectors, name):
@@ -232,6 +233,9 @@ def file_patches() -> Iterator[Patch]:
     if _real_poll is not None:
         yield select, "poll", _Poll
         yield cooperative(os, "read", _read)
+    if fcntl is not None:
+        yield cooperative(fcntl, "flock", _lock)
+        yield cooperative(fcntl, "lockf", _lock)
 
 
 # -- Files -----------------------------------------------------------------------------------------
@@ -317,3 +321,38 @@ def _read(waits: Waits, real: Any, file: int, size: int) -> Any:
 def descriptor_of(file: Any) -> int:
     """Return the number of a file, which may be that number already."""
     return file if isinstance(file, int) else int(file.fileno())
+
+
+# -- Locks of files --------------------------------------------------------------------------------
+
+_HELD: Final[dict[int, os.stat_result]] = {}
+"""The files that were locked in virtual time, by descriptor. Some may have been closed since."""
+
+
+def _lock(waits: Waits, real: Any, file: Any, operation: int, *region: int) -> None:
+    def try_to_lock() -> bool:
+        with suppress(BlockingIOError):
+            real(file, operation | fcntl.LOCK_NB, *region)
+            return True
+        return False
+
+    if operation not in {fcntl.LOCK_SH, fcntl.LOCK_EX}:
+        real(file, operation, *region)
+    elif not try_to_lock():
+        number, hold = descriptor_of(file), Hold()
+        _HELD.pop(number, None)
+        what = "the lock of a file"
+        waits.until(try_to_lock, None, what, hold=lambda: None if _is_held_here(number) else hold)
+    if operation & fcntl.LOCK_UN:
+        _HELD.pop(descriptor_of(file), None)
+    elif real.__name__ == "flock":  # a lock of `lockf` excludes only other processes
+        _HELD[descriptor_of(file)] = os.fstat(descriptor_of(file))
+
+
+def _is_held_here(file: int) -> bool:
+    """Return whether a virtual thread holds the lock of a file, so that the clock may advance."""
+    for other, status in _HELD.items():
+        with suppress(OSError):
+            if all(os.path.samestat(os.fstat(each), status) for each in (file, other)):
+                return True
+    return False

@@ -118,7 +118,7 @@ COMMON: Final = LineFormat(
         ),
     ),
 )
-"""The fields after the size differ from server to server; see `request_times`."""
+"""The fields after the size differ from server to server; see `text_logs`."""
 
 GATLING: Final = LineFormat(
     Dialect("results of Gatling", columns="time=end operation=name"),
