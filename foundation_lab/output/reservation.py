@@ -174,8 +174,10 @@ def _require_folder_around(path: Path, *, cli: bool) -> None:
 @contextmanager
 def at_first_interrupt(react: Callable[[], object]) -> Iterator[None]:
     """Call a function on the first Ctrl-C in the block; the second one raises as usual."""
-    if threading.current_thread() is not threading.main_thread():
-        yield  # only the main thread may handle signals
+    is_main = threading.current_thread() is threading.main_thread()  # only it may handle signals
+    before = signal.getsignal(signal.SIGINT)
+    if not is_main or before in {None, signal.SIG_IGN}:
+        yield  # Python could not restore a handler set in C; background jobs ignore Ctrl-C
         return
 
     def handle(number: int, _frame: object) -> None:
@@ -183,10 +185,6 @@ def at_first_interrupt(react: Callable[[], object]) -> Iterator[None]:
         interrupts.append(number)
         react()
 
-    before = signal.getsignal(signal.SIGINT)
-    if before in {None, signal.SIG_IGN}:
-        yield  # Python could not restore a handler set in C; background jobs ignore Ctrl-C
-        return
     signal.signal(signal.SIGINT, handle)
     try:
         yield

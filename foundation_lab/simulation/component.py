@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Mapping
-from itertools import count
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias
 
 from simpy.events import Condition
@@ -75,12 +74,11 @@ class FaultLedger:
         return plan
 
     def _free(self, plain: str) -> str:
-        for number in count(self._numbers.get(plain, 1)):
-            fault_id = plain if number == 1 else f"{plain}#{number}"
-            if fault_id not in self._taken:
-                self._numbers[plain] = number
-                return fault_id
-        raise AssertionError  # pragma: no cover  (the numbers have no end)
+        number = self._numbers.get(plain, 1)
+        while (fault_id := plain if number == 1 else f"{plain}#{number}") in self._taken:
+            number += 1
+        self._numbers[plain] = number
+        return fault_id
 
 
 if TYPE_CHECKING:

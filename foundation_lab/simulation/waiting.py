@@ -95,12 +95,10 @@ def describe_event(event: simpy.Event | None) -> str:
 def innermost_line(process: Process) -> str:
     """Return the line at which a process waits, inside every ``yield from``, as ``file:line``."""
     generator: Any = process._generator
-    while getattr(generator, "gi_yieldfrom", None) is not None and hasattr(
-        generator.gi_yieldfrom, "gi_frame"
-    ):
-        if getattr(generator.gi_yieldfrom, "__qualname__", "").startswith(("Call.", "Request.")):
+    while hasattr(inner := getattr(generator, "gi_yieldfrom", None), "gi_frame"):
+        if getattr(inner, "__qualname__", "").startswith(("Call.", "Request.")):
             break  # skip the engine's own frames: the line of the call is more useful
-        generator = generator.gi_yieldfrom
+        generator = inner
     frame = getattr(generator, "gi_frame", None)
     if frame is None:
         return "unknown line"

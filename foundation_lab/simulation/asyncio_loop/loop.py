@@ -94,8 +94,6 @@ class VirtualLoop(LoopInterface):
         self.has_run = False
         self.executor = Inline() if executor is None else executor
         self.network = MemoryNetwork(sim) if network is None else network
-        self.unhandled: list[dict[str, Any]] = []
-        self._kept: set[int] = set()
         self.hold = ClockHold(self)
         self.woken = threading.Event()
         self._halt: Event | None = None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import sys
 from contextvars import copy_context
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any
 
 from foundation_lab.simulation.asyncio_loop.tasks import EMITTER, TaskEmitter
 from foundation_lab.simulation.asyncio_loop.transport import (
@@ -112,13 +112,6 @@ class MemoryServer(asyncio.AbstractServer):
             while self._ends:
                 self._gone = self._loop.create_future()
                 await self._gone
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        self.close()
-        await self.wait_closed()
 
     def _start(self, end: MemoryTransport) -> None:
         end.start(self._factory())

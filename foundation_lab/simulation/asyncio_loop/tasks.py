@@ -354,9 +354,8 @@ def describe_wait(task: Any) -> str:
 
 
 def _names(futures: Iterable[Any]) -> str:
-    names = [f.get_name() if isinstance(f, asyncio.Task) else "a future" for f in futures]
-    left = [name for f, name in zip(futures, names, strict=True) if not f.done()]
-    return ", ".join(left)
+    left = [future for future in futures if not future.done()]
+    return ", ".join(f.get_name() if isinstance(f, asyncio.Task) else "a future" for f in left)
 
 
 def _frames(awaited: Any) -> Iterator[FrameType]:

@@ -166,10 +166,8 @@ class MemoryTransport(_FlowControlMixin):
         """Send the remaining data and its end, then close."""
         if self._closing:
             return
+        self.write_eof()
         self._closing = True
-        if not self._end_sent:
-            self._end_sent = True
-            self.out.put(END)
         if not self.out.size:
             self._finish(None)
 
