@@ -94,7 +94,7 @@ _IS_CALL: Final = (pl.col("kind") != "connection") | (pl.col("duration") > 0)
 """Excludes the checkouts that got a connection at once."""
 
 _IMPORTED: Final = ("foundation.request.finished", "call.finished")
-"""The events that complete a call in imported recordings; see `foundation_lab.formats.rows`."""
+"""The events that complete a call in imported recordings; see `foundation_lab.formats.schema`."""
 
 
 def calls_of(recording: Recording) -> pl.DataFrame:

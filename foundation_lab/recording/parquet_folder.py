@@ -90,13 +90,7 @@ def read_manifest(folder: Path) -> Manifest:
         raise InvalidRecording(message)
     try:
         text = path.read_bytes().removeprefix(codecs.BOM_UTF8)  # some editors add it
-        version = msgspec.json.decode(text, type=_Version).format_version
-        if version > FORMAT_VERSION:
-            message = (
-                f"{path}: format_version is {version}, and this version of foundation-lab reads up "
-                f"to {FORMAT_VERSION}; upgrade foundation-lab to read it"
-            )
-            raise InvalidRecording(message)
+        require_version(path, text, FORMAT_VERSION)
         manifest = msgspec.json.decode(text, type=Manifest)
     except RecursionError:
         raise InvalidRecording(f"{path}: not a readable manifest: {too_deep()}") from None
@@ -106,6 +100,17 @@ def read_manifest(folder: Path) -> Manifest:
     for name in manifest.tables:
         table_path(folder, name)
     return manifest
+
+
+def require_version(path: Path, text: bytes, newest: int) -> None:
+    """Raise `InvalidRecording` if the JSON text of a file has a newer ``format_version``."""
+    version = msgspec.json.decode(text, type=_Version).format_version
+    if version > newest:
+        message = (
+            f"{path}: format_version is {version}, and this version of foundation-lab reads up "
+            f"to {newest}; upgrade foundation-lab to read it"
+        )
+        raise InvalidRecording(message)
 
 
 def versions() -> dict[str, str]:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from foundation_lab.errors import InvalidRecording
+from foundation_lab.recording.schema import STAMPS
 from foundation_lab.telemetry.bus import Telemetry
 from foundation_lab.telemetry.event import Event, catalogue, fields_of
 from foundation_lab.telemetry.pattern import resolve
@@ -94,10 +95,9 @@ def _of(
     rows = _between(recording.frame(name), since, before, most)
     if rows.is_empty():
         return
-    stamps = ("sequence", "time", "node", "process", "correlation_id", "cause")
-    fields = [column for column in rows.columns if column not in stamps]
+    fields = [column for column in rows.columns if column not in STAMPS]
     make = _event_factory(recording, name, fields)
-    for row in rows.select(*stamps, *fields).iter_rows():
+    for row in rows.select(*STAMPS, *fields).iter_rows():
         sequence, time, node, process, correlation_id, cause, *values = row
         yield Record(sequence, time, name, make(values), node, process, correlation_id, cause)
 

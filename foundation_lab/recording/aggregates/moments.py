@@ -13,10 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 
 if TYPE_CHECKING:
-    from numpy.typing import NDArray
-
-    Floats = NDArray[np.float64]
-    Ints = NDArray[np.int64]
+    from foundation_lab.recording.aggregates.sketch import Floats, Ints
 
 SCALE: Final = 1126
 """Sums are in units of 2**-SCALE, sums of squares in units of 2**(-2 SCALE)."""

@@ -28,6 +28,7 @@ from foundation_lab.errors import InvalidRecording, too_deep
 from foundation_lab.recording.aggregates.moments import Moments
 from foundation_lab.recording.aggregates.sketch import Sketch
 from foundation_lab.recording.aggregates.tally import SUCCESSFUL
+from foundation_lab.recording.parquet_folder import require_version
 from foundation_lab.recording.schema import Facts
 from foundation_lab.telemetry.events.request import Finished
 
@@ -151,12 +152,10 @@ def read(source: Path) -> Summaries:
         message = f"{source}: no aggregates can be read ({error}); give the file of Aggregates.save"
         raise InvalidRecording(message) from error
     try:
-        version = msgspec.json.decode(text, type=_Version).format_version
-        summaries = (
-            msgspec.json.decode(text, type=Summaries, dec_hook=_from_plain)
-            if version <= FORMAT_VERSION
-            else None
-        )
+        require_version(source, text, FORMAT_VERSION)
+        summaries = msgspec.json.decode(text, type=Summaries, dec_hook=_from_plain)
+    except InvalidRecording:
+        raise
     except RecursionError:
         raise InvalidRecording(f"{source}: not the aggregates of a run: {too_deep()}") from None
     except (ValueError, OverflowError) as error:  # includes msgspec's errors
@@ -165,14 +164,8 @@ def read(source: Path) -> Summaries:
             "another? Give what Aggregates.save wrote"
         )
         raise InvalidRecording(message) from error
-    if summaries is None:
-        message = (
-            f"{source}: format_version is {version}, and this version of foundation-lab reads up "
-            f"to {FORMAT_VERSION}; upgrade foundation-lab to read it"
-        )
-        raise InvalidRecording(message)
     _require_digest(source, digest_of(summaries.events), summaries.digest)
-    if version == 1:
+    if summaries.format_version == 1:
         return _from_version_1(summaries)
     _require_digest(source, checksum(summaries.successful), summaries.successful_digest)
     return summaries
@@ -195,10 +188,6 @@ def _from_version_1(summaries: Summaries) -> Summaries:
         if client.labels["outcome"].keys() == {"ok"}
     }
     return msgspec.structs.replace(summaries, successful=successful)
-
-
-class _Version(msgspec.Struct):
-    format_version: int
 
 
 def _service(tally: Tally, kind: Kind, group: Group) -> ServiceSummary:

@@ -15,11 +15,7 @@ from foundation_lab.recording.aggregates.sketch import Sketch, places_of
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from numpy.typing import NDArray
-
-    from foundation_lab.recording.metrics.rows import Floats
-
-    Ints = NDArray[np.int64]
+    from foundation_lab.recording.aggregates.sketch import Floats, Ints
 
 AT_ONCE: Final = 2**15
 """The number of values that are counted at once."""

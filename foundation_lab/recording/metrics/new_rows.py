@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.aggregates.tally import FLAGS, Texts
-from foundation_lab.recording.columns import NO_FLAG, NO_INT
+from foundation_lab.recording.aggregates.tally import FLAGS, Texts, values_of
+from foundation_lab.recording.columns import NO_INT, NULLS
 from foundation_lab.recording.metrics.rows import Rows, Wanted
 from foundation_lab.recording.schema import KINDS
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
 
+    from foundation_lab.recording.aggregates.sketch import Floats
     from foundation_lab.recording.columns import Column
-    from foundation_lab.recording.metrics.rows import Floats
     from foundation_lab.recording.recorder import Recorder
     from foundation_lab.recording.tables import Table
 
@@ -109,15 +109,14 @@ class NewRows:
     def _texts(self, table: Table, field: str, begin: int) -> Texts:
         column = table.columns.get(field)
         if column is not None and column.kind == "str":
-            return Texts(_read(column, np.int32, begin), self._recorder.codebook.texts)
+            return Texts(values_of(column, begin), self._recorder.codebook.texts)
         if column is not None and column.kind == "bool":
-            return Texts(_read(column, np.int8, begin), FLAGS)
+            return Texts(values_of(column, begin), FLAGS)
         if column is None or column.kind != "int":
             return Texts(np.full(table.packed - begin, -1), ())
-        numbers, codes = np.unique(_read(column, np.int64, begin), return_inverse=True)
-        return Texts(
-            np.where(numbers == NO_INT, -1, np.arange(len(numbers)))[codes], _plain(numbers)
-        )
+        numbers, codes = np.unique(values_of(column, begin), return_inverse=True)
+        texts = list(map(str, numbers.tolist()))
+        return Texts(np.where(numbers == NO_INT, -1, np.arange(len(numbers)))[codes], texts)
 
 
 def _numbers(table: Table, field: str, begin: int) -> Floats:
@@ -125,36 +124,19 @@ def _numbers(table: Table, field: str, begin: int) -> Floats:
     if column is None or column.kind not in {"float", "int"}:
         return np.full(table.packed - begin, np.nan)
     if column.kind == "float":
-        return _read(column, np.float64, begin)  # type: ignore[no-any-return]
-    numbers = _read(column, np.int64, begin)
+        return values_of(column, begin)  # type: ignore[no-any-return]
+    numbers = values_of(column, begin)
     return np.where(numbers == NO_INT, np.nan, numbers)
 
 
 def _series(column: Column, begin: int, texts: list[str]) -> pl.Series:
     """Return a column's values from a row on, with the type that they have in a recording."""
-    if column.kind in _NUMBERS:
-        dtype, null = _NUMBERS[column.kind]
-        values = pl.Series(_read(column, dtype, begin))
-        missing = values.is_nan() if column.kind == "float" else values == null
+    if column.kind in NULLS:
+        values = pl.Series(values_of(column, begin))
+        missing = values.is_nan() if column.kind == "float" else values == NULLS[column.kind]
         return values.set(missing, None).cast(KINDS[column.kind])
-    codes, places = np.unique(_read(column, np.int32, begin), return_inverse=True)
+    codes, places = np.unique(values_of(column, begin), return_inverse=True)
     found: list[Any] = [None if code < 0 else texts[code] for code in codes.tolist()]
     if column.kind == "list":
         found = [None if text is None else json.loads(text) for text in found]
     return pl.Series(found, dtype=KINDS[column.kind]).gather(pl.Series(places, dtype=pl.UInt32))
-
-
-_NUMBERS: dict[str, tuple[type[np.generic], int]] = {
-    "float": (np.float64, 0),
-    "int": (np.int64, NO_INT),
-    "bool": (np.int8, NO_FLAG),
-}
-
-
-def _read(column: Any, dtype: type[np.generic], begin: int) -> Any:
-    """Return values from a row on; read as signed integers, the code of null is -1."""
-    return np.frombuffer(column.values.since(begin), dtype)
-
-
-def _plain(numbers: Any) -> list[str]:
-    return [str(number) for number in numbers.tolist()]

@@ -12,11 +12,8 @@ from foundation_lab.recording.aggregates.tally import Texts
 from foundation_lab.recording.schema import STAMPS
 
 if TYPE_CHECKING:
-    from numpy.typing import NDArray
-
+    from foundation_lab.recording.aggregates.sketch import Floats
     from foundation_lab.recording.recording import Recording
-
-    Floats = NDArray[np.float64]
 
 
 class Rows(NamedTuple):

@@ -206,10 +206,7 @@ class Samples(ABC):
     @property
     def names(self) -> list[str]:
         """The names under which rules can find series: of declared and of default metrics."""
-        others = self._others()
-        events = (*catalogue, *others)
-        metrics = [each for event in events for each in default_metrics(event, others.get(event))]
-        metrics += [track.metric for track in self.tracks.values()]
+        metrics = [*_all_defaults(self._others()), *(each.metric for each in self.tracks.values())]
         return sorted({name for metric in metrics for name in metric.names})
 
     def unknown(self, name: str) -> str | None:
@@ -260,12 +257,12 @@ class Samples(ABC):
             if metric.name == name:
                 return metric
         names = {metric.name for metric in (*declared, *known)}
-        raise UnknownName.among("metric", name, names or _all_names(others))
+        raise UnknownName.among("metric", name, names or [m.name for m in _all_defaults(others)])
 
 
-def _all_names(others: Mapping[str, Sequence[Field]]) -> list[str]:
+def _all_defaults(others: Mapping[str, Sequence[Field]]) -> list[Metric]:
     events = (*catalogue, *others)
-    return [metric.name for event in events for metric in default_metrics(event, others.get(event))]
+    return [metric for event in events for metric in default_metrics(event, others.get(event))]
 
 
 def _between(track: Track[Any], exposed: Exposed, begin: int, end: int) -> tuple[int, Block]:

@@ -22,8 +22,9 @@ from foundation_lab.telemetry.metrics.notation import number_text
 if TYPE_CHECKING:
     from numpy.typing import NDArray
 
+    from foundation_lab.recording.aggregates.sketch import Floats
     from foundation_lab.recording.metrics.grouping import Ints
-    from foundation_lab.recording.metrics.rows import Floats, Rows
+    from foundation_lab.recording.metrics.rows import Rows
 
     Block = NDArray[np.float64]
     """One row per series, one column per tick; NaN before a series begins."""

@@ -20,7 +20,35 @@ Names: TypeAlias = str | Sequence[str]
 """One name of a label, or several."""
 
 
-class Expression:
+class Operators:
+    """The operators that metrics share with expressions."""
+
+    def __add__(self, other: Operators | float) -> Operation:
+        return as_expression(self).combined("+", other)
+
+    def __sub__(self, other: Operators | float) -> Operation:
+        return as_expression(self).combined("-", other)
+
+    def __mul__(self, other: Operators | float) -> Operation:
+        return as_expression(self).combined("*", other)
+
+    def __truediv__(self, other: Operators | float) -> Operation:
+        return as_expression(self).combined("/", other)
+
+    def __gt__(self, other: Operators | float) -> Operation:
+        return as_expression(self).combined(">", other)
+
+    def __ge__(self, other: Operators | float) -> Operation:
+        return as_expression(self).combined(">=", other)
+
+    def __lt__(self, other: Operators | float) -> Operation:
+        return as_expression(self).combined("<", other)
+
+    def __le__(self, other: Operators | float) -> Operation:
+        return as_expression(self).combined("<=", other)
+
+
+class Expression(Operators):
     """Base class of all expressions: operators, functions of one vector, and aggregations."""
 
     @property
@@ -31,7 +59,7 @@ class Expression:
     def combined(
         self,
         operator: str,
-        other: Expression | float,
+        other: Operators | float,
         *,
         on: Names | None = None,
         ignoring: Names | None = None,
@@ -73,26 +101,14 @@ class Expression:
             as_number,
         )
 
-    def __add__(self, other: Expression | float) -> Operation:
-        return self.combined("+", other)
-
     def __radd__(self, other: float) -> Operation:
         return Number(other).combined("+", self)
-
-    def __sub__(self, other: Expression | float) -> Operation:
-        return self.combined("-", other)
 
     def __rsub__(self, other: float) -> Operation:
         return Number(other).combined("-", self)
 
-    def __mul__(self, other: Expression | float) -> Operation:
-        return self.combined("*", other)
-
     def __rmul__(self, other: float) -> Operation:
         return Number(other).combined("*", self)
-
-    def __truediv__(self, other: Expression | float) -> Operation:
-        return self.combined("/", other)
 
     def __rtruediv__(self, other: float) -> Operation:
         return Number(other).combined("/", self)
@@ -102,18 +118,6 @@ class Expression:
 
     def __pow__(self, other: Expression | float) -> Operation:
         return self.combined("^", other)
-
-    def __gt__(self, other: Expression | float) -> Operation:
-        return self.combined(">", other)
-
-    def __ge__(self, other: Expression | float) -> Operation:
-        return self.combined(">=", other)
-
-    def __lt__(self, other: Expression | float) -> Operation:
-        return self.combined("<", other)
-
-    def __le__(self, other: Expression | float) -> Operation:
-        return self.combined("<=", other)
 
     def eq(self, other: Expression | float) -> Operation:
         """Return the series whose value equals the other one (``==``)."""

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
 from foundation_lab.errors import UnknownName
 from foundation_lab.quantities import seconds
 from foundation_lab.telemetry.event import catalogue, fields_of
-from foundation_lab.telemetry.metrics.expression import as_expression
+from foundation_lab.telemetry.metrics.expression import Operators
 from foundation_lab.telemetry.metrics.notation import METRIC_NAME
 from foundation_lab.telemetry.metrics.selector import selector
 from foundation_lab.telemetry.pattern import resolve
@@ -23,12 +23,12 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from foundation_lab.telemetry.event import Event, Field
-    from foundation_lab.telemetry.metrics.expression import Call, Expression, Names, Operation
+    from foundation_lab.telemetry.metrics.expression import Call, Names
     from foundation_lab.telemetry.metrics.notation import Duration
     from foundation_lab.telemetry.metrics.selector import Selector, Window
 
 
-class Operand:
+class Operand(Operators):
     """Base class of metrics: in an expression, a metric stands for the series that it selects.
 
     Attributes:
@@ -55,30 +55,6 @@ class Operand:
     def increase(self, window: Duration) -> Call:
         """Return the increase of a counter."""
         return self.operand.increase(window)
-
-    def __add__(self, other: Expression | Operand | float) -> Operation:
-        return self.operand.combined("+", as_expression(other))
-
-    def __sub__(self, other: Expression | Operand | float) -> Operation:
-        return self.operand.combined("-", as_expression(other))
-
-    def __mul__(self, other: Expression | Operand | float) -> Operation:
-        return self.operand.combined("*", as_expression(other))
-
-    def __truediv__(self, other: Expression | Operand | float) -> Operation:
-        return self.operand.combined("/", as_expression(other))
-
-    def __gt__(self, other: Expression | Operand | float) -> Operation:
-        return self.operand.combined(">", as_expression(other))
-
-    def __ge__(self, other: Expression | Operand | float) -> Operation:
-        return self.operand.combined(">=", as_expression(other))
-
-    def __lt__(self, other: Expression | Operand | float) -> Operation:
-        return self.operand.combined("<", as_expression(other))
-
-    def __le__(self, other: Expression | Operand | float) -> Operation:
-        return self.operand.combined("<=", as_expression(other))
 
 
 SECONDS: Final = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
