@@ -46,42 +46,8 @@ def chrome_lines(recording: Recording) -> Iterator[bytes]:
     """Yield the lines of a file with the calls of a recording."""
     head = msgspec.json.encode({START: recording.facts.start})
     yield b'{"displayTimeUnit":"ms","otherData":%s,"traceEvents":[' % head
-    # A viewer takes the first of several equal events as the outermost one.
-    order = pl.col("start"), pl.col("sequence")
-    calls = recording.calls.sort(order, descending=[False, True])
-    clients = {name: number for number, name in enumerate(calls["client"].unique().sort(), start=1)}
-    before = b""
-    for name, number in clients.items():
-        process = {"ph": "M", "name": "process_name", "pid": number, "args": {"name": name or "-"}}
-        yield before + msgspec.json.encode(process)
-        before = b","
-    tracks = {name: _Tracks() for name in clients}
-    for call in calls.iter_rows(named=True):
-        start, end = round(call["start"] * 1e9), round(call["time"] * 1e9)
-        event = {
-            "ph": "X",
-            "name": call["operation"] or f"{call['kind']} {call['service']}",
-            "cat": f"{call['kind']},{call['outcome']}",
-            "pid": clients[call["client"]],
-            "tid": tracks[call["client"]].place(call) + 1,
-            "ts": start / 1000,
-            "dur": (end - start) / 1000,
-            "args": {name: call[name] for name in _KEPT if call[name] is not None},
-        }
-        yield before + msgspec.json.encode(event)
-        before = b","
-    for time, event_name, service in _marks(recording).iter_rows():
-        name = f"{event_name.removeprefix('foundation.')} {service}"
-        mark = {
-            "ph": "i",
-            "s": "g",
-            "name": name,
-            "pid": 1,
-            "tid": 1,
-            "ts": round(time * 1e9) / 1000,
-        }
-        yield before + msgspec.json.encode(mark)
-        before = b","
+    for number, event in enumerate(_events(recording)):
+        yield (b"," if number else b"") + msgspec.json.encode(event)
     yield b"]}"
 
 
@@ -120,10 +86,38 @@ def _read_trace(path: Path, trace: _Trace, contents: Contents) -> None:
 # -- Private ---------------------------------------------------------------------------------------
 
 
-def _marks(recording: Recording) -> pl.DataFrame:
-    """Return the time, event and service of what is marked across all tracks."""
+def _events(recording: Recording) -> Iterator[dict[str, Any]]:
+    """Yield the names of the clients, the calls, and what is marked across all tracks."""
+    # A viewer takes the first of several equal events as the outermost one.
+    order = pl.col("start"), pl.col("sequence")
+    calls = recording.calls.sort(order, descending=[False, True])
+    clients = {name: number for number, name in enumerate(calls["client"].unique().sort(), start=1)}
+    for name, number in clients.items():
+        yield {"ph": "M", "name": "process_name", "pid": number, "args": {"name": name or "-"}}
+    tracks = {name: _Tracks() for name in clients}
+    for call in calls.iter_rows(named=True):
+        start, end = round(call["start"] * 1e9), round(call["time"] * 1e9)
+        yield {
+            "ph": "X",
+            "name": call["operation"] or f"{call['kind']} {call['service']}",
+            "cat": f"{call['kind']},{call['outcome']}",
+            "pid": clients[call["client"]],
+            "tid": tracks[call["client"]].place(call) + 1,
+            "ts": start / 1000,
+            "dur": (end - start) / 1000,
+            "args": {name: call[name] for name in _KEPT if call[name] is not None},
+        }
     marks = recording.lazy().filter(pl.col("event").is_in(_MARKED))
-    return marks.select("time", "event", "service").collect()
+    for time, event_name, service in marks.select("time", "event", "service").collect().iter_rows():
+        name = f"{event_name.removeprefix('foundation.')} {service}"
+        yield {
+            "ph": "i",
+            "s": "g",
+            "name": name,
+            "pid": 1,
+            "tid": 1,
+            "ts": round(time * 1e9) / 1000,
+        }
 
 
 class _Event(msgspec.Struct):

@@ -63,9 +63,8 @@ def parents_by_time(calls: pl.DataFrame) -> pl.Series:
     both = calls.select("sequence", parents).join(
         found, on="sequence", how="left", maintain_order="left"
     )
-    return both.select(parent=pl.when("is_found").then("sequence_outer").otherwise("parent"))[
-        "parent"
-    ]
+    parent = pl.when("is_found").then("sequence_outer").otherwise("parent")
+    return both.select(parent=parent).to_series()
 
 
 def _nested_services(pairs: pl.DataFrame) -> pl.DataFrame:

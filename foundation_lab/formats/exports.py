@@ -121,21 +121,15 @@ def otlp_lines(recording: Recording) -> Iterator[bytes]:
         spans: dict[str, list[dict[str, Any]]] = {}
         for call in calls.iter_rows(named=True):
             spans.setdefault(call["service"], []).append(_span(call, origin))
-        yield msgspec.json.encode(
-            {
-                "resourceSpans": [
-                    {
-                        "resource": {
-                            "attributes": _attributes(
-                                {ORIGIN: str(origin), "service.name": service}
-                            )
-                        },
-                        "scopeSpans": [{"scope": {"name": "foundation_lab"}, "spans": own}],
-                    }
-                    for service, own in spans.items()
-                ]
-            }
-        )
+        resources = [_resource(service, own, origin) for service, own in spans.items()]
+        yield msgspec.json.encode({"resourceSpans": resources})
+
+
+def _resource(service: str, spans: list[dict[str, Any]], origin: int) -> dict[str, Any]:
+    return {
+        "resource": {"attributes": _attributes({ORIGIN: str(origin), "service.name": service})},
+        "scopeSpans": [{"scope": {"name": "foundation_lab"}, "spans": spans}],
+    }
 
 
 def _span(call: dict[str, Any], origin: int) -> dict[str, Any]:

@@ -126,7 +126,8 @@ def read_otlp(path: Path, text: bytes, contents: Contents) -> None:
         text: Its content in UTF-8.
         contents: Receives them, and what cannot be read.
     """
-    spans, logs = Spans(), _Logs()
+    spans = Spans()
+    logs: list[tuple[Any, ...]] = []
     for position, line in documents(path, text, _Line, contents):
         numbers: Counter[str] = Counter()
         parts = [line.resource_spans, line.resource_metrics, line.resource_logs, line.batches]
@@ -141,7 +142,7 @@ def read_otlp(path: Path, text: bytes, contents: Contents) -> None:
                 readers: list[tuple[str, list[msgspec.Raw] | None, Callable[[msgspec.Raw], None]]]
                 readers = [
                     ("span", scoped.spans, partial(_read_span, resource, spans)),
-                    ("log record", scoped.log_records, partial(logs.add, resource, logger)),
+                    ("log record", scoped.log_records, partial(_read_log, resource, logger, logs)),
                     ("metric", scoped.metrics, partial(read_metric, resource, contents)),
                 ]
                 for what, items, read in readers:
@@ -152,11 +153,13 @@ def read_otlp(path: Path, text: bytes, contents: Contents) -> None:
                         except (ValueError, OverflowError, RecursionError) as error:
                             contents.skip(path, f"{position}, {what} {numbers[what]}", error)
     contents.add(spans.frame(), dated=True, nested=True)
-    contents.add(logs.frame(), dated=True, nested=True)
+    records = pl.DataFrame(logs, {name: ROWS[name] for name in _OF_LOGS}, orient="row")
+    contents.add(records.with_columns(event=pl.lit(LOG)), dated=True, nested=True)
 
 
 _SPANS = msgspec.json.Decoder(_Span, strict=False)
 _LOG_RECORDS = msgspec.json.Decoder(_LogRecord, strict=False)
+_OF_LOGS = ("end", "service", "correlation_id", "logger", "level", "message", "error", "attributes")
 
 
 def _read_span(resource: dict[str, Any], spans: Spans, raw: msgspec.Raw) -> None:
@@ -187,46 +190,28 @@ def _read_span(resource: dict[str, Any], spans: Spans, raw: msgspec.Raw) -> None
     )
 
 
-class _Logs:
-    """The log records of a file."""
-
-    def __init__(self) -> None:
-        self._rows: list[tuple[Any, ...]] = []
-
-    def add(self, resource: dict[str, Any], logger: str, raw: msgspec.Raw) -> None:
-        """Add a log record.
-
-        Raises:
-            ValueError: It has no time.
-        """
-        record = _LOG_RECORDS.decode(raw)
-        time = record.time_unix_nano or record.observed_time_unix_nano
-        if not 0 < time <= LATEST:
-            raise ValueError("a log record without a time")
-        attributes = plain(record.attributes)
-        error = attributes.get("exception.type") or attributes.get("error.type")
-        body = value_of(record.body)
-        self._rows.append(
-            (
-                time,
-                str(resource.get("service.name") or "unknown_service"),
-                identifier(record.trace_id) or None,
-                logger or None,
-                record.severity_text or _level(record.severity_number),
-                body if isinstance(body, str) else msgspec.json.encode(body).decode(),
-                None if error is None else str(error),
-                msgspec.json.encode(attributes).decode() if attributes else None,
-            )
+def _read_log(
+    resource: dict[str, Any], logger: str, rows: list[tuple[Any, ...]], raw: msgspec.Raw
+) -> None:
+    record = _LOG_RECORDS.decode(raw)
+    time = record.time_unix_nano or record.observed_time_unix_nano
+    if not 0 < time <= LATEST:
+        raise ValueError("a log record without a time")
+    attributes = plain(record.attributes)
+    error = attributes.get("exception.type") or attributes.get("error.type")
+    body = value_of(record.body)
+    rows.append(
+        (
+            time,
+            str(resource.get("service.name") or "unknown_service"),
+            identifier(record.trace_id) or None,
+            logger or None,
+            record.severity_text or _level(record.severity_number),
+            body if isinstance(body, str) else msgspec.json.encode(body).decode(),
+            None if error is None else str(error),
+            msgspec.json.encode(attributes).decode() if attributes else None,
         )
-
-    def frame(self) -> pl.DataFrame:
-        """Return the log records as rows."""
-        names = (
-            "end", "service", "correlation_id", "logger", "level", "message", "error", "attributes",
-        )  # fmt: skip
-        schema = {name: ROWS[name] for name in names}
-        rows = pl.DataFrame(self._rows, schema=schema, orient="row")
-        return rows.with_columns(event=pl.lit(LOG))
+    )
 
 
 def _level(severity: int | str | None) -> str | None:

@@ -6,7 +6,7 @@ import io
 import re
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, NoReturn
+from typing import TYPE_CHECKING
 
 import polars as pl
 
@@ -245,17 +245,14 @@ def _frame(path: Path, text: str, layout: Layout) -> pl.DataFrame:
 def _refuse_long_lines(path: Path, text: str, layout: Layout) -> None:
     """Raise an error for the first line with more non-empty values than there are headings."""
     width = len(layout.headings)
-    for record in records(text[layout.offset :], layout.separator):
-        if any(map(str.strip, record.values[width:])):
-            _refuse_long_line(path, record.line + layout.line - 1, record.values, layout)
-
-
-def _refuse_long_line(path: Path, line: int, values: list[str], layout: Layout) -> NoReturn:
-    message = (
-        f"{path}: line {line}: {len(values)} values under {len(layout.headings)} headings, "
-        f"{layout.separator.join(values)[:60]!r}; put a value with {layout.separator!r} in quotes"
-    )
-    raise InvalidFile(message)
+    for line, values in records(text[layout.offset :], layout.separator):
+        if any(map(str.strip, values[width:])):
+            message = (
+                f"{path}: line {line + layout.line - 1}: {len(values)} values under {width} "
+                f"headings, {layout.separator.join(values)[:60]!r}; put a value with "
+                f"{layout.separator!r} in quotes"
+            )
+            raise InvalidFile(message)
 
 
 def _non_empty_rows(frame: pl.DataFrame) -> pl.DataFrame:
