@@ -40,13 +40,9 @@ _NUMBERED_KINDS: Final = {str(n): name for n, name in enumerate(("internal", *SP
 
 
 def read_call_table(table: Table, dialect: Dialect, options: Options, contents: Contents) -> None:
-    """Read the calls in a table, or in one of the parts of a long log.
+    """Add the calls in a table, or in a part of a long log, to the contents.
 
-    Args:
-        table: The table.
-        dialect: The tool that wrote it.
-        options: The user's arguments.
-        contents: Receives the calls, notes on how they were read, and what was left out.
+    These also receive notes on how the calls were read, and what was left out.
 
     Raises:
         InvalidFile: A column is missing, or a value is ambiguous.
@@ -230,11 +226,7 @@ def _times(
 
 
 def _durations(table: Table, heading: str, unit: str | None, *, edited: bool) -> pl.Series:
-    """Return durations in nanoseconds.
-
-    Raises:
-        InvalidFile: The unit is unknown, or a duration is negative.
-    """
+    """Return durations in nanoseconds; refuse an unknown unit and negative durations."""
     column = table.column(heading, "duration")
     numbers = None
     if not edited and (column.dtype.is_numeric() or (table.decimals and column.dtype == pl.String)):

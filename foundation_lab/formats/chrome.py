@@ -52,13 +52,7 @@ def chrome_lines(recording: Recording) -> Iterator[bytes]:
 
 
 def read_chrome(path: Path, text: bytes, contents: Contents) -> None:
-    """Read the calls in a file that `chrome_lines` wrote.
-
-    Args:
-        path: The file.
-        text: Its content in UTF-8.
-        contents: Receives the calls, and what cannot be read.
-    """
+    """Add the calls in a file of `chrome_lines` to the contents; arguments as for `documents`."""
     for _, trace in documents(path, text, _Trace, contents):
         _read_trace(path, trace, contents)
 

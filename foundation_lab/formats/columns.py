@@ -92,13 +92,7 @@ def find(headings: Sequence[str], names: Iterable[str]) -> str | None:
 
 
 def choose(headings: Sequence[str], dialect: Dialect, given: Mapping[str, str]) -> dict[str, str]:
-    """Return the headings to read by role, with at most two of `TIMES`.
-
-    Args:
-        headings: Those of the table.
-        dialect: The tool that wrote it.
-        given: Those that the user named.
-    """
+    """Return the headings to read by role, with at most two of `TIMES`; `given` are the user's."""
     roles = dialect.roles()
     own = {role: each for role, names in roles.items() if (each := find(headings, names))}
     found = {role: each for role, each in _usual(headings).items() if roles.get(role) != [""]}

@@ -19,9 +19,7 @@ LISTED: Final = 12
 def totals(rows: pl.DataFrame, start: str | None) -> Iterator[str]:
     """Yield lines on the rows and their period, on services, failures, durations and metrics.
 
-    Args:
-        rows: The rows of the recording, in the order of their times.
-        start: The wall-clock time of its beginning, if it has one.
+    The rows are in the order of their times; `start` is the wall-clock time at time 0, if any.
     """
     calls = rows.select("service", "outcome", "duration").drop_nulls("outcome")
     samples = rows.select("event", "metric", "alias").filter(event=SAMPLE)

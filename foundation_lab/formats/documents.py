@@ -36,13 +36,9 @@ _LEVEL: msgspec.json.Decoder[list[msgspec.Raw] | dict[str, msgspec.Raw]] = msgsp
 def documents(
     path: Path, text: bytes, kind: type[Document], contents: Contents
 ) -> Iterator[tuple[str, Document]]:
-    """Yield the JSON objects of a file with their positions.
+    """Yield the JSON objects of the type `kind` in a file, with their positions.
 
-    Args:
-        path: The file.
-        text: Its content in UTF-8.
-        kind: The type of the objects.
-        contents: Receives what cannot be read.
+    `text` is the content of the file in UTF-8, and `contents` receives what cannot be read.
     """
     decoder = msgspec.json.Decoder(kind, strict=False)
     own = frozenset(getattr(kind, "__struct_encode_fields__", ()))

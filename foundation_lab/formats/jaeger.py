@@ -69,13 +69,7 @@ class _Trace(msgspec.Struct):
 
 
 def read_jaeger(path: Path, text: bytes, contents: Contents) -> None:
-    """Read the spans of a file.
-
-    Args:
-        path: The file.
-        text: Its content in UTF-8.
-        contents: Receives the spans, and what cannot be read.
-    """
+    """Add the spans of a file to the contents; arguments as for `documents`."""
     spans = Spans()
     for position, span, processes in _spans(path, text, contents):
         try:

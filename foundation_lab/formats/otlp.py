@@ -119,13 +119,7 @@ class _Line(msgspec.Struct, rename="camel"):
 
 
 def read_otlp(path: Path, text: bytes, contents: Contents) -> None:
-    """Read the spans, log records and metrics of a file.
-
-    Args:
-        path: The file.
-        text: Its content in UTF-8.
-        contents: Receives them, and what cannot be read.
-    """
+    """Add spans, log records and metrics to the contents; arguments as for `documents`."""
     spans = Spans()
     logs: list[tuple[Any, ...]] = []
     for position, line in documents(path, text, _Line, contents):

@@ -72,11 +72,8 @@ _METRICS = msgspec.json.Decoder(_Metric, strict=False)
 def read_metric(resource: Mapping[str, Any], contents: Contents, raw: msgspec.Raw) -> None:
     """Add the values of a metric to the contents.
 
-    Args:
-        resource: The attributes of the process that exported it, for the labels ``job``,
-            ``instance`` and ``service``.
-        contents: Receives the values.
-        raw: The metric.
+    The labels ``job``, ``instance`` and ``service`` come from `resource`, the attributes of the
+    process that exported it.
 
     Raises:
         ValueError: The metric has no name, no time, or an unknown type.

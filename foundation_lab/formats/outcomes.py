@@ -65,12 +65,9 @@ def of_http(code: int) -> str:
 
 
 def of_span(attributes: Mapping[str, Any], message: str, *, failed: bool) -> tuple[str, str | None]:
-    """Return the outcome and the error of a span.
+    """Return the outcome and the error of a span, whose status has a message and may be `failed`.
 
-    Args:
-        attributes: The attributes, with OpenTelemetry's names for status codes and errors.
-        message: The status message.
-        failed: Whether the status of the span is an error.
+    The attributes have OpenTelemetry's names for status codes and errors.
     """
     http = _http_code(attributes)
     grpc = next((grpc_code(attributes[name]) for name in _OF_GRPC if name in attributes), 0) or 0

@@ -29,13 +29,7 @@ class _Data(msgspec.Struct, rename="camel"):
 
 
 def read_prometheus(path: Path, text: bytes, contents: Contents) -> None:
-    """Add the values in a file to the samples.
-
-    Args:
-        path: The file.
-        text: Its content in UTF-8.
-        contents: Receives the values, and what cannot be read.
-    """
+    """Add the samples in a file to the contents; arguments as for `documents`."""
     for position, data in documents(path, text, _Data, contents):
         if data.result_type in {"matrix", "vector"}:
             _read_result(path, position, data.result, contents)

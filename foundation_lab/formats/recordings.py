@@ -41,11 +41,7 @@ def recording_of(files: Sequence[Path], contents: Contents) -> Recording:
 
     If the times count from 1970, the recording begins with the first row, and `Facts.start` is the
     wall-clock time of its beginning. If calls do not name the calls that enclose them, calls with
-    the same correlation id enclose each other by their times.
-
-    Args:
-        files: The files; the recording is named after the first.
-        contents: What was found in them.
+    the same correlation id enclose each other by their times. The first file gives the name.
 
     Raises:
         InvalidFile: There are no rows, or only some of the files have dates.

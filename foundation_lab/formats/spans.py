@@ -70,12 +70,9 @@ class Spans:
         self._frames: list[pl.DataFrame] = []
 
     def add(self, span: Span, attributes: dict[str, Any], resource: Mapping[str, Any]) -> None:
-        """Add a span.
+        """Add a span; `resource` has the attributes of the process that emitted it.
 
-        Args:
-            span: The span.
-            attributes: Its attributes; those that have a column of their own are removed.
-            resource: The attributes of the process that emitted it.
+        Attributes that have a column of their own are removed from `attributes`.
 
         Raises:
             ValueError: The span has no id, or its times are impossible.

@@ -61,13 +61,7 @@ _Found = dict[tuple[str, str], list[tuple[str, _Span]]]
 
 
 def read_zipkin(path: Path, text: bytes, contents: Contents) -> None:
-    """Read the spans of a file.
-
-    Args:
-        path: The file.
-        text: Its content in UTF-8.
-        contents: Receives the spans, and what cannot be read.
-    """
+    """Add the spans of a file to the contents; arguments as for `documents`."""
     found: _Found = {}
     read = list(documents(path, text, _Span, contents))
     # Older tracers pass on only the lower half of a trace's id.

@@ -132,11 +132,7 @@ def reserved(
 
 
 def require_replaceable(path: Path, kind: Kind, *, force: bool, cli: bool = False) -> None:
-    """Raise an error if a path holds something that must not be replaced.
-
-    Raises:
-        FileExistsError: It does.
-    """
+    """Raise `FileExistsError` if a path holds something that must not be replaced."""
     if not path.exists():
         return
     if kind.noun == "file" and path.is_dir():
@@ -196,11 +192,7 @@ def at_first_interrupt(react: Callable[[], object]) -> Iterator[None]:
 def uninterrupted(react: Callable[[], object] = lambda: None) -> Iterator[None]:
     """Delay the first Ctrl-C until the end of the block; the second one interrupts it.
 
-    Args:
-        react: Called on the first Ctrl-C.
-
-    Raises:
-        KeyboardInterrupt: Ctrl-C was pressed in the block; raised after its end.
+    The first one calls `react` at once, and raises `KeyboardInterrupt` after the block.
     """
     pressed = []
 

@@ -39,11 +39,7 @@ if hasattr(os, "register_at_fork"):
 
 
 def require_threads() -> None:
-    """Raise an error if polars would hang in this process.
-
-    Raises:
-        RuntimeError: This process was forked after polars had started its threads.
-    """
+    """Raise `RuntimeError` if this process was forked after polars had started its threads."""
     if _FORK.lost_threads:
         message = (
             "no frame can be computed in this process: it was forked when polars had started its "

@@ -43,12 +43,7 @@ def page(
 ) -> str:
     """Return the content of `line` as HTML, with a table of event names.
 
-    Args:
-        kind: ``Recording`` or ``Aggregates``.
-        facts: Facts about the run.
-        events: The number of events.
-        numbers: The headings of the table's numeric columns.
-        rows: The event names, each with its numbers.
+    `rows` has each name with its values under the headings `numbers`.
     """
     headings = "".join(f"<th>{html.escape(heading)}</th>" for heading in numbers)
     body = "".join(

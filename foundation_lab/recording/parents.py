@@ -53,11 +53,8 @@ _NONE: Final = -1
 def spans_of(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     """Return the `parent` of each call, and the time of the event that `opened` it, if any.
 
-    The parent is a `sequence`; null if there is none or it has not ended.
-
-    Args:
-        recording: A recording of a simulation.
-        calls: Its calls in order, with the columns `sequence`, `attempt` and `correlation_id`.
+    The parent is a `sequence`; null if there is none or it has not ended. `calls` are those of a
+    simulation, in order, with the columns `sequence`, `attempt` and `correlation_id`.
     """
     marks = _marks(recording, calls["sequence"])
     hedged = marks.with_row_index("row").filter(pl.col("bracket").abs() == _HEDGE)
@@ -144,10 +141,7 @@ def _matched(marks: pl.DataFrame, attempts: dict[int, int]) -> tuple[Numbers, Nu
 
     A span is identified by the row of its start. The attempts of a hedge start and end in the
     process of the caller, in any order; the end of one leaves a placeholder that finds the others.
-
-    Args:
-        marks: The result of `_marks`.
-        attempts: The number of the attempt, by each row of a hedge.
+    `attempts` has the number of the attempt for each row of a hedge.
     """
     import numpy as np  # noqa: PLC0415  (heavy)
 

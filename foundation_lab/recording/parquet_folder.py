@@ -203,10 +203,6 @@ class Integrity:
 
     A file is valid if its SHA-256 is the one in the manifest. If it differs, or an old manifest has
     none, the digest of all rows decides; that is slower, but needed only once.
-
-    Args:
-        folder: The folder of the recording.
-        manifest: Its manifest.
     """
 
     def __init__(self, folder: Path, manifest: Manifest) -> None:
@@ -226,9 +222,7 @@ class Integrity:
     def require(self, names: Iterable[str], verify: Callable[[], None]) -> None:
         """Raise an error if the spine or the table of one of these events is not the saved one.
 
-        Args:
-            names: The event names.
-            verify: Compares all rows with the digest, and raises `InvalidRecording`.
+        `verify` compares all rows with the digest, and raises `InvalidRecording`.
 
         Raises:
             InvalidRecording: A file was changed, copied from another recording, or replaced by

@@ -41,11 +41,7 @@ def recorder_for(keep: Keep, row_limit: int | None, spill_folder: Path | None) -
 
 
 def require_events(keep: Keep, name: str) -> None:
-    """Raise an error if a simulation keeps no events.
-
-    Raises:
-        EventsNotKept: The simulation keeps aggregates only.
-    """
+    """Raise `EventsNotKept` if a simulation keeps aggregates only."""
     if keep != "events":
         message = (
             f"simulation {name!r} keeps aggregates only, so it has no recording; read "

@@ -80,11 +80,9 @@ class Shedding:
         self.order.clear()
 
     def __iter__(self) -> Iterator[Waiter]:
-        """Iterate over the requests."""
         return iter(self.order)
 
     def __len__(self) -> int:
-        """Return the length, including requests that have left."""
         return len(self.order)
 
     def _take(self) -> Waiter:

@@ -1,6 +1,8 @@
 """Checks of constructor arguments, and older names of arguments.
 
-The checks accept every number of `quantities.as_number`, and return it as an `int` or `float`.
+A check takes the name and the value of an argument. If the value is not as required, it raises
+`ValueError` with that name. It accepts every number of `quantities.as_number`, and returns it as an
+`int` or `float`.
 """
 
 from __future__ import annotations
@@ -19,11 +21,7 @@ if TYPE_CHECKING:
 
 
 def whole(name: str, value: int, least: int = 1) -> int:
-    """Return `value` if it is a whole number of at least `least`.
-
-    Raises:
-        ValueError: It is not; the message names the argument.
-    """
+    """Return `value` if it is a whole number of at least `least`."""
     value = plain(value)
     if isinstance(value, bool) or not isinstance(value, int) or value < least:
         message = f"{name}={value!r}; give a whole number from {least}"
@@ -32,11 +30,7 @@ def whole(name: str, value: int, least: int = 1) -> int:
 
 
 def many(name: str, value: int, least: int = 1, most: int = MOST_OBJECTS) -> int:
-    """Return `value` if it is a number of objects that can be created: from `least` to `most`.
-
-    Raises:
-        ValueError: It is not; the message names the argument.
-    """
+    """Return `value` if it is a number of objects that can be created: from `least` to `most`."""
     value = whole(name, value, least)
     if value > most:
         message = f"{name}={value!r} would take too much time and memory; give at most {most}"
@@ -45,20 +39,12 @@ def many(name: str, value: int, least: int = 1, most: int = MOST_OBJECTS) -> int
 
 
 def whole_or_none(name: str, value: int | None, least: int = 1) -> int | None:
-    """Return `value` if it is a whole number of at least `least`, or ``None``.
-
-    Raises:
-        ValueError: It is neither; the message names the argument.
-    """
+    """Return `value` if it is a whole number of at least `least`, or ``None``."""
     return None if value is None else whole(name, value, least)
 
 
 def positive(name: str, value: float, *, zero: bool = False, infinity: bool = False) -> float:
-    """Return `value` if it is a finite number above zero, or zero or infinity where allowed.
-
-    Raises:
-        ValueError: It is not; the message names the argument.
-    """
+    """Return `value` if it is a finite number above zero, or zero or infinity where allowed."""
     value = plain(value)
     good = isinstance(value, int | float) and (math.isfinite(value) or infinity)
     if not good or not value >= 0 or (value == 0 and not zero):
@@ -72,9 +58,6 @@ def length(name: str, value: object, *, zero: bool = False) -> float:
     """Return a finite length of time in seconds, if it is above zero, or zero where allowed.
 
     This is for the arguments of single calls, where `converts_arguments` would take too long.
-
-    Raises:
-        ValueError: It is not; the message names the argument.
     """
     if (type(value) is float or type(value) is int) and 0 <= value < math.inf and (zero or value):
         return value
@@ -82,20 +65,12 @@ def length(name: str, value: object, *, zero: bool = False) -> float:
 
 
 def positive_or_none(name: str, value: float | None, *, zero: bool = False) -> float | None:
-    """Return `value` if it is a finite number above zero, or zero if allowed, or ``None``.
-
-    Raises:
-        ValueError: It is neither; the message names the argument.
-    """
+    """Return `value` if it is a finite number above zero, or zero if allowed, or ``None``."""
     return None if value is None else positive(name, value, zero=zero)
 
 
 def from_one(name: str, value: float) -> float:
-    """Return `value` if it is a finite number of at least 1.
-
-    Raises:
-        ValueError: It is not; the message names the argument.
-    """
+    """Return `value` if it is a finite number of at least 1."""
     value = plain(value)
     if not (isinstance(value, int | float) and 1 <= value < math.inf):
         message = f"{name}={value!r}; give a finite number from 1"
@@ -104,17 +79,7 @@ def from_one(name: str, value: float) -> float:
 
 
 def share(name: str, value: float, *, zero: bool = True, one: bool = True) -> float:
-    """Return `value` if it is a number from 0 to 1.
-
-    Args:
-        name: Name of the argument, for the error message.
-        value: The argument.
-        zero: Whether 0 is allowed.
-        one: Whether 1 is allowed.
-
-    Raises:
-        ValueError: It is not; the message names the argument.
-    """
+    """Return `value` if it is a number from 0 to 1; `zero` and `one` allow these two ends."""
     value = plain(value)
     good = isinstance(value, int | float) and 0 <= value <= 1
     if not good or (value == 0 and not zero) or (value == 1 and not one):
@@ -125,11 +90,7 @@ def share(name: str, value: float, *, zero: bool = True, one: bool = True) -> fl
 
 
 def one_of(name: str, value: str, values: tuple[str, ...]) -> str:
-    """Return `value` if it is one of the given values.
-
-    Raises:
-        ValueError: It is not; the message names the argument.
-    """
+    """Return `value` if it is one of the given values."""
     if value not in values:
         message = f"{name}={value!r}; give {' or '.join(map(repr, values))}"
         raise ValueError(message)
@@ -143,17 +104,7 @@ T = TypeVar("T")
 
 
 def with_method(argument: str, value: T, method: str, remedy: str) -> T:
-    """Return `value` if it has a method; reject a class passed instead of an instance.
-
-    Args:
-        argument: Name of the argument, for the error message.
-        value: The argument.
-        method: Name of the method.
-        remedy: What to give instead, for the error message.
-
-    Raises:
-        TypeError: It does not.
-    """
+    """Return `value` if it is an instance with a method; else raise `TypeError` with `remedy`."""
     if isinstance(value, type) or not callable(getattr(value, method, None)):
         message = f"{argument}={value!r}; {remedy}"
         raise TypeError(message)
@@ -161,11 +112,7 @@ def with_method(argument: str, value: T, method: str, remedy: str) -> T:
 
 
 def a_function(argument: str, value: T, remedy: str = "give a function without arguments") -> T:
-    """Return `value` if it can be called.
-
-    Raises:
-        TypeError: It cannot.
-    """
+    """Return `value` if it can be called; else raise `TypeError` with `remedy`."""
     if not callable(value):
         called: Any = value
         if isinstance(called, GeneratorType):

@@ -147,8 +147,7 @@ class Coroutines:
 async def _end(process: Process, loop: VirtualLoop) -> BaseException | None:
     """Interrupt a process and wait for its end, even if the wait is cancelled.
 
-    Returns:
-        The exception that ended the process, unless it is the interrupt.
+    Return the exception that ended the process, unless it is the interrupt.
     """
     while process.is_alive:
         process.interrupt("the task was cancelled")

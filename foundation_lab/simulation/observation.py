@@ -83,13 +83,7 @@ class Observation:
 
 
 class Ticks(InstantEndHook):
-    """Calls a function at the end of each instant ``k * every``, as long as anything is scheduled.
-
-    Args:
-        sim: The simulation.
-        every: The interval in seconds.
-        call: Called with k.
-    """
+    """Calls a function with k at the end of each instant ``k * every``, while events remain."""
 
     def __init__(self, sim: Simulation, every: float, call: Callable[[int], object]) -> None:
         super().__init__(sim, sys.maxsize - 2)

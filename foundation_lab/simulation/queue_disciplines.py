@@ -226,7 +226,6 @@ class Ranked:
         return (waiter for _, _, waiter in sorted(self._heap))
 
     def __len__(self) -> int:
-        """Return the length, including requests that have left."""
         return len(self._heap)
 
 
@@ -267,11 +266,7 @@ class EarliestDeadline(Ranked):
 
 
 def only(queue: Fifo | Ranked, slots: Slots) -> Slots:
-    """Return `slots` if the queue does not serve any yet.
-
-    Raises:
-        ValueError: It already serves other slots.
-    """
+    """Return `slots`; raise `ValueError` if the queue already serves some."""
     if queue.slots is not None:
         message = (
             f"this {type(queue).__name__} is already the queue of {queue.slots.description}; "

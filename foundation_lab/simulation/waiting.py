@@ -216,9 +216,7 @@ class FutureEnd(Wait):
 class Call:
     """A coroutine, a task or a future that a process yields to wait for it.
 
-    Args:
-        awaitable: The coroutine, task or future.
-        name: Name of the task of a coroutine.
+    A coroutine becomes a task called `name`.
     """
 
     def __init__(self, awaitable: Any, name: str | None = None) -> None:

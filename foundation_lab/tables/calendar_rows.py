@@ -53,16 +53,10 @@ def calendar_rows(seconds: Sequence[float], zone: tzinfo = UTC) -> CalendarRows 
 def _rows(
     numbers: list[int], begin: Callable[[int], datetime], zone: tzinfo, *, ends: bool = False
 ) -> CalendarRows | None:
-    """Return rows that have the most common distance between rows as their length.
+    """Return rows whose length is their most common distance; ``None`` unless it divides all.
 
-    Args:
-        numbers: The month or day number of each row.
-        begin: Returns the start of a month or day, given its number.
-        zone: The time zone.
-        ends: Whether `numbers` follow the rows instead of starting them.
-
-    Returns:
-        ``None`` if distances are not multiples of the length.
+    `numbers` has the month or day of each row, and `begin` returns the start of such a number. With
+    `ends`, the numbers follow the rows instead of starting them.
     """
     steps = [after - before for before, after in pairwise(numbers)]
     usual = min(multimode(steps))

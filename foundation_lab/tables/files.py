@@ -166,13 +166,7 @@ CODE_PAGE = "cp1252"
 def read_delimited(
     path: Path, content: bytes, wanted: Sequence[str], parse_options: ParseOptions
 ) -> Table:
-    """Return the table in a text, with all columns as text.
-
-    Args:
-        path: The path for error messages.
-        content: The text.
-        wanted: The required columns.
-        parse_options: The user's options for reading values.
+    """Return the table in a text, with all columns as text; see `read_table` for the arguments.
 
     Raises:
         InvalidFile: The text cannot be decoded, or a line has more values than there are headings.

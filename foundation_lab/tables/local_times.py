@@ -35,14 +35,10 @@ MANY = 100
 
 
 def in_utc(table: Table, clock: pl.Series) -> pl.Series:
-    """Return local date-times in UTC; nulls stay null.
+    """Return local date-times in UTC, by the zone in the `parse_options`; nulls stay null.
 
-    For times that occur twice, the order of the rows determines which one is meant: the clock went
+    `clock` has the order of the table, which decides between times that occur twice: the clock went
     back where the times go back.
-
-    Args:
-        table: The table of the column; its `parse_options` name the zone.
-        clock: The date-times, in the order of the table.
 
     Raises:
         InvalidFile: A time does not exist in the zone or is ambiguous, or no zone is given although

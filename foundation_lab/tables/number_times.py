@@ -52,15 +52,10 @@ class NumberTimes(NamedTuple):
 
 
 def seconds_of(table: Table, numbers: pl.Series, scale: float) -> NumberTimes:
-    """Return numeric times in seconds.
-
-    Args:
-        table: The table of the column; its `parse_options` may specify the unit.
-        numbers: Finite integers or floats without nulls.
-        scale: As in `Table.times`.
+    """Return numeric times, which are finite and not null, in seconds; see `Table.times`.
 
     Raises:
-        InvalidFile: The unit is ambiguous.
+        InvalidFile: The unit is ambiguous, and the `parse_options` of the table do not specify it.
     """
     unit = table.parse_options.time_unit
     if unit is None and scale >= SLOW:
@@ -174,11 +169,7 @@ def _unit(table: Table, numbers: pl.Series, scale: float) -> TimeUnit:
 
 
 def _days_or_seconds(table: Table, numbers: pl.Series) -> TimeUnit:
-    """Return whether numbers are day numbers of spreadsheets or seconds.
-
-    Raises:
-        InvalidFile: They can be both.
-    """
+    """Return whether numbers are day numbers of spreadsheets or seconds; refuse if both fit."""
     if names_date(numbers.name) or named_unit(numbers.name) == DAY or _must_be_days(numbers):
         return "days"
     if not _must_be_seconds(numbers):

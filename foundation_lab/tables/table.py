@@ -104,13 +104,10 @@ class Table:
         return seconds
 
     def times(self, name: str, option: str, scale: float = 1.0) -> Times:
-        """Return a column of times, in the order of the table.
+        """Return a column of times, in the order of the table; see `column`.
 
-        Args:
-            name: The heading.
-            option: The scenario key that names the column, for error messages.
-            scale: The factor that the caller will apply. If it converts the apparent unit of the
-                numbers to seconds, the numbers are returned unconverted.
+        `scale` is the factor that the caller will apply. If it converts the apparent unit of the
+        numbers to seconds, the numbers are returned unconverted.
 
         Raises:
             InvalidFile: As for `column`, or a value is missing, not a time, or ambiguous.
@@ -129,12 +126,7 @@ class Table:
         raise InvalidFile(f"{self.path}: {self.line(row)}: {message}")
 
     def refuse_first(self, wrong: pl.Series, message: str) -> None:
-        """Raise an error for the first marked row, if any.
-
-        Args:
-            wrong: True for invalid rows.
-            message: The problem.
-        """
+        """Raise an error for the first row that `wrong` marks, if any."""
         rows = wrong.arg_true()
         if len(rows):
             self.refuse(int(rows[0]), message)
@@ -207,9 +199,7 @@ class Table:
     def _check_last(self, numbers: pl.Series, *, apart: bool) -> None:
         """Refuse a last value that is the sum of the others, or note it if that may be chance.
 
-        Args:
-            numbers: The column.
-            apart: Whether the last row is the only one without a value in another column.
+        `apart` is whether the last row is the only one without a value in another column.
         """
         last, above = numbers[-1], numbers.head(-1)
         if not math.isclose(last, above.sum(), rel_tol=1e-6) or last <= extremes(above)[1]:

@@ -56,15 +56,9 @@ class Times(NamedTuple):
 
 
 def read_times(table: Table, column: pl.Series, scale: float = 1.0) -> Times:
-    """Return a column without missing values as times.
+    """Return a column without missing values as times; see `Table.times`.
 
-    Args:
-        table: The table of the column.
-        column: Date-times, times of day, durations or numbers.
-        scale: As in `Table.times`.
-
-    Raises:
-        InvalidFile: A value is not a time, or is ambiguous.
+    It may hold date-times, times of day, durations or numbers.
     """
     if column.dtype == pl.Time and dates_beside(table, column) is not None:
         column = column.cast(pl.String)

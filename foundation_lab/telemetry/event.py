@@ -221,11 +221,7 @@ def field_values(event: Event) -> dict[str, Any]:
 
 
 def check_field_name(event_name: str, field: str) -> None:
-    """Raise an error if a field has the name of a column that the bus fills.
-
-    Raises:
-        ValueError: The name is reserved.
-    """
+    """Raise `ValueError` if a field has the name of a column that the bus fills."""
     if field in RESERVED_FIELDS:
         message = (
             f"{event_name} has a field {field!r}, which the bus fills itself; rename the field"

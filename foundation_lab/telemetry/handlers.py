@@ -41,11 +41,7 @@ class Attached(msgspec.Struct):
 
 
 class Handlers:
-    """The handlers of a bus.
-
-    Args:
-        report: Called with the failure of a handler, after its error policy was applied.
-    """
+    """The handlers of a bus; `report` gets each failure, after its error policy was applied."""
 
     def __init__(self, report: Callable[[HandlerFailure], object]) -> None:
         self._report = report

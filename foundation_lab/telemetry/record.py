@@ -83,13 +83,7 @@ def named_event(
     measurements: Mapping[str, float] | None,
     metadata: Mapping[str, Any] | None,
 ) -> Event | AdHoc:
-    """Return an event of the given name and fields.
-
-    Raises:
-        UnknownName: The name or one of its fields does not exist.
-        TypeError: A required field is missing, or a measurement is not a number.
-        ValueError: A field is both a measurement and a label, or its name is reserved.
-    """
+    """Return an event of the given name and fields; see `Telemetry.emit` for the errors."""
     full = resolve(name)
     numbers, labels = dict(measurements or {}), dict(metadata or {})
     cls = catalogue.get(full)

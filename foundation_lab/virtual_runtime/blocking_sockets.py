@@ -39,11 +39,7 @@ def socket_patches() -> Iterator[Patch]:
 def _attempt(
     waits: Waits, sock: Any, act: Callable[[], Any], *, writing: bool, words: str = "timed out"
 ) -> Any:
-    """Repeat an operation until the socket is ready for it; return its result.
-
-    Raises:
-        TimeoutError: The timeout of the socket has passed.
-    """
+    """Repeat an operation until the socket is ready or its timeout passes; return its result."""
     timeout = sock.gettimeout()
     if timeout == 0:
         return act()

@@ -100,11 +100,7 @@ def continue_real_uptime() -> None:
 def same_start(wall: int | None) -> Iterator[int]:
     """Start the clocks as if no simulation had run before, so that repeated runs can be compared.
 
-    Args:
-        wall: The time of day at the start, in nanoseconds; by default the present.
-
-    Yields:
-        The time of day at the start.
+    Yields the time of day at the start, in nanoseconds: `wall`, by default the present.
     """
     wall = _present() if wall is None else wall
     seen = _seen.copy()

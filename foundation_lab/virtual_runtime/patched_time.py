@@ -106,12 +106,7 @@ def calendar_functions(time_ns: Callable[[], int]) -> dict[str, Callable[..., An
 
 
 class Clock(Lateness):
-    """The virtual time as patched code reads it; detects busy waits.
-
-    Args:
-        sim: The simulation.
-        cost: Seconds by which each read advances the clock.
-        at_once: Limit of reads at one virtual instant.
+    """The virtual time as patched code reads it; detects busy waits as in `patched_clock`.
 
     Attributes:
         when_busy: Called after every `BUSY` reads at one instant; it may sleep.

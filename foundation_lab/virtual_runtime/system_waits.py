@@ -46,9 +46,7 @@ IDLE_POLLS: Final = 1000
 def system_waits(sim: Simulation, block: Callable[[Any], object]) -> Iterator[Waits]:
     """Let the `cooperative` functions run the simulation while they wait, during the block.
 
-    Args:
-        sim: The simulation.
-        block: Blocks the caller until an event.
+    `block` blocks the caller until an event.
 
     Raises:
         TaskFailed: At the end of the block: a host of the simulation has failed.

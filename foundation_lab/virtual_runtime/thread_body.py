@@ -39,11 +39,6 @@ class ThreadBody:
 
     Code may block in greenlets of its own, as SQLAlchemy's asyncio does. A thread therefore resumes
     in the greenlet where it blocked, and returns to the one that resumed it.
-
-    Args:
-        function: What the thread does.
-        ident: Its identifier.
-        scheduler: Its scheduler.
     """
 
     gi_yieldfrom = None

@@ -52,11 +52,7 @@ _ABANDONED: list[Any] = []
 
 
 class ThreadScheduler:
-    """Scheduler of virtual threads, each of which is a process of the simulation.
-
-    Args:
-        sim: The simulation.
-        blocks_loops: Whether a coroutine may block, which delays its event loop.
+    """Scheduler of virtual threads, each of which is a process; see `virtual_threads`.
 
     Attributes:
         names: Names of all threads by identifier, also after their end.

@@ -32,11 +32,8 @@ def logfmt_columns(
 ) -> tuple[pl.DataFrame, str]:
     """Return a row for each line, with its `LINE`, and the keys of the first line.
 
-    Args:
-        path: The file.
-        wanted: The keys to read, whatever their case and separators.
-        encoding: The user's choice, if any.
-        contents: Receives the lines without pairs.
+    The `wanted` keys are read whatever their case and separators. `contents` receives the lines
+    without pairs.
     """
     names, frames, first_keys = {"t", *map(letters, wanted)}, [], ""
     for lines in lines_of(path, encoding):

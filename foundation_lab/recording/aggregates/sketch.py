@@ -75,15 +75,10 @@ class Sketch:
         return int(self.counts.sum())
 
     def quantile(self, q: float) -> float:
-        """Return the value at position (n - 1) q of the n sorted values.
+        """Return the value at position (n - 1) q of the n sorted and rounded values.
 
-        It is interpolated as in `foundation_lab.analytics.percentiles`.
-
-        Args:
-            q: From 0 to 1.
-
-        Returns:
-            The quantile of the rounded values; NaN for an empty series.
+        q is from 0 to 1. The value is interpolated as in `foundation_lab.analytics.percentiles`; it
+        is NaN for an empty series.
 
         Examples:
             >>> Sketch.of(np.array([1.0, 2.0, 3.0, 4.0])).quantile(0.5)

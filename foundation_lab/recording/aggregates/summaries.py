@@ -217,11 +217,7 @@ def _plain(value: Any) -> Any:
 
 
 def _from_plain(kind: type, plain: Any) -> Any:
-    """Return the moments or sketch that `_plain` converted.
-
-    Raises:
-        ValidationError: The data have another structure.
-    """
+    """Return the moments or sketch that `_plain` converted; other data raise a `ValueError`."""
     if kind is Moments:
         count, low, high, total, squares = msgspec.convert(plain, _PlainMoments)
         return Moments(count, float(low), float(high), _integer(total), _integer(squares))

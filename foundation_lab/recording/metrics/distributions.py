@@ -26,11 +26,7 @@ _SERIES: Final = 22
 
 
 class Distributions:
-    """The values of many series.
-
-    Args:
-        keep: The number of ticks to keep; ``None`` keeps all.
-    """
+    """The values of many series in the last `keep` ticks; ``None`` keeps all."""
 
     def __init__(self, keep: int | None) -> None:
         self._keep = keep
@@ -43,11 +39,7 @@ class Distributions:
     def put(self, tick: int, ticks: Ints, series: Ints, values: Floats) -> None:
         """Store values from `tick` on, in place of earlier ones from there.
 
-        Args:
-            tick: The first tick.
-            ticks: The tick of each value, ascending.
-            series: The number of its series.
-            values: The values, without NaN.
+        Each value has its tick, in ascending order, and the number of its series; none is NaN.
         """
         if self._new and self._new[-1][0][-1] >= tick:
             self._count()

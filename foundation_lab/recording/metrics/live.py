@@ -25,14 +25,10 @@ if TYPE_CHECKING:
 
 
 class LiveSamples(Samples):
-    """Reads the rows that a recorder gained since the last tick.
+    """Reads the rows that a recorder gained since the last tick; see `Samples`.
 
-    Args:
-        recorder: The recorder.
-        history: Returns a recording of the events so far; ``None`` if the recorder keeps none. A
-            metric that is declared during the run then includes the earlier events.
-        every: The interval in seconds.
-        keep: The number of samples to keep of each series; ``None`` keeps all.
+    `history` returns a recording of the events so far, and is ``None`` if the recorder keeps none.
+    With it, a metric that is declared during the run includes the earlier events.
     """
 
     def __init__(

@@ -73,10 +73,7 @@ class NewRows:
     def add(self, times: Floats, kinds: NDArray[np.uint16], first: int) -> None:
         """Read the fields of new rows, which are the last ones of their tables.
 
-        Args:
-            times: The time of each event.
-            kinds: The table number of each event.
-            first: The sequence number of the first event.
+        Each event has a time and the number of its table; `first` is the first sequence number.
         """
         if self.first_time is None and len(times):
             self.first_time = float(times[0])

@@ -31,14 +31,9 @@ if TYPE_CHECKING:
 
 
 class Levels:
-    """Samples of series.
+    """Samples of series in the last `keep` ticks; ``None`` keeps all.
 
-    Args:
-        keep: The number of ticks to keep; ``None`` keeps all.
-
-    Attributes:
-        begin: The first tick in memory.
-        end: The tick after the last one.
+    The ticks from `begin` to before `end` are in memory.
     """
 
     def __init__(self, keep: int | None) -> None:
@@ -123,14 +118,9 @@ class Events(NamedTuple):
 
 
 class Period(NamedTuple):
-    """The events of consecutive ticks.
+    """The events of `width` ticks from `first` on; see `Events`.
 
-    Attributes:
-        first: The first tick.
-        width: The number of ticks.
-        columns: The tick of each event, counted from `first`.
-        series: The number of its series.
-        values: Its value.
+    `columns` has the tick of each event, counted from `first`.
     """
 
     first: int
@@ -141,12 +131,7 @@ class Period(NamedTuple):
 
 
 class Track(ABC, Generic[M]):
-    """The samples of one metric.
-
-    Args:
-        metric: The metric.
-        every: The time between two ticks in seconds.
-        keep: The number of ticks to keep, from 2; ``None`` keeps all.
+    """The samples of one metric; `every` and `keep` are those of `Samples`.
 
     Attributes:
         tick: The next tick.

@@ -100,13 +100,7 @@ _swap_current_task: Any = getattr(asyncio.tasks, "_swap_current_task", None)  # 
 
 
 class Running(NamedTuple):
-    """The running event loop of the thread.
-
-    Attributes:
-        loop: The event loop.
-        task: Its current task.
-        hooks: The hooks for asynchronous generators.
-    """
+    """The running event loop of the thread, its task, and its hooks for asynchronous generators."""
 
     loop: Any
     task: Any
@@ -135,11 +129,7 @@ def resume_running_loop(running: Running) -> None:
 
 
 def require_loop_of(sim: Any) -> None:
-    """Check that a coroutine runs on an event loop of the simulation.
-
-    Raises:
-        RuntimeError: It does not, and would wait forever.
-    """
+    """Raise `RuntimeError` in a coroutine on no loop of the simulation; it would wait forever."""
     loop = asyncio._get_running_loop()
     if getattr(loop, "sim", None) is not sim:
         message = (

@@ -66,11 +66,8 @@ class Peers:
         """Hasten data from the simulation to its sockets; return whether some is still in transit.
 
         A sender keeps small pieces back until earlier ones are acknowledged (Nagle's algorithm),
-        and a receiver delays acknowledgements unless it is told not to.
-
-        Args:
-            files: The receiving files.
-            waited: Real seconds since the data was sent.
+        and a receiver delays acknowledgements unless it is told not to. `files` are the receivers,
+        and the data was sent `waited` real seconds ago.
         """
         if sys.platform != "linux":
             return bool(files) and waited < DELIVERY

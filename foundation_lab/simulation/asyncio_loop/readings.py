@@ -26,11 +26,8 @@ NOISE: Final = 64 * HALF_STEP
 class Lateness:
     """Lateness of a clock whose readings take time.
 
-    Args:
-        cost: Seconds by which each reading is later than the one before.
-
-    Attributes:
-        late: Seconds by which readings are later than the virtual time.
+    Each reading is `cost` seconds later than the one before, and `late` seconds later than the
+    virtual time.
     """
 
     def __init__(self, cost: float) -> None:

@@ -26,14 +26,8 @@ Address = tuple[str, int]
 class MemoryTransport(_FlowControlMixin):
     """One end of a connection; `connect_to` joins it to the other one.
 
-    Its protocol runs with the context variables of the code that opened this end.
-
-    Args:
-        loop: The event loop.
-        network: The network.
-        host: Name of the host of this end.
-        address: Address of this end.
-        peer: Address of the other end.
+    Its protocol runs with the context variables of the code that opened this end. The name
+    `host` and `address` are those of this end, `peer` is the address of the other one.
 
     Attributes:
         writer: The process or task that wrote last; ``None`` if it was neither.
@@ -250,11 +244,7 @@ class MemorySocket:
         return self._address
 
     def getpeername(self) -> Address:
-        """Return the address of the other end.
-
-        Raises:
-            OSError: There is none.
-        """
+        """Return the address of the other end; raise `OSError` if there is none."""
         if self._peer is None:
             raise OSError(107, "Transport endpoint is not connected")
         return self._peer

@@ -57,9 +57,7 @@ def default_metrics(event: str, fields: Sequence[Field] | None = None) -> Iterat
 def find_default(name: str, others: Events | None = None) -> Metric | None:
     """Return the default metric whose series rules find under a name, or ``None``.
 
-    Args:
-        name: Such as ``request_finished_duration_seconds_bucket``.
-        others: The fields of events without a class, by event name.
+    The name includes the suffix, as ``request_finished_duration_seconds_bucket`` does.
     """
     events: dict[str, Sequence[Field] | None] = {**dict.fromkeys(catalogue), **(others or {})}
     for event, fields in events.items():

@@ -77,10 +77,6 @@ class TelemetryService:
     They equal those of the recording, also if the simulation writes events to disk or keeps
     aggregates only.
 
-    Args:
-        sim: The simulation.
-        samples: The samples.
-
     Examples:
         >>> from foundation_lab import Counter, Simulation, Workload, constant_rate
         >>> requests = Counter("requests_total", "request.finished", by=["outcome"])
@@ -273,11 +269,7 @@ class TelemetryService:
 
 
 def interpreter_figures() -> dict[str, Callable[[], float]]:
-    """Return functions that read memory, processor time, threads and garbage collections.
-
-    Raises:
-        MissingExtra: The package psutil is not installed.
-    """
+    """Return functions that read memory, processor time, threads and garbage collections."""
     try:
         import psutil  # noqa: PLC0415  (an extra)
     except ImportError as error:
