@@ -109,11 +109,8 @@ def _merge(same: list[tuple[str, _Span]], position: str, span: _Span) -> None:
     """Add a span to those with its id; a tracer may report one span in several parts."""
     for _, known in same:
         complete = all((known.timestamp, known.duration, span.timestamp, span.duration))
-        if (
-            not complete
-            and known.service == span.service
-            and len({known.kind, span.kind} - {None}) < 2
-        ):
+        is_same_side = known.service == span.service and len({known.kind, span.kind} - {None}) < 2
+        if is_same_side and not complete:
             for name in ("parent_id", "name", "kind", "timestamp", "duration"):
                 if getattr(known, name) is None:
                     setattr(known, name, getattr(span, name))

@@ -166,9 +166,8 @@ class EventQueue(Sequence[tuple[float, int, int, Any]]):
         if index == 0 and (present or self.later):
             return _as_in_simpy(min(present, key=itemgetter(1)) if present else self.later[0])
         later = [entry for entry in sorted(self.later) if not _is_cancelled(entry)]
-        return [_as_in_simpy(entry) for entry in (*sorted(present, key=itemgetter(1)), *later)][
-            index
-        ]
+        present.sort(key=itemgetter(1))
+        return [_as_in_simpy(entry) for entry in (*present, *later)][index]
 
     # -- private -------------------------------------------------------------------------------
 
@@ -178,7 +177,7 @@ class EventQueue(Sequence[tuple[float, int, int, Any]]):
         The others return to the heap. A model that SimPy could run behaves as it does there.
         """
         later = self.later
-        steps = [entry for entry in entries if entry[2].__class__ is not HookEntry]
+        steps = [entry for entry in entries if not _is_hook(entry)]
         if steps and not any(map(_is_native, steps)):
             time, last = steps[0][0], steps[-1][0]
             entries = [*steps, *((last, *entry[1:]) for entry in entries if _is_hook(entry))]

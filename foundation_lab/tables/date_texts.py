@@ -114,13 +114,8 @@ def _like_the_first(column: pl.Series) -> Dates:
     This is several times as fast as the patterns, which get the remaining texts.
     """
     first = column[0]
-    form = (
-        "%d/%b/%Y:%H:%M:%S"
-        if first[2:3] == "/"
-        else PLAIN.replace(" ", "T")
-        if first[10:11] == "T"
-        else PLAIN
-    )
+    iso = PLAIN.replace(" ", "T") if first[10:11] == "T" else PLAIN
+    form = "%d/%b/%Y:%H:%M:%S" if first[2:3] == "/" else iso
     zone = re.search(r"(?:Z| ?([+-])([0-9]{2}):?([0-9]{2}))$", first[19:])
     text = column.str.strip_suffix(zone[0]) if zone else column
     clock = text.str.to_datetime(f"{form}%.f", strict=False, time_unit="us")

@@ -86,11 +86,8 @@ def _from_numbers(table: Table, numbers: pl.Series, scale: float) -> Times:
 
 def _from_text(table: Table, column: pl.Series, scale: float) -> Times:
     clocks = clock_times(column)
-    if (
-        clocks is None
-        and unit_in(column.name) == HOUR
-        and column.str.contains(r"^\s*\d\d?\s*$").all()
-    ):
+    may_be_hours = clocks is None and unit_in(column.name) == HOUR
+    if may_be_hours and column.str.contains(r"^\s*\d\d?\s*$").all():
         clocks = column.str.strip_chars().cast(pl.Float64) * HOUR
         column = column + ":00"
     if clocks is not None:

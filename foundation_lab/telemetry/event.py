@@ -140,15 +140,10 @@ class Catalogue:
                 "of lower-case words such as 'shop.order.placed'"
             )
             raise ValueError(message)
-        known = self._classes.get(name)
-        if known is not None and (known.__module__, known.__qualname__) != (
-            cls.__module__,
-            cls.__qualname__,
-        ):
-            message = (
-                f"the event name {name!r} of {cls.__module__}.{cls.__qualname__} is taken by "
-                f"{known.__module__}.{known.__qualname__}; choose another"
-            )
+        known = self._classes.get(name, cls)
+        new, old = (f"{each.__module__}.{each.__qualname__}" for each in (cls, known))
+        if new != old:
+            message = f"the event name {name!r} of {new} is taken by {old}; choose another"
             raise ValueError(message)
         self._classes[name] = cls
 

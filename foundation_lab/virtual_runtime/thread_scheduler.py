@@ -259,13 +259,8 @@ class ThreadScheduler:
         self.is_closing = True
         try:
             for process, thread in list(self._processes.items()):
-                is_kept = process in self._lasting or _is_idle(process)
-                if (
-                    thread is not None
-                    and process.is_alive
-                    and not is_kept
-                    and terminate_pool(thread)
-                ):
+                must_end = process.is_alive and not (process in self._lasting or _is_idle(process))
+                if thread is not None and must_end and terminate_pool(thread):
                     ENDED.append(process.name)
         finally:
             self._end_threads(run_alone)
