@@ -42,7 +42,7 @@ _NUMBERED_KINDS: Final = {str(n): name for n, name in enumerate(("internal", *SP
 def read_call_table(table: Table, dialect: Dialect, options: Options, contents: Contents) -> None:
     """Add the calls in a table, or in a part of a long log, to the contents.
 
-    These also receive notes on how the calls were read, and what was left out.
+    `contents` also receives notes on how the calls were read, and what was left out.
 
     Raises:
         InvalidFile: A column is missing, or a value is ambiguous.

@@ -92,7 +92,10 @@ def find(headings: Sequence[str], names: Iterable[str]) -> str | None:
 
 
 def choose(headings: Sequence[str], dialect: Dialect, given: Mapping[str, str]) -> dict[str, str]:
-    """Return the headings to read by role, with at most two of `TIMES`; `given` are the user's."""
+    """Return the headings to read by role, with at most two of `TIMES`.
+
+    `headings` are those of the table, and `given` those that the user named.
+    """
     roles = dialect.roles()
     own = {role: each for role, names in roles.items() if (each := find(headings, names))}
     found = {role: each for role, each in _usual(headings).items() if roles.get(role) != [""]}

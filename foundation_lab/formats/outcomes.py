@@ -65,7 +65,7 @@ def of_http(code: int) -> str:
 
 
 def of_span(attributes: Mapping[str, Any], message: str, *, failed: bool) -> tuple[str, str | None]:
-    """Return the outcome and the error of a span, whose status has a message and may be `failed`.
+    """Return the outcome and the error of a span; `failed` and `message` come from its status.
 
     The attributes have OpenTelemetry's names for status codes and errors.
     """

@@ -53,10 +53,11 @@ def calendar_rows(seconds: Sequence[float], zone: tzinfo = UTC) -> CalendarRows 
 def _rows(
     numbers: list[int], begin: Callable[[int], datetime], zone: tzinfo, *, ends: bool = False
 ) -> CalendarRows | None:
-    """Return rows whose length is their most common distance; ``None`` unless it divides all.
+    """Return rows that have the most common distance between rows as their length.
 
     `numbers` has the month or day of each row, and `begin` returns the start of such a number. With
-    `ends`, the numbers follow the rows instead of starting them.
+    `ends`, the numbers follow the rows instead of starting them. The result is ``None`` if
+    distances are not multiples of the length.
     """
     steps = [after - before for before, after in pairwise(numbers)]
     usual = min(multimode(steps))

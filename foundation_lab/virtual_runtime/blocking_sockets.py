@@ -39,7 +39,7 @@ def socket_patches() -> Iterator[Patch]:
 def _attempt(
     waits: Waits, sock: Any, act: Callable[[], Any], *, writing: bool, words: str = "timed out"
 ) -> Any:
-    """Repeat an operation until the socket is ready or its timeout passes; return its result."""
+    """Return the result of an operation once the socket is ready; raise at its timeout."""
     timeout = sock.gettimeout()
     if timeout == 0:
         return act()

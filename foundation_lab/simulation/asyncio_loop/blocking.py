@@ -129,7 +129,7 @@ def resume_running_loop(running: Running) -> None:
 
 
 def require_loop_of(sim: Any) -> None:
-    """Raise `RuntimeError` in a coroutine on no loop of the simulation; it would wait forever."""
+    """Raise `RuntimeError` outside of the simulation's loops, where a wait would never end."""
     loop = asyncio._get_running_loop()
     if getattr(loop, "sim", None) is not sim:
         message = (

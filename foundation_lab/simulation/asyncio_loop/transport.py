@@ -26,8 +26,8 @@ Address = tuple[str, int]
 class MemoryTransport(_FlowControlMixin):
     """One end of a connection; `connect_to` joins it to the other one.
 
-    Its protocol runs with the context variables of the code that opened this end. The name
-    `host` and `address` are those of this end, `peer` is the address of the other one.
+    Its protocol runs with the context variables of the code that opened this end. `host` and
+    `address` belong to this end; `peer` is the address of the other one.
 
     Attributes:
         writer: The process or task that wrote last; ``None`` if it was neither.
