@@ -163,9 +163,10 @@ class Agent(MessageHandling):
     def kill(self, reason: str = "killed", *, durable: bool = False) -> None:
         """Crash the agent: everything that it does ends, and only `disk` remains.
 
-        The running handler ends at once, or at its next wait if it calls this method itself. What
-        the agent sends afterwards is refused. Its messages are dropped, its timers are cancelled,
-        and it leaves its session. Do nothing if it is not running.
+        The running handler ends at once, or at its next wait if the handler itself calls this
+        method. Anything the agent sends afterwards is refused. The agent's messages are dropped,
+        its timers are cancelled, and it leaves its session. The method does nothing if the agent is
+        not running.
 
         Args:
             reason: The reason to record.

@@ -29,9 +29,9 @@ if TYPE_CHECKING:
 class Mailbox(Participant):
     """The mailbox of an asyncio agent; made by `Network.mailbox`.
 
-    The agent is the task that sends or receives here, and all that this task starts from then on: a
-    `crash` ends them. Their events follow from the message that they received last, and have its
-    correlation id.
+    The agent consists of the task that sends or receives through this mailbox, and everything that
+    this task starts afterwards. A `crash` ends all these tasks. Each event that they emit has the
+    message they last received as its cause, and carries that message's correlation id.
 
     After a crash, cleanup code (``finally``) still runs, but it cannot wait or send, and its
     exceptions are ignored.
@@ -143,9 +143,9 @@ class Mailbox(Participant):
     def crash(self, reason: str = "crashed", *, durable: bool = False) -> None:
         """Crash the agent: its tasks end, and only `disk` remains.
 
-        A task that calls this method itself ends at its next ``await``. What the agent sends
-        afterwards is refused. `Network.mailbox` opens the mailbox again, for the successor. Do
-        nothing if the agent has crashed already.
+        A task that calls this method itself ends at its next ``await``. Anything the agent sends
+        afterwards is refused. `Network.mailbox` reopens the mailbox for the restarted agent. The
+        method does nothing if the agent has already crashed.
 
         Args:
             reason: The reason to record.

@@ -122,7 +122,8 @@ class Network(Addresses):
         """Replace the graph of neighbours; later changes of `graph` have no effect.
 
         A message between two nodes without an edge is dropped with the reason ``no_link``. An
-        address that is no node, such as a coordinator, can exchange messages with all others.
+        address that is not in the graph, such as a coordinator's, can exchange messages with all
+        other addresses.
 
         Args:
             graph: A graph of networkx, or a mapping from each node to the nodes that it can send

@@ -47,8 +47,9 @@ class Transition:
         severity: The alert's severity; empty if it has none.
         since: When the condition began to hold.
         firing_at: When the alert began to fire; ``None`` if it has not.
-        cause: The sequence number of the event that caused the transition. If time caused it, that
-            of the event with which the condition began to hold; ``None`` if there was none.
+        cause: The sequence number of the event that caused the transition. If the passing of time
+            caused it, this is the number of the event that made the condition true, or ``None`` if
+            there was no such event.
         labels: All labels of an `AlertRule`'s alert, with ``alertname``; empty for other rules.
         annotations: Its texts, such as ``summary``; empty for other rules.
     """

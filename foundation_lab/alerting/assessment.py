@@ -79,16 +79,17 @@ class Assessment:
     """Sets of alert rules beside each other.
 
     An alert is *useful* if it begins to fire during an incident, or within the grace period after
-    it. An incident is *found* if a useful alert fires during the same time.
+    it. An incident is *found* if a useful alert is firing during that incident or its grace period.
 
     Attributes:
-        summary: One row for each set: rules (its name); incidents, found, recall (found /
+        summary: One row for each set: rules (the set's name); incidents, found, recall (found /
             incidents); alerts, useful, precision (useful / alerts); time_to_detect (mean seconds
             from the start of an incident to its first alert), time_to_resolve (mean seconds from
-            its end to the end of its last alert); flapping (alerts that fired again within the
-            grace period after they were resolved); pages_a_week (notifications about firing alerts,
-            or the alerts themselves if there was no notifier; null for less than 3 days);
-            false_alarms (alerts that were not useful). Shares and means of nothing are null.
+            the end of an incident until its last alert is resolved); flapping (alerts that fired
+            again within the grace period after they were resolved); pages_a_week (notifications
+            about firing alerts, or the alerts themselves if there was no notifier; null for runs
+            shorter than 3 days); false_alarms (alerts that were not useful). A share or mean over
+            zero items is null.
         incidents: One row for each set and incident: rules, incident, start, end, alerts,
             time_to_detect (null if it was not found), time_to_resolve (null if an alert was never
             resolved).

@@ -62,8 +62,9 @@ def backtest(
     acknowledged there are acknowledged here at the same time. No notifications are sent. Only the
     tables, columns and rows that the rules use are read.
 
-    A run takes no sample at its very end, so a group that is due then reads the last samples before
-    it. In an imported recording, rules also read the metrics of its files.
+    A run takes no sample at its very end, so a rule group that is due at that instant reads the
+    latest earlier samples. In an imported recording, rules also read the metrics in the imported
+    files.
 
     Args:
         recording: The recorded run.

@@ -200,8 +200,8 @@ class Pager:
     """Evaluates rules and routes their alerts: each transition is followed by its deliveries.
 
     Within an instant, deadlines of alerts come first, then reminders and escalations, then events.
-    So an alert whose `keep_firing_for` ends at the instant of its escalation is not escalated,
-    whereas one that an event resolves at that instant is.
+    So if an alert's `keep_firing_for` ends just as its escalation is due, the alert is not
+    escalated. If an event resolves the alert at that instant, it is escalated first.
 
     Args:
         rules: The rules. The changes of an `AlertRule` come from `change`.

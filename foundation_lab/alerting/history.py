@@ -200,10 +200,10 @@ def _frame(rows: Sequence[tuple[Any, ...]], columns: Sequence[str]) -> pl.DataFr
 def alert_causes(recording: Recording) -> pl.DataFrame:
     """Return the cause of each alert that fired, and the other alerts with the same cause.
 
-    The causes of events lead from an alert back through the request that it is about. If a fault
-    affected that request, the cause is the fault, else the event with which the condition began to
-    hold. Without such an event, for example for an alert about a series, the cause is the latest
-    fault that was active then.
+    The search follows the chain of causing events from an alert back through the request that the
+    alert is about. If a fault affected that request, the fault is the cause. Otherwise the cause is
+    the event that made the alert's condition true. If there is no such event, as for an alert about
+    a series, the cause is the latest fault that was active when the condition became true.
 
     Returns:
         Columns: sequence (of the firing event), time (s), rule, alert_id, cause (the id of a fault,

@@ -64,7 +64,7 @@ class HttpNotifier:
         url: An absolute http or https URL.
         name: The name by which rules and routes refer to the notifier.
         timeout: Wall-clock seconds for a whole request, including the response.
-        patience: Wall-clock seconds to wait in all between the attempts to send a notification; by
+        patience: The total wall-clock seconds to wait between attempts to send a notification; by
             default 30, and 300 after status 429.
         headers: Additional request headers, such as an authorization.
 
@@ -227,9 +227,9 @@ class WebhookNotifier(HttpNotifier):
      "reminder": 0, "labels": {"team": "payments"}, "annotations": {"summary": "40% fail"}}
     ```
 
-    The notification of a group also has ``group``, and ``alerts`` with such an object for each
-    alert. Arguments, repetitions and results are those of `HttpNotifier`. Redirects are not
-    followed.
+    For a group, the body also has the fields ``group`` and ``alerts``, a list with one object like
+    the above for each alert. Arguments, retries and results are those of `HttpNotifier`. Redirects
+    are not followed.
 
     A value that JSON has no number for is a text: ``"+Inf"`` or ``"NaN"``.
     """

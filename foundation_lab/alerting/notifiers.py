@@ -41,9 +41,10 @@ class _Fields(NamedTuple):
 class Notification(_Fields):
     """A message about a firing or resolved alert, or about a group of alerts.
 
-    In a message about a group, `rule`, `key`, `description`, `labels` and `annotations` are those
-    that all alerts share, and `severity` is the highest one. It is a named tuple of the attributes
-    up to `alerts`. The others are given by keyword, and comparisons ignore them.
+    In a message about a group, `rule`, `key`, `description`, `labels` and `annotations` hold what
+    all alerts share, and `severity` is the highest one. A notification is a named tuple of the
+    attributes from `state` to `alerts`. The remaining attributes are given by keyword, and
+    comparisons ignore them.
 
     Severities ascend from ``info`` over ``ticket``, ``warning``, unknown ones, ``error`` and
     ``page`` to ``critical``.

@@ -49,8 +49,8 @@ SOURCE_LABELS = (
 class PagerDutyNotifier(HttpNotifier):
     """Opens a PagerDuty incident when an alert or group fires, and resolves it afterwards.
 
-    The deduplication key of an incident is unique to the run, so equal runs have incidents of their
-    own.
+    The deduplication key of an incident is unique to the run, so even identical runs open separate
+    incidents.
 
     It uses the Events API v2. Labels and annotations become details, and annotations that are web
     addresses become links. The severity ``ticket`` is sent as ``warning``; ``page``, unknown and

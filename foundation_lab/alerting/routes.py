@@ -70,20 +70,19 @@ class EscalationStep:
 class Route:
     """Selects the notifiers of alerts whose rules name none.
 
-    All matching top-level routes apply. The `routes` of a route are tried in order, and the first
-    one that matches applies in place of its parent; with `continue_`, those after it are tried too.
-    A route inherits the settings that it does not have, except for its matchers and time
-    intervals, from its parent.
+    All matching top-level routes apply. A route's child `routes` are tried in order, and the first
+    match applies in place of its parent; with `continue_`, later children are tried too. A route
+    inherits unset settings from its parent, except for matchers and time intervals.
 
     A route *groups* if it or a parent has one of the settings `group_by`, `group_wait`,
     `group_interval` and `repeat_interval`. Its alerts are then notified together, as by
     Alertmanager. Any other route sends a notification for each alert at once.
 
-    Groups behave as in Alertmanager 0.25. An alert that is resolved before `group_wait` is over is
-    not notified, and neither is the resolution of an alert that is muted at that time. An empty
-    `group_by` also applies in an inner route, as since Alertmanager 0.31. In matchers, a missing
-    label is an empty text. Labels of a route may have templates such as ``{{ .GroupLabels.team
-    }}``.
+    Groups behave as in Alertmanager 0.25. No notification is sent for an alert that is resolved
+    before `group_wait` is over, or for the resolution of a muted alert. An empty `group_by` in a
+    child route overrides the parent's, as in Alertmanager 0.31 and later. Matchers treat a missing
+    label as an empty string. Labels of a route may have templates such as
+    ``{{ .GroupLabels.team }}``.
 
     Args:
         notifiers: Names of the notifiers.
@@ -174,7 +173,8 @@ class Route:
 class Inhibit:
     """Mutes alerts while another alert fires, such as those of hosts behind a dead switch.
 
-    An alert that matches both sides is not muted by another such alert, nor by itself.
+    An alert that matches both `source` and `target` is not muted by another such alert, nor by
+    itself.
 
     An alert that still fires afterwards is notified then.
 

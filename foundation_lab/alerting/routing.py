@@ -38,8 +38,9 @@ class Delivery:
 
     Attributes:
         time: Virtual seconds.
-        transition: The transition to ``firing`` or ``resolved`` that the notification reports; for
-            a group the first firing alert, or the first one if all are resolved.
+        transition: The transition to ``firing`` or ``resolved`` that the notification reports. For
+            a group, it is that of the first firing alert, or of the first alert if all are
+            resolved.
         notifier: The notifier's name.
         level: 0, or the number of the escalation step that added the notifier, from 1.
         reminder: 0 for the first notification, then 1, 2, ...
@@ -71,8 +72,8 @@ class Router:
     Args:
         rules: The rules whose alerts are routed.
         routes: Routes for the alerts of rules without `notifiers`.
-        notifiers: The names of all notifiers. Without routes, the alerts of a rule without
-            `notifiers` go to all of them except its `escalate_to`.
+        notifiers: The names of all notifiers. If there are no routes and a rule has no `notifiers`,
+            its alerts go to every notifier except the rule's `escalate_to`.
         inhibit: Which alerts mute others.
         silences: Which alerts are muted for a time.
         recipients: Notifiers, routes, inhibitions and silences as one object, instead of the

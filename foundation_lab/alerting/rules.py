@@ -50,9 +50,9 @@ class Rule:
 
     Args:
         name: The rule's unique name.
-        event: The events that the rule evaluates: an event class, name, prefix or pattern. Events
-            of alerts (``foundation.alert``) must be named explicitly; alerts of rules that do so
-            are ignored.
+        event: The events that the rule evaluates: an event class, name, prefix or pattern. Alert
+            events (``foundation.alert``) match only if named explicitly. If a rule evaluates alert
+            events, no rule sees the events of that rule's own alerts.
         where: A filter on the fields of these events, such as ``{"service_id": "db"}``; a value
             may also be a list, ``{"not": value}`` or ``{">": 1}``.
         by: Fields to group the events by; each group has its own alert.
@@ -184,8 +184,8 @@ class ThresholdRule(Rule):
     nanosecond later. So with an event every ten seconds, a window of ten seconds is never empty.
 
     A `count` or `rate` is compared by ``<`` or ``<=`` only after one full window, since the counts
-    before that are incomplete. The window begins with the evaluation, or with `by` at the group's
-    first event.
+    before that are incomplete. This first window begins when evaluation starts or, if `by` is set,
+    at the group's first event.
 
     The rule is evaluated at each event, and when an event leaves the window. For many events, an
     `AlertRule` is faster. For a value that holds until the next event, such as the depth of a
@@ -204,8 +204,8 @@ class ThresholdRule(Rule):
             without a finite number in it are ignored.
         quantile: For ``percentile``: the quantile, such as 0.99. Interpolated linearly, as in
             `foundation_lab.analytics.percentiles`.
-        min_events: The number of events in the window from which a ratio, mean, min, max or
-            percentile is evaluated; with fewer, the condition does not hold.
+        min_events: The minimum number of events in the window for a ratio, mean, min, max or
+            percentile to be evaluated; with fewer, the condition does not hold.
 
     Examples:
         >>> from foundation_lab import Simulation

@@ -66,9 +66,9 @@ def slo(
 ) -> RuleGroup:
     """Return alert rules for a service level objective, one for each burn rate.
 
-    An alert fires if the budget burns too fast over both a long and a short window. By default, the
-    rates 14.4 (1 h and 5 min) and 6 (6 h and 30 min) are ``critical``; 3 (1 d and 2 h) and 1 (3 d
-    and 6 h) are a ``warning``.
+    An alert fires if the budget burns too fast over both a long and a short window. By default, two
+    burn rates are ``critical``: 14.4 (windows of 1 h and 5 min) and 6 (6 h and 30 min). Two are a
+    ``warning``: 3 (1 d and 2 h) and 1 (3 d and 6 h).
 
     Args:
         name: The name of the objective; the rules have it as the label ``slo``.

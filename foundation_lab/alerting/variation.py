@@ -25,8 +25,9 @@ def vary(
 ) -> dict[str, list[Any]]:
     """Return a copy of rules for each combination of settings, by a name that lists them.
 
-    The threshold of an expression is the constant in its first comparison by ``<``, ``<=``, ``>``
-    or ``>=``. Conditions joined by ``and`` or ``or`` that have the same constant change with it.
+    The threshold of an expression is the constant in its first ``<``, ``<=``, ``>`` or ``>=``
+    comparison. If conditions joined by ``and`` or ``or`` use the same constant, it is replaced
+    there too.
 
     Args:
         rules: Rules and groups, as for `backtest`.

@@ -46,9 +46,9 @@ def anomalies(
 ) -> Frame:
     """Return the rows whose robust z-score against a trailing window reaches a threshold.
 
-    Without `window`, such a row must also have a score above 1 in `anomaly_scores`, if it has 58
-    values before it: otherwise, many skewed values such as latencies, and many counts of rare
-    events, would be returned.
+    If `window` is not given, a row must also score above 1 in `anomaly_scores`. This second check
+    avoids many false alarms on skewed values, such as latencies, and on counts of rare events. It
+    applies only to rows with at least 58 earlier values.
 
     The baseline of a row at time t is the rows in [t - window, t), so rows at the same instant are
     not part of it. The score is (value - median) / (1.4826 MAD), where MAD is the median absolute
@@ -65,17 +65,18 @@ def anomalies(
     default threshold of 3.5.
 
     Args:
-        frame: Rows in any order; a frame of polars or pandas. If the time goes back within a
-            group, they are sorted by time. Rows with null or NaN in `column` are ignored.
+        frame: A polars or pandas frame with rows in any order. If the rows of a group are not in
+            time order, the rows are sorted by time. Rows with null or NaN in `column` are ignored.
         column: Numeric column to check.
-        window: Length of the trailing window in seconds, or as text: ``"1h"``. By default 300 s,
-            or the time of 100 rows if 300 s usually hold fewer than `min_points` rows.
+        window: Length of the trailing window in seconds, or as text: ``"1h"``. The default is
+            300 s. If 300 s would typically contain fewer than `min_points` rows, the default is 100
+            times the median gap between rows.
         threshold: Smallest absolute score that is flagged.
         refractory: Length of an episode in seconds; with 0 every flagged row is an episode.
         by: Columns to group by; each group has its own baseline and episodes.
         min_points: Rows that the window needs for a score.
-        min_deviation: Smaller or equal deviations from the median are never flagged, in the unit of
-            `column`. The default excludes float rounding around a constant.
+        min_deviation: A value that deviates from the median by at most this amount, in the unit of
+            `column`, is never flagged. The default ignores float rounding errors around a constant.
         time: Time column: seconds, dates, durations, or dates as text.
 
     Returns:

@@ -44,23 +44,25 @@ def anomaly_scores(
     A value with a score above 1 is an anomaly. The score is the larger of two ratios, divided by
     1.05:
 
-    - the distance between the last 24 values and the 2 most similar stretches of the last 1000
-      values, divided by the largest such distance of the last 1200 values;
-    - the distance between the value and the far end of the range of all earlier values, divided by
-      the width of this range.
+    - how unusual the recent pattern is: the last 24 values are compared with the 2 most similar
+      segments in the last 1000 values, and their mean distance is divided by the largest such
+      distance seen in the last 1200 values;
+    - how extreme the value is: its distance to the minimum or the maximum of all earlier values,
+      whichever is farther, divided by the difference between that maximum and minimum.
 
     The scores of the 24 values after an anomaly are divided by 1.5. A fault that lasts is thus an
     anomaly where it begins, and a stronger one that follows is another.
 
-    In a healthy series, about one in 1000 values is an anomaly, whatever their distribution, and a
-    few more while there is less to compare with. A daily pattern is none from the second day on.
+    In a healthy series, about one in 1000 values is flagged as an anomaly, whatever the
+    distribution; the rate is slightly higher while the history is still short. A daily pattern is
+    not flagged from the second day on.
 
     Source: Burnaev and Ishimtsev, "Conformalized density- and distance-based anomaly detection in
     time-series data" (2016), for distances to nearest neighbours, ranked among earlier ones.
 
     Args:
-        frame: Rows in any order; a frame of polars or pandas. If the time goes back within a
-            group, they are sorted by time.
+        frame: A polars or pandas frame with rows in any order. If the rows of a group are not in
+            time order, the rows are sorted by time.
         column: The column to judge. Rows with null, NaN or infinity are left out.
         by: One or more columns; each group is judged by itself.
         time: Time column: seconds, dates, durations, or dates as text.

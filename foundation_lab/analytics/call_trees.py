@@ -39,8 +39,8 @@ IS_SPAN: Final = pl.col("kind").is_in(["client", "server", "internal", "producer
 def requests(calls: Frame) -> Frame:
     """Return the requests: the outermost calls of any kind, without waits for a pool.
 
-    In a simulation with clients, these are the calls of the clients. Its other outermost calls are
-    background work, or belong to requests that have not ended.
+    In a simulation with clients, the requests are the clients' calls. Any other outermost call is
+    background work, or belongs to a request that has not ended.
 
     Args:
         calls: `Recording.calls`.
@@ -67,8 +67,8 @@ def requests(calls: Frame) -> Frame:
 def self_times(calls: Frame) -> Frame:
     """Return the calls with their self time: the duration without that of the calls they made.
 
-    Calls that one call made at the same time, such as the attempts of a hedge, count once. Only
-    the part of a call between the start and the end of its caller is subtracted.
+    Where child calls overlap, such as hedged attempts, the overlapping time is subtracted only
+    once. Only the part of a child call between the start and the end of its caller is subtracted.
 
     Args:
         calls: `Recording.calls`, or a part of it that has whole requests.
@@ -131,8 +131,9 @@ def self_times(calls: Frame) -> Frame:
 def critical_path(calls: Frame, correlation_id: str | None = None) -> Frame:
     """Return what a request spent its time on, one after the other.
 
-    From the end of the request backwards, each instant belongs to the innermost call that the
-    request waited for. The durations add up to that of the request.
+    The path is traced backwards from the end of the request. Each moment is attributed to the
+    innermost call that the request was waiting for, so the steps' durations add up to the request's
+    duration.
 
     Args:
         calls: `Recording.calls`.

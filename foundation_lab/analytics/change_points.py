@@ -40,20 +40,23 @@ def change_points(
 ) -> Frame:
     """Return when the mean of a series changed.
 
-    The series is divided such that the squared deviations from the mean of each part, plus
-    `strictness` times the noise variance times log n for each change, are as small as possible.
-    The noise is estimated from the differences between neighbours, whatever the changes. The search
-    is exact: PELT (Killick, Fearnhead and Eckley, "Optimal Detection of Changepoints With a Linear
-    Computational Cost", Journal of the American Statistical Association 107, 2012).
+    The series is split into the segments that minimise a cost: the sum of squared deviations from
+    each segment's mean, plus a penalty for each change. The penalty is `strictness` * noise
+    variance * log n, for n values. The noise is estimated from the differences between neighbouring
+    values, independently of the changes. The search is exact: PELT (Killick, Fearnhead and Eckley,
+    "Optimal Detection of Changepoints With a Linear Computational Cost", Journal of the American
+    Statistical Association 107, 2012).
 
-    The interval holds the true instant with 95 % (Siegmund, "Confidence sets in change-point
-    problems", International Statistical Review 56, 1988), if the noise is normal and independent.
+    Each change has a 95 % confidence interval for its time, valid if the noise is normal and
+    independent (Siegmund, "Confidence sets in change-point problems", International Statistical
+    Review 56, 1988).
 
-    Spikes of fewer than `least` values are cut off before the search. A change is kept only if it
-    is significant for the distribution and the autocorrelation of the values around it, so that
+    Spikes of fewer than `least` values are clipped before the search. A change is kept only if it
+    is significant given the distribution and autocorrelation of the surrounding values, so that
     skewed values, rare events and slow fluctuations give few false changes. If a series is too
-    short for its autocorrelation (`is_too_short` of `steady_state`), only sudden steps and steady
-    rises are found: a queue grows and shrinks by chance. `trend` finds a drift.
+    short relative to its autocorrelation (`is_too_short` of `steady_state`), only sudden steps and
+    steady rises are reported, because other movements may be chance, as in a queue's length. Use
+    `trend` to find a drift.
 
     Args:
         frame: Rows in any order, such as the result of `tumbling`; of polars or pandas. Null and

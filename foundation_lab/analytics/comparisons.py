@@ -54,8 +54,8 @@ def compare(
 ) -> Frame:
     """Compare mean and percentiles of two runs, with intervals and an effect size.
 
-    If the frames have a time column, the intervals allow for neighbouring values that resemble each
-    other, such as latencies while a queue is long.
+    If the frames have a time column, the confidence intervals account for autocorrelation:
+    consecutive values may be similar, as latencies are while a queue is long.
 
     Args:
         first: Rows of the first run, in any order; a frame of polars or pandas.

@@ -50,20 +50,21 @@ def correlations(
 ) -> Frame:
     """Return the strongest correlation of each pair of series, and the lag at which it occurs.
 
-    The series are the values of `by`, such as services, or else the numeric columns of the frame.
-    They are first averaged over windows, from that of the first row on, and windows without a value
-    are ignored.
+    There is one series for each value of `by`, such as each service, or else one for each numeric
+    column of the frame. Each series is first averaged over time windows, starting with the window
+    that contains the first row. Windows without a value are ignored.
 
-    The p-value is that of Pearson's correlation for as many independent pairs as the correlated
-    ones are worth (Bartlett, Journal of the Royal Statistical Society 98, 1935), times the number
-    of lags and of pairs of series that were tried (Bonferroni). Below 0.05, the two series move
-    together; two random series correlate strongly at some lag, too. For skewed values and rare
-    events, the p-value is that of an approximate permutation test.
+    The p-value is that of Pearson's correlation, using the effective sample size to account for
+    autocorrelation (Bartlett, Journal of the Royal Statistical Society 98, 1935). It is multiplied
+    by the number of lags and the number of series pairs tried (Bonferroni), because even two random
+    series correlate strongly at some lag. A p-value below 0.05 indicates that the two series move
+    together. For skewed values and rare events, the p-value comes from an approximate permutation
+    test.
 
     Args:
         frame: Rows in any order; a frame of polars or pandas.
-        column: With `by`, the numeric column to average, by default events are counted. Without it,
-            the columns to compare, by default all numeric ones.
+        column: With `by`, the numeric column to average; if omitted, events are counted. Without
+            `by`, the columns to compare; if omitted, all numeric columns are compared.
         by: Column whose values name the series.
         window: Length of a window and step between lags, in seconds or as text: ``"5m"``. Without
             `by`, the usual distance between two rows is the default.

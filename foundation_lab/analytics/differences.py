@@ -59,12 +59,12 @@ def quantile_difference(
 ) -> QuantileDifference:
     """Return by how much a quantile differs between two frames, with a confidence interval.
 
-    The interval uses the standard error that the bootstrap has after infinitely many resamples
-    (Maritz and Jarrett, "A Note on Estimating the Variance of the Sample Median", Journal of the
-    American Statistical Association 73, 1978), so it needs no random numbers. It
-    assumes independent values, unless the frames have a column `time`, `start` or `timestamp`:
-    latencies resemble each other while a queue is long, and the interval then allows for that. It
-    is wide, and not symmetric, if the values beyond the quantile belong to a few long queues.
+    The interval uses the exact bootstrap standard error (Maritz and Jarrett, "A Note on Estimating
+    the Variance of the Sample Median", Journal of the American Statistical Association 73, 1978),
+    so it needs no random numbers. If both frames have a column `time`, `start` or `timestamp`, the
+    interval allows for autocorrelation, such as that of latencies while a queue is long. Otherwise
+    it assumes independent values. The interval is wide and asymmetric if the values beyond the
+    quantile come from a few periods with long queues.
 
     Args:
         first: Rows of the first run; a frame of polars or pandas.

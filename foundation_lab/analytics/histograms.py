@@ -139,8 +139,9 @@ def cdf(frame: Frame, column: str = "duration", by: str | Sequence[str] = ()) ->
         by: Columns to group by; without any, the whole frame is one group.
 
     Returns:
-        One row per group and distinct value, values ascending: the columns of `by`, `value`, and
-        `share` (of the values of the group that are at most as large; the last one is 1).
+        One row per group and distinct value, in ascending order of value: the columns of `by`,
+        `value`, and `share`. `share` is the fraction of the group's values that are less than or
+        equal to `value`, so it is 1 in the group's last row.
 
     Raises:
         ValueError: A column is unknown or not numeric, or a column of `by` has the name of a result

@@ -24,8 +24,8 @@ def model_usage(
         by: The fields of the event ``model.call`` to group by; ``[]`` gives one row for the run.
 
     Returns:
-        One row per group, sorted: the columns of `by`; `calls`; `failed`, the calls without a whole
-        answer; `retries`, the calls that were no first attempt; `prompt_tokens`,
+        One row per group, sorted: the columns of `by`; `calls`; `failed`, the calls without a
+        complete response; `retries`, the calls that repeated an earlier attempt; `prompt_tokens`,
         `completion_tokens` and their sum `tokens`; `cost` in US dollars; `seconds` spent in calls.
 
     Raises:

@@ -40,8 +40,8 @@ def moving_average(
     `window` - 1 rows before it, or fewer at the beginning. Null and NaN are ignored.
 
     Args:
-        frame: Rows in any order; a frame of polars or pandas. If the time goes back within a
-            group, they are sorted by time.
+        frame: A polars or pandas frame with rows in any order. If the rows of a group are not in
+            time order, the rows are sorted by time.
         column: Numeric column to average.
         window: Length of the window in `unit`, or as text: ``"5m"``.
         by: Columns to group by; each group is averaged separately.
@@ -105,8 +105,8 @@ def ewma(
     value from having extra weight.
 
     Args:
-        frame: Rows in any order; a frame of polars or pandas. If the time goes back within a
-            group, they are sorted by time.
+        frame: A polars or pandas frame with rows in any order. If the rows of a group are not in
+            time order, the rows are sorted by time.
         column: Numeric column to average.
         half_life: Seconds after which a weight has halved, or text: ``"5m"``.
         by: Columns to group by; each group is averaged separately.

@@ -43,8 +43,8 @@ def percentiles(
         confidence: Confidence level of the intervals, such as 0.95; by default there are none. An
             interval lies between two of the sorted values (order statistics), whose ranks follow
             from the binomial distribution: Conover, "Practical Nonparametric Statistics" (1999),
-            section 3.2. If the frame has a column `time`, `start` or `timestamp`, it is widened
-            where neighbouring values resemble each other, as in `compare`.
+            section 3.2. If the frame has a column `time`, `start` or `timestamp`, the interval is
+            widened for autocorrelation, as in `compare`.
 
     Returns:
         One row per group, in order of first appearance: the columns of `by`, `count` (values that

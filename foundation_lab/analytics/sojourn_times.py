@@ -40,8 +40,8 @@ def littles_law(
 ) -> LittlesLaw:
     """Return the terms of Little's law over a time range, where it holds even without steady state.
 
-    L is the area under the number in the system, computed from arrivals and departures alone; W
-    comes from the sojourn times. Sojourns are cut off at both ends of the range. A `difference`
+    L is the time average of the number in the system, computed from arrivals and departures alone;
+    W comes from the sojourn times. Sojourns are cut off at both ends of the range. A `difference`
     other than 0 therefore means that sojourns do not match the counted arrivals and departures.
 
     Source: Little, "Little's Law as Viewed on Its 50th Anniversary", Operations Research 59 (2011).

@@ -201,9 +201,9 @@ def run_length(
 def warm_up(values: Sequence[float] | pl.Series | NDArray[np.floating], batch: int = 5) -> int:
     """Return how many values at the beginning of a run to leave out.
 
-    A run that begins with empty queues is not yet in its steady state. The rule is MSER-5: of all
-    numbers of batches that could be left out, take the one for which the mean of the rest has the
-    smallest standard error, as if the batches were independent.
+    A run that begins with empty queues is not yet in its steady state. The rule is MSER-5: split
+    the values into batches, and leave out as many initial batches as minimise the standard error of
+    the remaining mean. The batches are treated as independent.
 
     Source: White, Cobb and Spratt, "A comparison of five steady-state truncation heuristics for
     simulation", Proceedings of the Winter Simulation Conference (2000).
@@ -286,11 +286,11 @@ def steady_state(
 
     Returns:
         One row per group with values, in order of first appearance: the columns of `by`, `time`
-        (where the steady state begins), `dropped` and `count` (values before and after that),
-        `mean`, `low` and `high` (its confidence interval, null for fewer than 2 values),
-        `effective` (effective sample size), `needed` (values after the warm-up for the wanted
-        precision) and `is_too_short`. If that is true, the run is too short for its
-        autocorrelation: the interval is less sure, and `needed` may be far too low.
+        (start of the steady state), `dropped` and `count` (number of values before and after that
+        time), `mean`, `low` and `high` (its confidence interval, null for fewer than 2 values),
+        `effective` (effective sample size), `needed` (values needed after the warm-up for the
+        wanted precision) and `is_too_short`. This flag means that the run is short compared with
+        its correlation time: the interval is less reliable, and `needed` may be far too low.
 
     Raises:
         ValueError: A column is unknown or not numeric, `precision` or `confidence` is out of range,

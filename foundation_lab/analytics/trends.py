@@ -53,18 +53,18 @@ def trend(
 ) -> Trend:
     """Test a series for a monotonic trend and estimate its slope; both are robust to outliers.
 
-    The test is Mann-Kendall: Kendall's tau between value and time, with the exact p-value for small
-    series without ties, otherwise the normal approximation corrected for ties (Mann, Econometrica
-    13, 1945; Kendall, "Rank Correlation Methods", 1975). The slope is the median of the slopes
-    between all pairs of points, with Sen's interval (Sen, Journal of the American Statistical
-    Association 63, 1968); of more than 3 000 points, successive ones are first averaged for the
-    slope. A constant series has tau 0, p 1 and slope 0.
+    The test is Mann-Kendall: Kendall's tau between value and time. The p-value is exact for small
+    series without ties; otherwise it uses the normal approximation corrected for ties (Mann,
+    Econometrica 13, 1945; Kendall, "Rank Correlation Methods", 1975). The slope is the median of
+    the slopes between all pairs of points, with Sen's interval (Sen, Journal of the American
+    Statistical Association 63, 1968). If there are more than 3 000 points, the slope uses averages
+    of successive points. A constant series has tau 0, p 1 and slope 0.
 
-    Successive queue lengths resemble each other, which looks like a trend. If the neighbours of a
-    series are correlated, p-value and interval allow for it (Hamed and Rao, "A modified
-    Mann-Kendall trend test for autocorrelated data", Journal of Hydrology 204, 1998). The
-    autocorrelation is that of the series or, if that is stronger, of a first-order autoregressive
-    process with the same correlation of neighbours.
+    Autocorrelation, as in successive queue lengths, can look like a trend. If successive values are
+    correlated, the p-value and the interval allow for it (Hamed and Rao, "A modified Mann-Kendall
+    trend test for autocorrelated data", Journal of Hydrology 204, 1998). The correction uses the
+    stronger of two autocorrelations: that of the series, and that of a first-order autoregressive
+    process with the same lag-1 correlation.
 
     Args:
         frame: Rows in any order; a frame of polars or pandas. Null, NaN and infinite values in
@@ -106,8 +106,8 @@ def trends(
 ) -> Frame:
     """Test each group for a trend, as `trend` does.
 
-    One healthy group in twenty has a trend by chance at a confidence of 0.95; raise it where there
-    are many groups.
+    At a confidence of 0.95, one healthy group in twenty shows a trend by chance. Raise `confidence`
+    if there are many groups.
 
     Args:
         frame: Rows in any order; a frame of polars or pandas.
@@ -118,7 +118,8 @@ def trends(
 
     Returns:
         One row per group with values, in order of first appearance: the columns of `by` and the
-        attributes of `Trend`. All but `count` are null for fewer than 5 values or 2 instants.
+        attributes of `Trend`. All attributes but `count` are null if a group has fewer than 5
+        values, or if all its values are at one instant.
 
     Raises:
         ValueError: A column is unknown or not numeric, `confidence` is not between 0 and 1, or a

@@ -56,9 +56,10 @@ def tumbling(
         window: Length of a window in seconds, or as text: ``"5m"``.
         column: Numeric column to summarise; by default, events are only counted.
         by: Columns to group by; without any, the whole frame is one group.
-        start: Start of window 0, in seconds. By default 0, and for dates the first of them; where
-            the first event lies more than 100 000 windows after 0, the last boundary before it.
-            For dates, `start` and `end` can be clock times: ``"12:05"``.
+        start: Start of window 0, in seconds. The default is 0, or the earliest date if the times
+            are dates. If the first event lies more than 100 000 windows after 0, the default is the
+            start of that event's window. For dates, `start` and `end` can be clock times:
+            ``"12:05"``.
         end: End of the last window, which may be shorter than the others; by default the end of the
             window that holds the last event.
         q: Quantiles of `column` between 0 and 1, interpolated as in `percentiles`.
@@ -272,9 +273,9 @@ def red_metrics(
     """Return rate, error ratio and percentiles of the duration of calls in windows of time (RED).
 
     Only successful calls count for the durations: calls that are rejected at once would make an
-    outage look fast. Connection pools are left out, because `recording.calls` lists only those
-    checkouts that had to wait; `calls.filter(kind="connection")` gives the figures of these waits.
-    Of spans, only the `incoming` ones count, unless `by` has `kind` or `operation`.
+    outage look fast. Connection pools are left out, because `recording.calls` lists only the
+    checkouts that had to wait; pass `calls.filter(kind="connection")` to measure these waits. In
+    traces, only `incoming` spans count, unless `by` includes `kind` or `operation`.
 
     Args:
         frame: Calls in any order, such as `recording.calls`; a frame of polars or pandas.

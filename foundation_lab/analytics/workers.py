@@ -27,15 +27,16 @@ _ANSWERING: Final = ["server", "backend", "event_loop", "connection"]
 def worker_pools(recording: Recording) -> pl.DataFrame:
     """Return how busy the workers of each `Server` were, and what they waited for.
 
-    Only requests that have ended count. Of parallel calls, the one that ends last is waited for.
-    For imported traces, which do not state workers, give a run of the model from `lab.learn`.
+    Only requests that have ended count. With parallel calls, the wait is attributed to the call
+    that ends last. Imported traces have no data on workers: learn a model with `lab.learn`, run it,
+    and pass that recording.
 
     Returns:
-        One row per server, those that were full for longest first: `service`; `workers`;
-        `utilisation` over the whole recording; `all_busy`, the seconds without a free worker.
-        `own_work` and `waiting` are shares of the workers' time in these seconds, or of all their
-        busy time if there were none: for own work, and for the call `waits_for`, which took the
-        most. `finding` says this in a sentence.
+        One row per server, sorted by descending `all_busy`: `service`; `workers`; `utilisation`
+        over the whole recording; `all_busy`, the seconds without a free worker. `waits_for` is the
+        call that the workers waited for most. `own_work` and `waiting` are the shares of their time
+        spent on own work and on that call. Both cover the `all_busy` seconds, or all busy time if
+        `all_busy` is 0. `finding` says this in a sentence.
 
     Raises:
         TypeError: `recording` is not a recording.

@@ -159,10 +159,11 @@ class Results:
         """Return one row for each metric and setting, with intervals and paired differences.
 
         Means have Student's t interval over the runs. Shares, whose names end in ``success`` or
-        ``share``, have that of their log odds. Flags and met have Wilson's; a failed run meets
-        nothing. Percentiles come from the merged sketches of all runs, exact to 1.6 %, with
-        Woodruff's interval widened for skewness. Differences are paired by seed: t, a jackknife for
-        percentiles, and McNemar's test for flags. ``None`` from a function is a missing value.
+        ``share``, have a t interval on their log odds. Flags, and the share of runs that met all
+        objectives, have Wilson's interval; a failed run meets no objective. Percentiles come from
+        the merged sketches of all runs, accurate to 1.6 %, with Woodruff's interval widened for
+        skewness. Differences are paired by seed and use a t-test, or a jackknife for percentiles
+        and McNemar's test for flags. If a function returns ``None``, that is a missing value.
 
         Args:
             *metrics: By default success, mean and p99 of requests, and all results of a function.
@@ -170,11 +171,12 @@ class Results:
             confidence: The confidence level of each interval, and of all marks together.
 
         Returns:
-            The varied names and metric; estimate, low and high; the numbers of all runs, of those
-            that failed and of those that met all objectives, with the interval of their share in
-            met_low and met_high; the lowest and highest value of a run; difference to the
-            baseline, difference_low, difference_high and p_value; and significant, with Holm's
-            correction over all rows. Intervals are not corrected, and are null for one run.
+            The columns are: the varied parameters and the metric; the estimate with its interval
+            (low, high); the number of runs in total, that failed, and that met all objectives; the
+            interval for the share that met them (met_low, met_high); the lowest and highest value
+            of any run; the difference from the baseline, with difference_low, difference_high and
+            p_value; and the flag significant, with Holm's correction over all rows. Intervals are
+            not corrected, and are null if there is only one run.
 
         Raises:
             UnknownName: There is no such metric.
@@ -238,8 +240,8 @@ class Results:
 
         Args:
             *metrics: As for `summary`.
-            x: The varied name on the horizontal axis; the others make one line per combination.
-                By default the first name with numbers.
+            x: The varied parameter on the horizontal axis; by default the first numeric one. Each
+                combination of the other parameters gets its own line.
             confidence: As for `summary`.
         """
         chosen = self.metrics(*metrics)
@@ -248,10 +250,10 @@ class Results:
     def view(self, *metrics: str, client: str | None = None) -> View:
         """Return which change helped, with a row for each setting; `save` writes it as a page.
 
-        Runs that kept events also show their course over time and their success at the end, in the
-        last tenth of the run. Each value has its range over the seeds. "Better" and "worse" are the
-        significant differences of `summary`. A latency is only called "lower" or "higher" if more
-        than a tenth of the requests of the faster setting failed.
+        Runs that kept events also show a time series and their success rate in the last tenth of
+        the run. Each value comes with its range over the seeds. "Better" and "worse" mark the
+        significant differences of `summary`. If more than a tenth of the faster setting's requests
+        failed, its latency says little, so the label is "lower" or "higher" instead.
 
         Args:
             *metrics: By default success and p99, or the results of a function.

@@ -46,8 +46,8 @@ def sensitivity(
     """Return how much each setting changes metrics, the largest effect first.
 
     This is the method of Morris (1991). A trajectory starts at a random point and changes one
-    setting after the other, all with one seed. This takes `trajectories` × (settings + 1) runs.
-    Failed runs are left out, with a warning.
+    setting after the other, all with one seed. The whole analysis takes `trajectories` ×
+    (settings + 1) runs. Failed runs are left out, with a warning.
 
     Args:
         model: A scenario or a function, as for `sweep`.
@@ -58,10 +58,11 @@ def sensitivity(
         **options: The arguments of `sweep` from `overrides` on.
 
     Returns:
-        metric and setting; effect, the mean absolute change of the metric, scaled to the whole
-        range (μ*), with its 95 % interval low and high; signed, the mean change (μ); spread, its
-        standard deviation (sigma), which is large if the effect is not linear or depends on other
-        settings; and steps, the number of changes for which both runs have a value.
+        The columns are metric; setting; effect (μ*), the mean absolute change of the metric, scaled
+        to the setting's whole range; low and high, the 95 % interval of effect; signed (μ), the
+        mean change; spread (sigma), the standard deviation of the changes, which is large if the
+        effect is not linear or depends on other settings; and steps, the number of changes for
+        which both runs have a value.
 
     Raises:
         MissingExtra: SALib is not installed.

@@ -50,40 +50,44 @@ def sweep(
 ) -> Results:
     """Run a scenario or a function with each setting and each seed, on all cores.
 
-    A failed run is a row with its reason. Ctrl-C returns the finished runs. The block `sweep` of a
-    scenario has the defaults of `vary`, `variants`, `seeds`, `precision` and `metrics`.
+    A failed run appears in the results as a row with its error. Ctrl-C returns the finished runs. A
+    scenario's `sweep` block supplies the defaults for `vary`, `variants`, `seeds`, `precision` and
+    `metrics`.
 
     Args:
-        model: A scenario as for `lab.run`, or a function ``(seed, **setting)``. It returns a
-            simulation, a recording, aggregates, a number, a list of numbers, or a dict of numbers,
-            flags, texts and lists of numbers.
-        vary: The values of each path in the scenario or argument of the function, which are
-            combined in every way; or a list of settings. The first setting is the baseline.
+        model: A scenario as for `lab.run`, or a function ``(seed, **setting)``. The function
+            returns a simulation, a recording, aggregates, a number, a list of numbers, or a dict
+            whose values are numbers, booleans, strings or lists of numbers.
+        vary: The values to try for each scenario path or function argument, in all combinations; or
+            a list of settings. The first setting is the baseline.
         variants: Variants of the scenario to run beside the baseline; ``True`` for all.
         seeds: The seeds, or their number, by default 20. They count up from the seed of the
             scenario, or from 0 for a function.
-        precision: Adds seeds until half of each 95 % interval is at most this share of its
-            estimate, such as 0.05. The first look is at 20 seeds, and each step adds half as many.
+        precision: Adds seeds until the half-width of each 95 % interval is at most this fraction of
+            its estimate, such as 0.05. The intervals are first checked at 20 seeds, and each step
+            adds 50 % more seeds.
         max_seeds: The number of seeds at which `precision` stops adding.
         metrics: The metrics for `precision`, and the default of summaries and plots.
         at_most: Upper limits that a run must meet beside the objectives: ``{"p99": "200ms"}``.
         at_least: Lower limits: ``{"success": 0.99}``.
         overrides: Changes to the scenario in all runs, such as ``services.db.concurrency=8``.
         until: Replaces the scenario's horizon.
-        keep: What the scenario keeps during a run: by default ``aggregates``, and ``events`` if
-            `measure` or the period of an objective needs them. A row has the digest of these.
+        keep: What the scenario keeps during a run. The default is ``aggregates``, or ``events`` if
+            `measure` or the period of an objective needs events. Each result row has the digest of
+            the data that was kept.
         measure: A function that returns further metrics, given the recording of a run.
         workers: The number of worker processes; 0 uses this process. By default one per core, or
-            none for a very short sweep. With `executor`, the most runs that it holds at a time,
-            by default 1,024.
+            none for a very short sweep. With `executor`, this is the maximum number of runs
+            submitted at a time, by default 1,024.
         executor: Replaces the local workers: any executor, or a client of Dask. It stays open.
-        out: A folder with ``runs.jsonl``, to which each run is appended when it ends, and the
-            table ``results.parquet``. A run in it is not repeated if the scenario with its tables,
-            or the function with your code and variables that it uses, and the versions of the
-            packages are the same.
+        out: A folder for ``runs.jsonl``, to which each run is appended when it ends, and for the
+            table ``results.parquet``. A saved run is not repeated if the model and the package
+            versions are unchanged. The model includes a scenario's tables, or the parts of your
+            code and the variables that a function uses.
         retry_failed: Whether to repeat the failed runs in `out`.
         progress: Whether to show a bar in terminals and notebooks; or a function that is called
-            after each run with the numbers of finished and planned runs, without resumed ones.
+            after each run with the numbers of finished and planned runs. Runs loaded from the
+            output folder are not counted.
 
     Raises:
         InvalidFile: The scenario is invalid with one of the settings; nothing has run.

@@ -212,10 +212,11 @@ class Crash(Fault, frozen=True, kw_only=True):
 
     Requests that are in service, queued, paused or hanging end with `ServiceDown`.
 
-    With ``volatile`` state, a cache is empty after the restart, a rate limiter full and a breaker
-    closed. With ``durable`` state, time continues for the state: a breaker whose reset timeout has
-    passed restarts half-open. The queue of a backend is always lost, because its callers have lost
-    their connections. A service of your own checks `keeps_state` in `on_exit` and `on_restart`.
+    With ``volatile`` state, a cache restarts empty, a rate limiter with all its permits, and a
+    breaker closed. With ``durable`` state, the downtime counts as elapsed time: a breaker whose
+    reset timeout has passed restarts half-open. The queue of a backend is always lost, because its
+    callers have lost their connections. A service of your own should check `keeps_state` in
+    `on_exit` and `on_restart`.
 
     Attributes:
         down_for: Seconds until the restart; by default the duration of the fault. If both are
@@ -275,10 +276,11 @@ class Crash(Fault, frozen=True, kw_only=True):
 class RollingDeploy(Fault, frozen=True, kw_only=True):
     """Stops services gracefully and restarts them, one after the other.
 
-    The target is a list of services, or an object with its own method
-    ``rolling_deploy(max_unavailable=...)``, which is called instead and returns the event of its
-    end. The fault ends when the last service is up again. Services that are already down count as
-    stopped, and services that other code restarts are not restarted again.
+    The target is a list of services, or an object with a method
+    ``rolling_deploy(max_unavailable=...)``. That method then performs the deploy and returns a
+    SimPy event that fires when it is done. The fault ends when the last service is up again.
+    Services that are already down count as stopped, and services that other code restarts are not
+    restarted again.
 
     Services are taken down with `stop`, in the order of the list; supervisors do not react to that.
     Only services that the deploy has taken down count for `max_unavailable`.

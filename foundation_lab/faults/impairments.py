@@ -165,8 +165,8 @@ class Impairments:
         """Return the resets that hit this request, each with its time in seconds of service.
 
         Args:
-            seconds: The service time; infinity if it is unknown. Resets at a random point of the
-                service are then at infinity, too.
+            seconds: The service time, or infinity if it is unknown. In that case, a reset that
+                would occur at a random point of the service time also gets the time infinity.
         """
         return [
             (each.fault.instant(each.stream, seconds), each)  # type: ignore[attr-defined]
@@ -179,7 +179,8 @@ class Impairments:
     ) -> list[Injection]:
         """Draw which faults of these kinds hit the request, emit their events, and return them.
 
-        Only faults that began after `since` count: a virtual time and an event's sequence number.
+        Only faults that began after `since` count; `since` is a pair of a virtual time and an
+        event's sequence number.
         """
         found = self._active_faults(*kinds)
         struck = [each for each in found if each.began > since and each.draws()]

@@ -57,14 +57,15 @@ def inject(
 ) -> list[str]:
     """Schedule faults.
 
-    Each occurrence emits ``fault.injected`` when it begins, ``fault.cleared`` when it ends, and
-    ``fault.struck`` for every affected request, as the process of that request.
+    Each occurrence emits ``fault.injected`` when it begins and ``fault.cleared`` when it ends. It
+    also emits ``fault.struck`` for every affected request; that event is attributed to the
+    request's process.
 
     - Faults of the same instant begin and end in the order in which they were scheduled.
-    - A request to a backend draws its losses and latencies when it is sent. After the delay, the
-      backend accepts or refuses it. In its slot it waits for pauses and hangs to end, and is then
-      served, slowed by the faults active at that time. Then errors are drawn, the slot is released,
-      and the response may be lost.
+    - When a request is sent to a backend, its losses and added latency are drawn at random. After
+      that latency, the backend accepts or refuses the request. Once the request has a slot, it
+      waits for pauses and hangs to end, and is then served, slowed by the faults active at that
+      time. Then errors are drawn, the slot is released, and the response may be lost.
     - An id is ``kind:target:when``, such as ``outage:db:poisson``. Further faults and occurrences
       with the same id get the suffixes ``#2``, ``#3`` and so on.
     - Random streams: ``fault.<id>`` for requests, ``fault.<id>.when`` for times and durations.
@@ -79,8 +80,9 @@ def inject(
         when: The schedule; by default each fault lasts from its `start` for its `duration`.
 
     Returns:
-        The ids of the faults, for each fault one per target. Later occurrences of a fault have ids
-        of their own (``...#2``); the events of all occurrences carry the returned id as `plan`.
+        The ids of the faults, one for each combination of fault and target. Later occurrences of a
+        fault have ids of their own (``...#2``); the events of all occurrences carry the returned id
+        in their `plan` field.
 
     Raises:
         ValueError: The target does not support a fault, a fault names another service, or a

@@ -47,10 +47,11 @@ def read(
     documents with text above them. The keyword arguments are those of `read_calls`, which also
     describes logs and tables; `read_series` describes tables of metrics.
 
-    **Spans** become calls with their `service.name`, their name as `operation`, their `kind`, and
-    their trace as `correlation_id`; `client` is the service of the outermost span. That span is an
-    event `request.finished`, which rules and reports evaluate; the others are `call.finished`. As
-    in Jaeger, `FOLLOWS_FROM` names the parent if no `CHILD_OF` does.
+    **Spans** become calls. A call keeps the span's `service.name` and `kind`; the span's name
+    becomes `operation`, and its trace becomes `correlation_id`. `client` is the service of the
+    outermost span. The outermost span becomes a `request.finished` event, which rules and reports
+    evaluate; other spans become `call.finished` events. As in Jaeger, a `FOLLOWS_FROM` reference
+    gives the parent if there is no `CHILD_OF` reference.
 
     | outcome | HTTP | gRPC |
     |---|---|---|
@@ -59,8 +60,8 @@ def read(
     | `cancelled` | 499 | `CANCELLED` |
     | `error` | others from 400 on | others except `OK` |
 
-    A span whose status is unset stays `ok` for other mistakes of the client, such as 404 and
-    `NOT_FOUND`. A load test's own verdict, such as JMeter's `success`, comes before the status.
+    If a span's status is unset, other client errors, such as 404 and `NOT_FOUND`, leave its outcome
+    `ok`. A load test's own verdict, such as JMeter's `success`, takes precedence over the status.
 
     **Metrics** become events `metric.sample` with `metric`, `labels` and `value`; `alias` is the
     name in Prometheus (see `ImportedSeries`). Exponential and native histograms are left out.
@@ -124,16 +125,18 @@ def read_calls(
 ) -> Recording:
     """Return the calls in a table, a log or a dataframe as a recording.
 
-    Each row is a call. The arguments from `start` to `parent` are headings, or keys of JSON such
-    as ``request.uri``. Columns that are not given are found if they have a usual heading, whatever
-    its case and separators; ``"none"`` says that there is no such column. Times are read to the
-    microsecond. Rows of a table without a time or a duration are left out, with a warning.
+    Each row is a call. The arguments from `start` to `parent` each name a column, by its heading or
+    by a JSON key such as ``request.uri``. If an argument is omitted, its column is detected from
+    common headings, ignoring case and separators; pass ``"none"`` if there is no such column. Times
+    are read to the microsecond. Table rows that lack a time or a duration are left out, with a
+    warning.
 
-    In **access logs**, the operation is method and path, such as ``GET /cart``. A request without a
-    duration counts for rates and failures; its `duration` is null. W3C's `time-taken` is in seconds
-    if it has decimals or comes from CloudFront, else in milliseconds. In the common and combined
-    format, the duration is an appended field; ``start="time"`` or ``time="time"`` overrides the
-    last column of this table:
+    In **access logs**, the operation is the method and path, such as ``GET /cart``. A request
+    without a duration counts for rates and failures; its `duration` is null. W3C's `time-taken` is
+    in seconds if it has decimals or comes from CloudFront, else in milliseconds. In the common and
+    combined formats, the duration is an appended field. Its form determines whether the logged time
+    is the request's start or end, as shown below; pass ``start="time"`` or ``time="time"`` to
+    override this:
 
     | field | read as | the logged time is |
     |---|---|---|
@@ -156,10 +159,11 @@ def read_calls(
             outcomes and errors, all calls are ``ok``.
         error: The type of the error, if any.
         attempt: The number of the attempt.
-        correlation_id: The request or trace that the call belongs to. Calls with the same one
-            enclose each other by their times, unless `id` and `parent` are given. Clocks of
-            services may differ by 1 s, if 10 requests of at most 12 calls show the same shift; the
-            times stay as logged.
+        correlation_id: The request or trace that the call belongs to. Unless `id` and `parent` are
+            given, calls with the same correlation id are nested by their start and end times. The
+            nesting allows for clock skew of up to 1 s between services if at least 10 requests show
+            the same skew; only requests with at most 12 calls are considered. The logged times are
+            not changed.
         id: The id of the call.
         parent: The id of the call that made this one.
         unit: The unit of durations (``s``, ``ms``, ``us``, ``ns``), if neither the heading nor the
@@ -219,14 +223,15 @@ def read_series(
 ) -> Recording:
     """Return the metrics in tables or dataframes as a recording, whatever their headings are.
 
-    Each column of numbers is a metric, and each column of text a label. ``Requests/s`` becomes
-    ``Requests_s``, ``95%`` becomes ``p95``, and ``up{job="shop"}`` keeps its labels. Columns with
-    one heading get the label ``column``. Cells such as ``12 ms`` become seconds, and ``1.1 GiB``
-    bytes.
+    Each numeric column is a metric, and each text column is a label. The heading ``Requests/s``
+    becomes ``Requests_s``, ``95%`` becomes ``p95``, and ``up{job="shop"}`` keeps its labels.
+    Columns that share a heading are distinguished by the label ``column``. Cells such as ``12 ms``
+    are converted to seconds, and cells such as ``1.1 GiB`` to bytes.
 
-    `time` is the heading of the times, by default a usual one or the first. A column ``value`` is
-    named by a column ``metric`` or ``series``, else by `name` or the file. Other arguments and
-    errors are as in `read_calls`.
+    `time` is the heading of the time column; by default a common time heading is used, or else the
+    first column. If a column is headed ``value``, the metric's name comes from the column
+    ``metric`` or ``series``, or else from `name` or the file name. Other arguments and errors are
+    as in `read_calls`.
 
     Examples:
         >>> import polars as pl

@@ -150,8 +150,8 @@ def aggregate(
     """Run a scenario to its horizon and return its aggregates, without recording events.
 
     Memory use does not grow with the length of the run. The simulation and its aggregates are the
-    same as in `run`, whatever the scenario says about what to keep. Arguments and errors are those
-    of `run`, except that `SimulationFailed` carries the `aggregates` so far.
+    same as in `run`, regardless of the scenario's keep setting. Arguments and errors are those of
+    `run`, except that `SimulationFailed` carries the `aggregates` so far.
 
     Examples:
         >>> from foundation_lab import lab
@@ -226,10 +226,11 @@ def read_rules(path: str | Path, note: Callable[[str], object] = warnings.warn) 
     """Return the rules in a file, for `backtest`, `watch` or `replay`.
 
     Args:
-        path: A rule file of Prometheus, a file with ``PrometheusRule`` or ``ConfigMap`` resources,
-            or a file whose key ``rules`` lists rules as the ``alerts`` of a scenario do.
-        note: Called with a line about each rule that is left out because it cannot be evaluated,
-            and about each annotation that is not filled in; by default a warning.
+        path: A Prometheus rule file, a file with ``PrometheusRule`` or ``ConfigMap`` resources, or
+            a file with a ``rules`` list in the same format as a scenario's ``alerts``.
+        note: Called with a line of text for each rule that is left out because it cannot be
+            evaluated, and for each annotation whose template cannot be expanded. By default, a
+            warning is issued.
 
     Raises:
         InvalidFile: The structure of the file is wrong, or none of its rules can be evaluated.
@@ -242,11 +243,12 @@ def read_rules(path: str | Path, note: Callable[[str], object] = warnings.warn) 
 def read_alertmanager(path: str | Path) -> Recipients:
     """Return the receivers, routes and inhibitions in an ``alertmanager.yml``.
 
-    Each receiver is a notifier that keeps its notifications in memory; none is ever contacted. Only
-    its name, kinds and ``send_resolved`` are read; ``global`` and ``templates`` are ignored. A
-    receiver with several integrations counts each message once, and gets resolved alerts if one of
-    them does. The file may be inside a ``Secret`` or ``ConfigMap`` of Kubernetes, or the ``config``
-    in the values of a Helm chart. ``AlertmanagerConfig`` resources are not read.
+    Each receiver becomes a notifier that keeps its notifications in memory; none is ever contacted.
+    Only a receiver's name, integration types and ``send_resolved`` are read; ``global`` and
+    ``templates`` are ignored. A receiver with several integrations counts each message once, and
+    gets resolved alerts if any integration asks for them. The file may be inside a Kubernetes
+    ``Secret`` or ``ConfigMap``, or be the ``config`` in the values of a Helm chart.
+    ``AlertmanagerConfig`` resources are not read.
 
     Raises:
         InvalidFile: The file is invalid; the message lists the problems with their lines.

@@ -71,8 +71,8 @@ def reproduce(recording: Recording) -> Reproduction:
     refused in the original run is not refused again. `first_difference` states what is compared.
 
     Raises:
-        InvalidRecording: The recording holds no scenario, because its model was written in Python
-            or it was imported from files, or a scenario that this version cannot use.
+        InvalidRecording: The recording holds a scenario that this version cannot use, or holds none
+            because the model was written in Python or the recording was imported from files.
 
     Examples:
         >>> from foundation_lab import lab

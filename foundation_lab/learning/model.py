@@ -50,20 +50,22 @@ class Model:
 
     What is learned, and from what:
 
-    - Services and endpoints: the outermost span of each visit to a service. Ids in paths are
-      merged, and a name that had to change is kept in a comment. If a service has more than 50
-      operations, rare words in their names count as ids, too; what is still rare becomes one
-      endpoint.
-    - Workers: which request began when another ended; for each host, then added up.
-      `queue_limit`: rejections that happen only at the longest queue.
+    - Services and endpoints: from the outermost span of each visit to a service. Paths that differ
+      only in ids are merged. If a name had to change, a comment keeps the original. If a service
+      has more than 50 operations, rare words in their names also count as ids, and operations that
+      are still rare share one endpoint.
+    - Workers: inferred from requests that began just as another ended, counted per host and then
+      summed. `queue_limit`: learned if rejections happen only when the queue is at its longest.
     - Order: two calls are parallel if they overlap in more than 5 % of the requests.
-    - Own work: the time between calls. `delay`: the client's span without the server's. If spans
-      begin after the queue and clients have no spans, the wait also counts as the caller's work.
-    - Retries: calls repeated after a failure. Time limits: attempts given up after equal times. A
-      simulated client with such policies becomes a service.
+    - Own work: the time between calls. `delay`: the duration of the client's span minus that of the
+      server's. If server spans exclude the time in the queue and clients have no spans, that time
+      also counts as the caller's work.
+    - Retries: from calls repeated after a failure. Time limits: from attempts that were all
+      abandoned after the same duration. A simulated client with retries or time limits becomes a
+      service in the model.
     - Errors: failures that no failed call explains; `ignore_errors` if the request succeeds anyway.
-    - `background`: messages, and calls that go on after their caller or after their answer. A
-      consumer whose spans have no parent gets a workload of its own.
+    - `background`: messages, and calls that continue after their caller has ended or after they
+      have responded. A consumer whose spans have no parent gets a workload of its own.
     - `correlation`, in the readable form: how much a slow request is slow throughout.
     - `stratify`, in the readable form: the number of requests in the recorded period. A run then
       has the recorded mix of slow and rare cases, in another order.
@@ -71,24 +73,30 @@ class Model:
 
     Flaws of traces:
 
-    - A client's span with nothing inside is a call to the endpoint that others of its name reach.
-      Otherwise its `peer.service`, `db.system` or `server.address` becomes a service.
-    - A request whose parent span is missing gets a caller from its trace, by times.
+    - A client span without child spans counts as a call to the endpoint that other spans with the
+      same name reach. If there is no such endpoint, the span's `peer.service`, `db.system` or
+      `server.address` becomes a service.
+    - If a request's parent span is missing, its caller is inferred from the start and end times of
+      the spans in the same trace.
     - A constant offset of a host's clock is removed. Hosts without names count as one.
-    - Times in whole seconds, as in access logs, give arrivals and own times, but no workers.
-    - A gap or a stream that is longer than the rest of the traces is left out.
-    - A server's span that only wraps another of the same service, as that of a sidecar does, makes
-      one request with it.
+    - If timestamps are whole seconds, as in access logs, arrivals and own work are learned, but the
+      number of workers is not.
+    - A period without requests, or a streaming request, is left out if it lasts longer than all the
+      other traffic.
+    - If a server span only wraps another span of the same service, as a sidecar's does, the two
+      count as one request.
     - Of more than a million spans, those of the busiest period are used.
 
     Attributes:
         name: The name of the scenario.
         form: ``exact`` or ``readable``.
-        services: One row per service. `workers` is the number in the model, and `basis` says
-            whether it is ``observed``, ``estimated`` with some doubt, or ``unknown`` but for
-            the bound `at_least`. `utilisation` refers to `at_least` and the busiest tenth of the
-            time; `work_share` is the share of all own work. A service `decides` a forecast if half
-            as much load again takes it above 80 %, or if it does a fifth or the most of the work.
+        services: One row per service. `workers` is the number in the model. `basis` says whether
+            that number is ``observed``, ``estimated`` with some doubt, or ``unknown``, with only
+            the lower bound `at_least`. `utilisation` assumes `at_least` workers and covers the
+            busiest tenth of the time. `work_share` is the service's share of all own work.
+            `decides` marks the services that determine a forecast: those that 50 % more load would
+            take above 80 % utilisation, those with at least a fifth of the work, and the one with
+            the most work.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation, Workload, lab, poisson

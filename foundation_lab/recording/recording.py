@@ -104,9 +104,9 @@ class Recording(Reader):
         """Return the requests that had started and not ended when the recording ended.
 
         Returns:
-            One row for each request, the oldest first: correlation_id, client, since (s), services
-            (those that emitted events of the request, in order of the first), last_event and
-            last_time (s).
+            One row for each request, the oldest first: correlation_id, client, since (start time,
+            s), services (those that emitted events of the request, in order of first appearance),
+            last_event and last_time (s).
         """
         return open_requests(self)
 

@@ -155,8 +155,8 @@ def throughput(
 def pools(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     """Return the connections in use of each pool over time, with the pool's capacity.
 
-    For pools with waiting owners, a second panel shows their number. Of more than 4 pools, those
-    with the most checkouts are shown.
+    If callers had to wait for a pool, a second panel shows how many were waiting. At most 4 pools
+    are shown: those with the most checkouts.
 
     Examples:
         >>> from foundation_lab import lab
@@ -214,8 +214,8 @@ def event_rates(
 ) -> Chart:
     """Return events per second over time, with one line per family of events.
 
-    The family is the event name without ``foundation.`` and the last word. Of more than 10
-    families, the 9 largest have their own lines and the others share one.
+    The family is the event name with the prefix ``foundation.`` and the last word removed. If there
+    are more than 10 families, the 9 largest have their own lines and the others share one.
     """
     title = "Events by family"
     counts = recording.counts

@@ -60,10 +60,10 @@ def plot(
             lines.
         series: The frame that was analysed, as background of `change_points`, `anomalies` and
             `trend`; only `trend` needs it.
-        column: The column that was analysed, if there are several with numbers, or the only column
-            to draw of the windows of an analysis.
-        by: The groups of a series, and of averages, scores and anomalies, which get a line each. By
-            default, they are the values of the only column with text.
+        column: The column that was analysed; needed if there are several numeric columns. For a
+            result with one row per window, it selects the column to draw.
+        by: The columns to group by; each group gets its own line. This applies to series, averages,
+            scores and anomalies. The default is the frame's text column, if it has exactly one.
         time: The time column.
 
     Raises:

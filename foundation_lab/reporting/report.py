@@ -65,21 +65,21 @@ def write_report(
 ) -> Path:
     """Write a report on a complete, partial or empty recording.
 
-    The answer comes first. Besides changes and failures, it states requests that hang, failed
-    sessions of agents, services that are down, missed objectives and alerts. Without any of these
-    it begins with "Nothing unusual"; with "No period stands out" if faults were injected, and with
-    "Too few requests" if a change could not have been found.
+    The report opens with its findings: changes, failures, hanging requests, failed agent sessions,
+    services that are down, missed objectives and alerts. If there are none, it begins with "Nothing
+    unusual". It says "No period stands out" instead if faults were injected, and "Too few requests"
+    if there were too few to detect a change.
 
-    Key figures, objectives, `views.playback`, `views.explore`, the distribution of latencies,
-    charts and tables follow. The page is readable without JavaScript. Charts show their values
-    under the pointer or with the arrow keys; dragging, ``+`` and ``-`` zoom.
+    Next come key figures, objectives, `views.playback`, `views.explore`, the distribution of
+    latencies, charts and tables. The page is readable without JavaScript. To see a chart's values,
+    hover over it or use the arrow keys. To zoom, drag or press ``+`` and ``-``.
 
     Imported metrics get one chart each, at most 24; counters show their increase per second.
 
-    For simulations above 500,000 events, the period, the cause and the calls between services come
-    from an even sample of requests with about 250,000 events, and the report says so. Counts,
-    latencies and the slowest requests are exact. `analytics.investigate` and the views of a
-    notebook always use all calls.
+    For simulations above 500,000 events, the report uses an even sample of requests, about 250,000
+    events in all, and says so. The sample gives the period of a change, its cause and the calls
+    between services. Counts, latencies and the slowest requests are exact. `analytics.investigate`
+    and the views of a notebook always use all calls.
 
     The file is replaced atomically. Only an earlier report is overwritten, no other file.
 

@@ -43,8 +43,9 @@ def load_scenario(
 ) -> Scenario:
     """Return the scenario in a file, validated and ready to be built.
 
-    The content of tables becomes part of the scenario, so that it can be run again without them.
-    The file may refer only to tables in its own folder or below; an override may refer to any.
+    Tables are copied into the scenario, so the scenario can be run again without their files. The
+    scenario file may refer only to tables in its own folder or below; an override may refer to
+    tables anywhere.
 
     Args:
         path: The YAML file, or the name of a scenario, which `scenario_file` finds.

@@ -19,9 +19,9 @@ def start(sim: Simulation, operation: str, fn: Callable[[], Any]) -> Process:
 
     The operation emits ``async.started``, then ``async.completed`` or ``async.failed``.
 
-    The operation inherits the node and correlation id of the process that starts it; the last event
-    of that process is its cause. If it is interrupted at the instant of its start, it still emits
-    ``async.started`` before ``async.failed``.
+    The operation inherits the node and correlation id of the process that starts it, and that
+    process's last event is recorded as the operation's cause. An operation that is interrupted at
+    the instant it starts still emits ``async.started`` before ``async.failed``.
 
     Args:
         sim: The simulation.

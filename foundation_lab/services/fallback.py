@@ -25,7 +25,8 @@ class Fallback(Service):
     Interrupts and the expiry of outer time limits are passed on, because the caller no longer waits
     for an answer.
 
-    Bugs are replaced only if `on` names them. An error of `function` is raised in the caller.
+    An exception that is not a simulated failure (a bug) leads to the alternative answer only if
+    `on` names it. An error of `function` is raised in the caller.
 
     Args:
         sim: The simulation.

@@ -73,8 +73,8 @@ class HealthMonitor(Service):
             check: The health check, or a function to call with the defaults of `HealthCheck`. The
                 default for a service is its `check_health`, which emits ``service.health_check``.
             depends_on: Names of the targets that this one requires; they may be added later.
-            critical: Whether the overall health is never better than that of this target. A target
-                that is not critical makes the overall health degraded at worst.
+            critical: If true, the overall health is at most as good as this target's. If false,
+                this target can lower the overall health only to degraded.
 
         Raises:
             ValueError: A target with this name is already watched.

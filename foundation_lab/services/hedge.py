@@ -33,9 +33,9 @@ class Hedge(Service):
 
     - `delay` counts from the last attempt that was sent. Two non-fatal errors at one instant send
       two attempts.
-    - Of two responses at one instant, the first in the order of events is returned. But a success
-      goes before a failure, and a bug before both. If the discarded response is a slot, item,
-      message or connection, it is released.
+    - If two attempts end at one instant, an unexpected exception (a bug) takes precedence, then a
+      success, then a failure. Ties are decided by the order of events. If the discarded attempt
+      returned a slot, item, message or connection, that resource is released.
     - An interrupt of the caller or an outer time limit ends all attempts at that instant.
     - A success calls ``succeeded`` of the budget with the cost of its attempt.
     - A hedge that is down raises `ServiceDown`; calls in progress continue.

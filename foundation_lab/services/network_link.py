@@ -33,9 +33,9 @@ class NetworkLink(Service):
     """Simulates the network between a caller and a service.
 
     Supported faults: `Latency` (once per call, on the way to the service), `LostRequest`,
-    `LostResponse`, `Reset` and `Partition`. After `after` seconds of work at the far end, a `Reset`
-    breaks the connection and cancels the work; without `after`, it breaks the connection when the
-    answer is sent.
+    `LostResponse`, `Reset` and `Partition`. A `Reset` breaks the connection and cancels the work
+    once the service has worked for `after` seconds; without `after`, it breaks the connection when
+    the answer is sent.
 
     A call passes, in order: faults on the way there (`LostRequest`, `Partition`, `Latency`), the
     latency and loss of the request, the work, faults on the way back (`LostResponse`, `Partition`),

@@ -39,8 +39,8 @@ class ResourceManager(Service):
     """Limits the number of tokens of each resource that are in use.
 
     A token belongs to the process or task that acquired it, with the same rules as a connection of
-    a `ConnectionManager`. `acquire` outside of a process or task is an error. A ``with`` block
-    accepts a token that was released by hand. Token names are never reused: ``licence-1``,
+    a `ConnectionManager`. `acquire` outside of a process or task is an error. Releasing a token
+    manually inside its ``with`` block is not an error. Token names are never reused: ``licence-1``,
     ``licence-2``, …
 
     Args:

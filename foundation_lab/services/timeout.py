@@ -31,15 +31,17 @@ class Abandon(StrEnum):
 class Timeout(Service):
     """Limits the duration of a call.
 
-    Services inside the timeout get `DeadlinePassed`, which is never retried; the caller gets
-    `TimedOut`. A breaker inside counts it as a failure; a retry and a fallback pass it on.
+    The caller gets `TimedOut`. Services inside the timeout get `DeadlinePassed`, which is never
+    retried: a circuit breaker counts it as a failure, and a retry or a fallback re-raises it.
 
-    - A call that would end at the instant of the limit times out. The exception is a call that ends
-      with an event scheduled before the call began; this does not apply with ``ghost``.
-    - With ``ghost``, a call runs in the process ``<name>.call`` from the start, with the
-      correlation id of its request. A slot, item, message or connection that a ghost returns is
-      released.
-    - Of nested limits, the one that expires emits the event; at the same instant, the outer one.
+    - A call that would end exactly at the limit times out, unless the event that ends it was
+      scheduled before the call began. With `abandon` set to ``ghost``, the call times out even
+      then.
+    - With `abandon` set to ``ghost``, each call runs from the start in its own process,
+      ``<name>.call``, with the correlation id of its request. If the result of an abandoned call is
+      a slot, item, message or connection, that result is released.
+    - If timeouts are nested, the one that expires emits the event. If both expire at the same
+      instant, the outer one emits it.
     - While the timeout is down, calls in progress continue with their limits.
 
     Args:

@@ -95,10 +95,10 @@ class Shedding:
 class CoDel(Shedding):
     """Controlled delay (CoDel) as in RFC 8289; see `DropControl`.
 
-    A wait of `target` or more is too long. The first request is shed when waits have been too long
-    for `interval`, the k-th ``interval / sqrt(k)`` after the one before. A phase of shedding that
-    begins within 16 intervals of the last one continues at its rate, as in Linux. An empty queue
-    resets the state.
+    A wait of `target` or more is too long. Once waits have been too long for `interval`, the first
+    request is shed. After k requests have been shed, the next is shed ``interval / sqrt(k)`` later.
+    If shedding starts again within 16 intervals, it resumes at the previous rate, as in Linux. An
+    empty queue resets the state.
 
     Args:
         target: Acceptable persistent queue delay in seconds.
@@ -166,12 +166,13 @@ class CoDel(Shedding):
 class ControlledDelay(Shedding):
     """Facebook's variant of controlled delay: the maximum wait depends on the state of the queue.
 
-    A request may wait for `interval` if the queue was empty at some time within the last
-    `interval`, and otherwise, in a standing queue, only for `target`. A request that has waited
-    longer is shed at its turn. Source: Maurer, "Fail at Scale", ACM Queue 13 (8), 2015, with its
-    figures as defaults. The article combines it with `AdaptiveLifo`.
+    A request may wait up to `interval` if the queue was empty at some time within the last
+    `interval`. Otherwise (a standing queue), it may wait only up to `target`. A request that has
+    waited longer is shed at its turn. The algorithm and the defaults are from Maurer, "Fail at
+    Scale", ACM Queue 13 (8), 2015, which combines the algorithm with `AdaptiveLifo`.
 
-    The state of the queue when a request joins decides. A wait of exactly the limit is in time.
+    A request's maximum wait is set when it joins the queue. A request that waits exactly that long
+    is not shed.
 
     Args:
         target: Maximum wait in seconds if the queue has not been empty within the last `interval`.

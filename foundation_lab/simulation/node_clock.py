@@ -95,9 +95,9 @@ class NodeClock:
     def lasting(self, seconds: float) -> float:
         """Return how many true seconds pass while the clock advances by `seconds`.
 
-        At least enough to move the simulation, and at most 100 times `seconds`: a process that
-        waits for a clock that has almost stopped then checks again, as the clock may have been
-        corrected.
+        The result is large enough to advance virtual time, and at most 100 times `seconds`. With
+        this cap, a process that waits on an almost stopped clock wakes up and checks again, in case
+        the clock has been corrected.
         """
         if seconds <= 0:
             return 0.0

@@ -104,8 +104,9 @@ _REPLACEABLE = frozenset({"release", "_do_put", "_do_get", "_trigger_put", "_tri
 class Resource(resource.Resource):
     """A limited number of slots and a queue of requests.
 
-    Subclasses, and instances with replaced methods, follow SimPy's implementation step by step. As
-    in SimPy, a request outside of a ``with`` block stays in the queue after an interrupt.
+    This class is optimised; subclasses, and instances with replaced methods, use SimPy's original
+    implementation instead. As in SimPy, a request outside of a ``with`` block stays in the queue
+    after an interrupt.
 
     Args:
         env: The simulation.

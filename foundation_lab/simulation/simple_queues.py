@@ -22,9 +22,9 @@ def waits_in_queue(
     The queue is empty at time 0, has no limit, and no customer leaves it early. Each customer gets
     the server that is free first: the recursion of Kiefer and Wolfowitz, on absolute times.
 
-    The waits equal those of a simulation with a `Resource` and timeouts to the last bit. This also
-    holds for `Slots` and yielded numbers, unless two times differ only by rounding: such a
-    simulation treats them as one instant.
+    The waits are bit-for-bit equal to those of a simulation that uses a `Resource` and timeouts.
+    This also holds for one that uses `Slots` and yields delays as plain numbers, unless two times
+    differ only by rounding: that simulation treats them as one instant.
 
     Args:
         gaps: The seconds between each arrival and the one before it; for the first, since time 0.
@@ -35,8 +35,8 @@ def waits_in_queue(
         The waits in seconds, without the service times, in order of arrival.
 
     Raises:
-        ValueError: A time is negative, infinite or not a number, the lengths differ, or `servers`
-            is not a whole number from 1.
+        ValueError: A time is negative, infinite or NaN, the two inputs differ in length, or
+            `servers` is not a positive integer.
 
     Examples:
         >>> from foundation_lab import waits_in_queue

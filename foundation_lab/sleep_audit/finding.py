@@ -173,8 +173,8 @@ class Purpose(StrEnum):
     A sleep may wait for a ``process_restart``, an ``async_task``, a ``breaker``, a message
     (``publish``), a ``pool``, a ``cleanup``, a ``retry``, a ``timer``, an ``expiry``, a condition
     (``polling``) or an ``external_system``. It may also ``yield`` to other tasks, stand for
-    ``simulated_work``, give an unwanted event time to happen (``negative_wait``), or separate the
-    steps of the test (``pacing``). Otherwise its purpose is ``unknown``.
+    ``simulated_work``, wait to show that an event does not happen (``negative_wait``), or separate
+    the steps of the test (``pacing``). Otherwise its purpose is ``unknown``.
     """
 
     PROCESS_RESTART = "process_restart"

@@ -18,14 +18,17 @@ class ParseOptions(msgspec.Struct, frozen=True):
 
     **Numbers** may be written as `1234.5`, `1,234.5`, `1.234,5`, `1 234,5`, `1'234.5` or
     `1,02,300`, if one decimal mark fits all rows. Empty cells, `n/a` and `NaN` are refused. A last
-    value that equals the sum of the others is refused; if that may be chance, it is read with a
-    note. If every value with a mark looks like `1.250`, exactly one meaning needs evidence:
+    value that equals the sum of the others is refused as a total; if the match may be chance, the
+    value is read with a note. If every value with a mark looks like `1.250`, the mark could
+    separate decimals or thousands, and the following evidence must support exactly one reading:
 
     - Another column fits only one decimal mark, as `12,5` does.
-    - Values without a mark lead up to the others, as `980` does to `1.250`: thousands. Neither `0`
-      nor a possible timeout, such as `120` beside `95.125`, shows that.
-    - In files separated by commas or bars, a point marks decimals. Dates such as `02.03.2026` are
-      evidence against that. Under a heading of times, only a decimal comma in another column is.
+    - Values without a mark that lie just below the others, such as `980` beside `1.250`, indicate a
+      thousands separator. `0` does not count as evidence, nor does a value that may be a timeout,
+      such as `120` beside `95.125`.
+    - In comma- or pipe-separated files, a point is read as the decimal mark. Dates such as
+      `02.03.2026` are evidence against this reading. If the column's heading indicates times, the
+      only evidence against it is a decimal comma in another column.
 
     **Durations** are numbers, or have units in all rows: `12,5ms`, `1h30m`, `1 day, 1:10:00`.
 
@@ -36,21 +39,23 @@ class ParseOptions(msgspec.Struct, frozen=True):
     get their dates from a column `date`; without one, they must not pass midnight. Parquet columns
     may hold numbers, text, categories, dates, times and durations.
 
-    **Numeric times** are seconds to nanoseconds since 1970; digits from `202603` to
-    `20260302090500`; years in a column `year`; or else seconds, or the unit in the heading
-    (`elapsed_ms`, `Time [h]`). `1.77244E+12` has lost its last digits and is refused. A scenario's
-    `time_scale` or `speed` that converts the unit to seconds replaces the automatic conversion.
-    Numbers from 25,569 to 73,050 need evidence, because spreadsheets count days like that:
+    **Numeric times** may be Unix timestamps in any unit from seconds to nanoseconds, dates written
+    as digits (`202603`, `20260302090500` or any precision between), or years in a column `year`.
+    Other numbers are in the heading's unit (`elapsed_ms`, `Time [h]`), or else in seconds.
+    `1.77244E+12` has lost its last digits and is refused. If a scenario's `time_scale` or `speed`
+    already converts the unit to seconds, no automatic conversion is applied. Numbers from 25,569 to
+    73,050 could be seconds or spreadsheet day numbers, so they need evidence:
 
     - For days: a heading such as `date`; fractions that are whole hours, minutes or seconds.
-    - For seconds: a heading such as `elapsed`; distances such as multiples of 60; irregular rows
-      before 1990 or from 2050 on.
+    - For seconds: a heading such as `elapsed`; gaps between rows such as multiples of 60;
+      irregularly spaced rows that, read as days, would fall before 1990 or from 2050 on.
 
-    **Time zones:** an abbreviation has the meaning that it has in `time_zone`. Without that key,
-    `PST` and `CDT` are North American and `BST` is British, with a note; `CST`, `IST` and `AST` are
-    refused unless other rows decide. When clocks are set back, the order of the rows must decide
-    between the two equal hours. A time that did not exist is refused. Without `time_zone`, so is
-    a table that repeats or skips an hour at a clock change; `UTC` confirms its times.
+    **Time zones:** an abbreviation is interpreted according to `time_zone`. If `time_zone` is not
+    set, `PST` and `CDT` are read as North American and `BST` as British, with a note; `CST`, `IST`
+    and `AST` are refused unless other rows resolve them. When clocks are set back, the order of the
+    rows must show which of the two repeated hours is meant. A time that did not exist is refused.
+    Without `time_zone`, a table that repeats or skips an hour at a clock change is also refused;
+    set the zone to `UTC` to accept its times as written.
 
     Attributes:
         encoding: Python's name of the text encoding, such as ``cp1250``. By default, text that is

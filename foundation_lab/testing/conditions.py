@@ -28,9 +28,9 @@ if TYPE_CHECKING:
 class VacuousWait(UserWarning):
     """A wait that proves nothing, because its condition held before the action.
 
-    A wait is vacuous if its predicate held before its `block`. With a mark, it is vacuous if the
-    service had that state at the mark and was not restarted since; other waits are if nothing has
-    happened since.
+    A wait is vacuous if its predicate held before its `block`. With a mark, a wait for a service's
+    state is vacuous if the service had that state at the mark and has not been restarted since. Any
+    other wait with a mark is vacuous if nothing has happened since the mark.
 
     To make the warning an error in pytest, set ``filterwarnings =
     ["error::foundation_lab.testing.VacuousWait"]``.

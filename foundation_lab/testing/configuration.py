@@ -24,8 +24,8 @@ class Settings:
             livelock.
         wall: Limit of real time for a wait in seconds, or ``None``.
         verbose: Whether failure messages show all details (``-vv``).
-        folders: The root of test names and the folder in which pytest was called, or ``None`` if
-            they are the same. (A test may change its working directory.)
+        folders: Pytest's root directory and the folder in which pytest was called, or ``None`` if
+            they are the same. They are stored because a test may change its working directory.
     """
 
     same_instant: int = 1_000_000

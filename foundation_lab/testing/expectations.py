@@ -61,8 +61,9 @@ def assert_event(
       coroutine, `block` runs when the assertion is awaited.
     - An exception in the block, or in its task during the wait, is raised and ends the assertion.
     - The columns of the event bus (``process``, ``node``, ``cause``, ...) count as fields.
-    - The fixture `sim` warns of an assertion that is still awaited at the end of a passed test,
-      except in a daemon, or for a refutation or upper limit with ``within=math.inf``.
+    - The fixture `sim` warns if an assertion is still awaited at the end of a passed test. It does
+      not warn of assertions in daemons, nor of refutations and upper limits that have
+      ``within=math.inf``.
 
     Args:
         sim: The simulation.
@@ -152,9 +153,9 @@ def assert_count(
 ) -> CountExpectation:
     """Expect a number of matching events in the block and `within` seconds after it.
 
-    Give `exactly`, or `at_least`, `at_most` or both. With an upper limit, the wait lasts until the
-    timeout or the first event too many; without one, until the last required event. Other arguments
-    are those of `assert_event`.
+    Give either `exactly`, or one or both of `at_least` and `at_most`. With an upper limit, the wait
+    lasts until the timeout or until the limit is exceeded. Without one, it ends at the last
+    required event. Other arguments are those of `assert_event`.
 
     Returns:
         The expectation; its `records` are the matching records.

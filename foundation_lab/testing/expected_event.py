@@ -103,9 +103,9 @@ def mismatch(
       ``bind("x")``, also in later steps of a sequence, requires an equal value. ``bind("x",
       matcher)`` accepts only what fits the matcher.
 
-    No matcher fits a missing field. In a recording, a field with ``None`` of an event without a
-    class is missing. A matcher that raises an exception fails the test, not the code that emitted
-    the event.
+    No matcher fits a missing field. In a recording, if an event has no class, its fields that are
+    ``None`` count as missing. A matcher that raises an exception fails the test, not the code that
+    emitted the event.
 
     Args:
         record_fields: The values of an event's fields by name.

@@ -74,8 +74,8 @@ class Mark(msgspec.Struct, frozen=True):
 def mark(sim: Simulation) -> Mark:
     """Return the present point in the run of a simulation.
 
-    A mark taken before an action and passed as ``since=`` to a wait after it excludes earlier
-    events. It also lets the wait warn if its condition held before the action.
+    Take a mark before an action, and pass it as ``since=`` to a later wait. The wait then ignores
+    events before the mark, and can warn if its condition already held before the action.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation

@@ -243,8 +243,8 @@ def _unread(verdicts: list[Verdict], read: list[Verdict] | None) -> list[Verdict
 def monitor(sim: Simulation, *properties: Property | Invariant, stop: bool = False) -> Monitor:
     """Return a context manager that checks properties during a run.
 
-    The run begins with the block, which must run the simulation itself. At the end of the block,
-    every property must hold.
+    Monitoring begins when the block is entered, and the code in the block must run the simulation.
+    At the end of the block, every property must hold.
 
     Without a block, call `attach`, then `check` or `verdicts`, then `detach`. A verdict has
     `holds`, `hits` (how often the property was tested), `left_open` and `counterexample`. A monitor
@@ -277,8 +277,8 @@ def monitor(sim: Simulation, *properties: Property | Invariant, stop: bool = Fal
 def judge(recording: Recording, *properties: Property | Invariant, start: float = 0.0) -> Judgement:
     """Return the verdicts on a recorded run; they equal those of a monitor.
 
-    A predicate that reads other state than its record sees the final state here, and the current
-    one in a monitor.
+    If a predicate reads state outside its record, the verdicts can differ: it sees the final state
+    in `judge`, but the state at the time of the event in a monitor.
 
     Args:
         recording: The recording.

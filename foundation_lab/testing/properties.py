@@ -153,9 +153,9 @@ def never_after(first: Step, then: Step, /) -> Property:
 def leads_to(first: Step, then: Step, /, *, within: float = math.inf) -> Property:
     """Return the property that each event of one kind is followed by an event of another kind.
 
-    One follower is enough for all events before it; an event does not follow itself. Values bound
-    by `first` apply to `then` too. At the end of the run, an event without a follower violates the
-    property, unless its time limit has not expired.
+    One `then` event satisfies all `first` events before it; an event does not follow itself. Values
+    bound by `first` apply to `then` too. A `first` event that is still unanswered at the end of the
+    run violates the property, unless a finite time limit is still running.
 
     Args:
         first: The event that requires a follower.

@@ -140,8 +140,8 @@ def schedule_named(name: str, stream: random.Random) -> Schedule:
 def lab_schedules(*, max_choices: int = 100, most: int = 7) -> SearchStrategy[Chosen]:
     """Return a strategy for schedules, for ``Exploration(schedule=...)``.
 
-    Failing examples shrink towards 0, which is first in, first out, so they deviate only where it
-    matters.
+    Hypothesis shrinks each choice in a failing schedule towards 0, which means first in, first out.
+    The shrunk schedule therefore departs from that order only where the failure requires it.
 
     Create the simulation in the test, because Hypothesis runs many examples with the same fixtures.
 

@@ -107,8 +107,9 @@ def wait_for_health_improvement(
     """Wait until a service's health is better than it was.
 
     Unhealthy and unknown are the worst, degraded is better, healthy is the best. `than` is the
-    earlier health; by default that at the mark `since`, else that of the last recorded health
-    check, else the present one, before the `block`.
+    health to improve on. It defaults to the first of these that exists: the health at the mark
+    `since`, the result of the last recorded health check, or the health just before the `block`
+    runs.
 
     Returns:
         The service.
@@ -159,8 +160,9 @@ def wait_for_process_restart(
     """Wait until a service has been restarted and is up.
 
     By default any restart in the past counts. With `above`, the service's `restart_count` must
-    exceed it; with `since` or `block`, only later restarts count. (A mark compares the service's
-    own count, a sequence number the events of restarts.)
+    exceed that number. With `since` or `block`, only later restarts count. (If `since` is a mark,
+    the wait compares the service's restart count; if it is a sequence number, the wait counts
+    restart events.)
 
     Returns:
         The service, in its new incarnation.

@@ -22,31 +22,32 @@ class LoopFactory:
 
     - Calls for the same time run in the order of scheduling. A call for the past runs now, one for
       infinity never. A cancelled timer neither advances the clock nor keeps a run alive.
-    - A process starts before other entries of its instant; a task starts in its turn.
-    - Tasks, and futures of events and executors, are numbered and hashed by their number. Plain
-      futures and tasks of your own task factory are not. Unnamed tasks are ``Task-1`` and so on in
-      each loop.
-    - `asyncio.as_completed` starts coroutines in the order of its arguments, unless its name was
-      imported before.
-    - Callbacks and functions in `asyncio.to_thread` have the context of the task that scheduled
-      them. After ``sim.do`` and ``sim.call``, the last event of the call causes the caller's next
-      one.
-    - A plain ``yield coroutine()`` is cancelled by an interrupt without waiting; ``yield task`` is
-      not cancelled. A process whose task has just ended gets the result first, and the interrupt at
-      its next wait.
-    - A task that returns a connection or token passes it to the task that started it.
+    - A process starts before anything else that is scheduled for the same instant; a task starts in
+      the order of scheduling.
+    - Each task has a number that serves as its hash, and so has each future for an event or an
+      executor. This does not apply to plain futures, or to tasks from your own task factory.
+      Unnamed tasks are ``Task-1`` and so on in each loop.
+    - `asyncio.as_completed` starts coroutines in the order of its arguments, unless you imported
+      the function by name before the loop began to run.
+    - Callbacks, and functions run by `asyncio.to_thread`, have the context of the task that
+      scheduled them. After ``sim.do`` or ``sim.call``, the call's last event is recorded as the
+      cause of the caller's next event.
+    - If a process is interrupted at a plain ``yield coroutine()``, the coroutine is cancelled, and
+      the process does not wait for it to end. At ``yield task``, the task is not cancelled. If the
+      task has just ended, the process gets the result first, and the interrupt at its next wait.
+    - When a task returns a connection or token, ownership passes to its parent task.
     - At the end, tasks are cancelled and asynchronous generators closed in the order of their
       start.
-    - Exceptions that no task awaits raise `TaskFailed`, or become a note on the exception of the
-      main coroutine. ``sim.run`` and ``sim.check_invariants`` raise those reported so far. Your own
-      exception handler turns that off.
+    - An exception that no task awaits is raised as `TaskFailed`, or added as a note to the
+      exception of the main coroutine. ``sim.run`` and ``sim.check_invariants`` raise the exceptions
+      reported so far. If you set your own exception handler, it receives them instead.
     - A task that a finalizer starts cannot fail the run, and is not run when schedules are
       explored.
     - Real threads may use ``call_soon_threadsafe``, at times that are not reproducible. The clock
       waits only for the loop's executor, but a running thread prevents a `DeadlockError`.
-    - A busy wait is 100,000 clock readings in one callback (option `reads_at_once`), or a million
-      callbacks at one instant (`callbacks_at_once`). The option `read_cost` makes each reading of
-      ``loop.time()`` later than the last.
+    - The loop detects a busy wait after 100,000 clock readings in one callback (option
+      `reads_at_once`), or after a million callbacks at one instant (`callbacks_at_once`). The
+      option `read_cost` makes each reading of ``loop.time()`` later than the last.
     - Debug mode does not report slow callbacks.
 
     Args:

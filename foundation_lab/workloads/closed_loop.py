@@ -62,8 +62,8 @@ class ClosedLoop(Sender):
         users: Initial number of users.
         call: Makes one request; returns a generator, a SimPy event, or a plain value.
         think_time: Seconds from a response to the next request: a number or a distribution.
-        stages: Rows of [seconds, users]: the number of users changes evenly to `users` within that
-            time, or at once if it is 0.
+        stages: Rows of [seconds, users]: the number of users changes linearly to `users` over that
+            many seconds, or at once if the seconds are 0.
         node: Simulated node that the requests run on.
 
     Raises:

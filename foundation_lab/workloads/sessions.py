@@ -38,8 +38,8 @@ class Sessions(Workload):
     after the same think time. The steps and think times of a user are drawn on arrival, so they do
     not depend on the outcomes of requests.
 
-    Without `max_failures` and after 100 failures, a think time below 1 % of its mean is drawn
-    again.
+    If `max_failures` is ``None`` and a user has had 100 failures, any think time below 1 % of the
+    mean think time is drawn again, so that the retries do not stall virtual time.
 
     Args:
         sim: The simulation.

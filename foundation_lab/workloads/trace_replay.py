@@ -72,8 +72,9 @@ class TraceReplay(Workload):
             by default.
         scale: Factor for the number of requests in the same time. Below 1, requests are left out
             at random; above 1, copies arrive near their originals.
-        bootstrap: Recorded seconds of a block. Each block is replaced by a random one nearby, so
-            that each seed has other traffic with similar bursts. By default nothing is replaced.
+        bootstrap: Block length for resampling the trace, in recorded seconds. Each block is
+            replaced by a random nearby block, so that each seed gives different traffic with
+            similar bursts. By default the trace is not resampled.
 
     Raises:
         ValueError: A workload of this name exists, there are no rows, a time is not a number or is

@@ -51,8 +51,8 @@ class Workload(Sender):
             the client, first come, first served, and the wait is part of their latency.
 
     Raises:
-        ValueError: A workload of this name exists (they would share their random stream), or
-            `max_in_flight` is not a whole number from 1.
+        ValueError: A workload of this name exists (the two would share a random stream), or
+            `max_in_flight` is not a whole number of at least 1.
         TypeError: `arrivals` or `call` has the wrong type.
 
     Examples:
@@ -107,11 +107,12 @@ class Workload(Sender):
     def change_load(self, factor: float) -> None:
         """Multiply the original arrival rate by `factor` from now on; 0 pauses the arrivals.
 
-        The rest of the current gap is rescaled, so a Poisson process stays one, with the new rate.
-        An arrival that is due at this very instant still happens.
+        The remaining time until the next arrival is rescaled, so Poisson arrivals remain Poisson,
+        at the new rate. An arrival that is due at this very instant still happens.
 
         The random numbers stay the same, and other workloads are unaffected. If the rate varies
-        over time, its curve runs faster, too. After a pause, the rest of the gap continues.
+        over time, that variation is also sped up by `factor`. After a pause, the wait for the next
+        arrival resumes where it stopped.
 
         Raises:
             ValueError: The factor is negative or not finite.

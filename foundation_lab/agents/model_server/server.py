@@ -46,16 +46,18 @@ class ModelServer:
     until the first token, and `token_time` for each token. One token is 4 characters.
 
     The paths under ``/v1`` are ``chat/completions``, ``responses``, ``conversations``, ``messages``
-    (Anthropic), ``embeddings`` and ``models``; Azure's paths work, too. They have streaming,
-    function tools, limits of tokens, stop sequences, ``count_tokens`` and stored responses
-    (``previous_response_id``). With ``n``, the script answers once for each choice. Embeddings are
-    close if their texts share words; the script is not asked. Options that steer the content, such
-    as ``temperature``, ``tool_choice`` and ``response_format``, have no effect. There are no
-    ``logprobs``, built-in tools, WebSockets or background responses.
+    (Anthropic), ``embeddings`` and ``models``; Azure's paths work, too. The server supports
+    streaming, function tools, token limits, stop sequences, ``count_tokens`` and stored responses
+    (``previous_response_id``). Answers come from the script given as `answers`, which is used once
+    per choice if a request sets ``n``. Embeddings do not use the script; they are close if their
+    texts share words. Options that steer the content, such as ``temperature``, ``tool_choice`` and
+    ``response_format``, have no effect. There are no ``logprobs``, built-in tools, WebSockets or
+    background responses.
 
-    Quotas are token buckets, full at the start; beyond them, the answer is an error 429 with
-    ``retry-after``. Errors below 500 come at once, the others instead of the first token. A call
-    that gets an HTTP error costs nothing. A script that fails ends the run.
+    Quotas are token buckets that start full; a request that exceeds a quota gets HTTP 429 with
+    ``retry-after``. Errors with a status below 500 are returned at once; other errors are returned
+    when the first token would have been sent. A call that gets an HTTP error costs nothing. If the
+    script in `answers` fails, the run ends.
 
     Args:
         sim: The simulation.

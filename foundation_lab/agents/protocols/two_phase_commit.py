@@ -47,7 +47,8 @@ ALL_OR_NONE: Final = Invariant(
 class TwoPhaseCommit:
     """The behaviour of coordinator and participants: ``on_start=it.start, behaviour=it.handle``.
 
-    An agent's disk contains the outcome of each transaction, or the coordinator while in doubt.
+    An agent's disk stores the outcome of each transaction. While the agent is in doubt (it has
+    voted yes but does not know the outcome), the disk stores the coordinator's id instead.
 
     Args:
         participants: The ids of the participants; the coordinator may be one of them.

@@ -60,13 +60,15 @@ def investigate(
 ) -> Investigation:
     """Return when requests became slower or failed more often, and which service explains it.
 
-    Only the calls are used to find the period and the service, never the injected faults, so that
-    it works on the telemetry of other tools, too. Of several periods, the worst one is described.
-    In telemetry without enclosing calls, the service is one that became worse itself.
+    `investigate` finds the period and the service from the calls alone, never from the injected
+    faults, so it also works on the telemetry of other tools. If there are several periods, it
+    describes the worst. If the telemetry does not nest calls, it names a service whose own calls
+    became worse.
 
-    A period is one in which requests as a whole were worse than in the best quarter of the time, or
-    in which unusual calls of one service cluster. Ruling out a change takes 300 requests to one
-    service, or 30 each inside and outside a given period.
+    A period stands out if its requests as a whole were worse than in the best 25 % of the
+    recording, or if unusual calls of one service cluster in it. Ruling out a change takes 300
+    requests to one service. If you give a period, it takes 30 requests inside that period and 30
+    outside.
 
     | observation | is charged to |
     |---|---|
@@ -76,9 +78,9 @@ def investigate(
     | an endpoint skips usual calls | its service; less to the last and the next callee |
     | an endpoint makes new calls, or many more | its service, with a low weight |
 
-    A wrong answer may have been passed on, so the services behind the last callee are suspects,
-    too. A service's own errors do not include those that it passes on. A pool is named only if
-    no service behind it is worse.
+    When an endpoint skips calls, its last callee may have passed on a wrong response, so the
+    services downstream of that callee are suspects too. A service's own errors exclude those that
+    it passes on. A pool is named as the cause only if no service downstream of it is worse.
 
     Args:
         recording: A recording, simulated or imported.

@@ -53,18 +53,19 @@ class Investigation:
         requests: Evidence over time: `time`, `count`, `rate`, `error_ratio`, `p50` and `p99` (of
             successful requests, in seconds), and `is_changed`.
         services: Evidence by service, the most probable cause first: `self_time_before` and
-            `self_time` (mean time of a call in the service itself, in seconds), `errors_before` and
-            `errors` (share of calls that failed by themselves), `blame` (share of the change that
+            `self_time` (mean seconds of a call in the service itself), `errors_before` and `errors`
+            (share of calls whose failure began in the service), `blame` (share of the change that
             the service explains), `reason` (what changed, in words), and `time_per_request_before`
-            and `time_per_request` (mean self time and transit time of the requests that reached
-            it; null for fewer than 3). The calls of a pool are the checkouts that had to wait.
+            and `time_per_request` (mean self time plus transit time per request that reached the
+            service; null for fewer than 3 requests). For a pool, only checkouts that had to wait
+            count as calls.
         events: Faults, deployments, alerts, stops and restarts from shortly before the change to
             its end: `time`, `event`, `subject` and `detail`.
         periods: Up to ten periods in which requests were worse than usual, the worst first:
             `start`, `end`, `service` and `evidence`. The other attributes concern the first one.
         status: ``changed``, ``unchanged``, or ``too few`` requests to judge.
-        evidence: ``strong`` if the times or errors of `service` weigh more than twice as much as
-            any other service, else ``weak``; ``None`` without a service.
+        evidence: ``strong`` if times or errors put more than twice as much blame on `service` as on
+            any other service, else ``weak``; ``None`` if no service is named.
         normal: The periods that the change was compared with, as starts and ends in seconds.
         during: The requests of the period; all requests if there is none.
         before: The requests of the `normal` periods.

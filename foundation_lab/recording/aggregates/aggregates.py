@@ -51,9 +51,9 @@ class Aggregates:
     aggregates are read during the run.
 
     Memory depends on the number of event names and fields, not on the number of events. Each event
-    name has at most 10 000 services and each label of a group at most 32 values; later ones are
-    counted as ``(other)``. A measurement of a group takes about 1 kB, and 16 bytes for each of its
-    magnitudes: typically a hundred, at most 4096 (see
+    name has at most 10 000 services, and each label of a group at most 32 values; later ones are
+    counted as ``(other)``. A measurement of a group takes about 1 kB, plus 16 bytes per histogram
+    bucket. It typically has a hundred buckets, at most 4096 (see
     `foundation_lab.recording.aggregates.sketch`). NaN is not counted as a value, and integers
     beyond 2**53 are rounded.
 
@@ -177,8 +177,9 @@ class Aggregates:
         """Return the latency of the successful requests of one client, or of all.
 
         Returns:
-            count, and in seconds mean, p50, p90, p95, p99, p999 and max. These are ``None`` if no
-            request succeeded, or if a file of format 1 does not separate them from failed ones.
+            A dict with count and the latencies mean, p50, p90, p95, p99, p999 and max, in seconds.
+            The latencies are ``None`` if no request succeeded, or if they come from an old file
+            (format 1) that does not separate successful from failed requests.
         """
         sketch, moments = self.successful(client)
         quantiles = {n: _quantile(sketch, moments, q) for n, q in {**QUANTILES, "max": 1}.items()}

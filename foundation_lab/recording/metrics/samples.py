@@ -147,8 +147,9 @@ class Samples(ABC):
     def latest(self, name: str) -> Latest | None:
         """Return the newest sample of each series that rules find under a name.
 
-        This is what a running simulation needs at each tick, in less time than `select` takes.
-        ``None`` if a series has begun after the last tick, or there was no tick.
+        A running simulation needs these samples at each tick (sampling time), and this method is
+        faster than `select`. Returns ``None`` if a series began after the last tick, or if there
+        has been no tick.
         """
         if self.last is None:
             return None

@@ -36,9 +36,10 @@ _SHADES: Final = (0.22, 0.4, 0.6, 0.8, 1)
 def explore(recording: Recording, requests: int = EXAMPLES) -> View:
     """Return latencies and failures over time, and the slowest requests of a selected period.
 
-    Drag to select a period; the line below the figure selects the same calls in Python. A request
-    unfolds to its calls, its critical path and, in simulations, the events that led to its end.
-    The first row is the slowest request of any selection, while later rows may skip some.
+    Drag to select a period; a line of Python code below the figure selects the same calls. Expand a
+    request to see its calls, its critical path and, in simulations, the events that led to its end.
+    The first row is always the slowest request of the selection. Later rows may skip requests,
+    because the view holds only some of them.
 
     Args:
         recording: A recording, simulated or imported.

@@ -47,10 +47,10 @@ _KEYS: Final = (
 def playback(recording: Recording, at: Moment | None = None) -> View:
     """Return the services over time: busy workers, queues, failed calls and faults.
 
-    Each service shows its rate, too, and the service that it mostly waits for. The map has the 12
-    most affected services, the list below it 32. Imported traces state no workers or queues, so
-    they show calls in progress. Most calls are recorded when they end, so queues can be too short
-    near the end of a recording.
+    Each service also shows its rate and the service that it mostly waits for. The map shows the 12
+    most affected services, and the list below it shows 32. Imported traces have no data on workers
+    or queues, so the view shows calls in progress instead. Most calls are recorded when they end,
+    so queues can appear too short near the end of a recording.
 
     Args:
         recording: A recording, simulated or imported.

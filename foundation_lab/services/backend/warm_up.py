@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 class WarmUp(msgspec.Struct, frozen=True):
     """Slowdown of a service after its start.
 
-    A request gets the factor of the time at which its service begins. A restart begins the warm-up
-    again; an outage does not.
+    A request is slowed by the factor that applies when work on it begins. A restart begins the
+    warm-up again; an outage does not.
 
     Attributes:
         seconds: Duration of the warm-up in seconds.

@@ -45,14 +45,16 @@ class CircuitBreaker(Service):
 
     - The breaker counts a call when it ends, and then decides whether to open. Time alone never
       opens it. A slow failure counts as both slow and failed.
-    - A call counts only if the state has not changed since its admission. A late result emits its
-      success or failure, but no ``slow_call``, and it returns no permit of a probe.
+    - A call counts only if the breaker's state has not changed since the call was admitted.
+      Otherwise the call still emits its success or failure, but no ``slow_call``, and does not free
+      a slot for a half-open trial call (probe).
     - The breaker is half-open at exactly ``opened + reset_timeout``; a call at that instant is a
       probe. Calls beyond the probes are rejected with ``retry_after=None``.
     - The rule ``rate`` decides when ``min(minimum_calls, half_open_calls)`` probes have ended.
-    - A backoff as `reset_timeout` counts consecutive openings, also those by `half_open_max_wait`.
-      It starts again when the breaker closes or is set to a manual state. A function as
-      `reset_timeout` must return a finite number from 0, or a `ValueError` is raised.
+    - If `reset_timeout` is a backoff, it grows with consecutive openings, including those caused by
+      `half_open_max_wait`. The backoff resets when the breaker closes or is set to a manual state.
+      If `reset_timeout` is a function, it must return a finite, non-negative number, or a
+      `ValueError` is raised.
     - A breaker that is down rejects calls with the state ``down``. It restarts closed.
 
     Args:
@@ -76,8 +78,9 @@ class CircuitBreaker(Service):
             without calls. With `automatic_half_open` this can repeat forever, so limit the time of
             the run. By default there is no limit, and a probe that never ends keeps its permit.
         failure_on: Errors that count as failures, including their subtypes; by default every
-            failure of the simulated world. Other errors and interrupts are not counted and return
-            the permit of a probe. In Python: exception types, or a predicate on the exception.
+            simulated failure. Other errors and interrupts are not counted; if they end a probe,
+            another call may take its place. In Python: exception types, or a predicate on the
+            exception.
         ignore: Errors that do not count as failures, even if `failure_on` includes them.
         call_timeout: Timeout of a call in seconds; the call then fails with `TimedOut`.
         health_interval: Seconds between health checks; by default there are none.

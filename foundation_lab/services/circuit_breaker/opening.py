@@ -173,7 +173,8 @@ class RateWindow(ABC):
 class CountWindow(RateWindow):
     """Opens the breaker if the failure rate or slow-call rate of the last `size` calls is too high.
 
-    A rate is reached at ``>=``. Giving one window to two breakers is a `ValueError`.
+    The breaker opens when a rate is ``>=`` its threshold. Giving one window to two breakers raises
+    a `ValueError`.
 
     Args:
         size: Number of calls in the window.
@@ -218,7 +219,8 @@ class TimeWindow(RateWindow):
 
     The window slides continuously: a call that ended at time t counts while now < t + `seconds`.
 
-    A rate is reached at ``>=``. Giving one window to two breakers is a `ValueError`.
+    The breaker opens when a rate is ``>=`` its threshold. Giving one window to two breakers raises
+    a `ValueError`.
 
     Args:
         seconds: Length of the window in seconds.

@@ -48,9 +48,10 @@ def polly() -> dict[str, Any]:
     The breaker opens if 10 % of the calls of the last 30 s failed and there were at least 100. The
     first call after 5 s is the only probe; its outcome closes or reopens the breaker.
 
-    Source: https://www.pollydocs.org/strategies/circuit-breaker, "Defaults". Two differences:
-    Polly's window drops old calls in steps, while this one slides continuously; and Polly opens
-    only on a failure, while here a success that completes the minimum can also open the breaker.
+    Source: https://www.pollydocs.org/strategies/circuit-breaker, "Defaults". There are two
+    differences. Polly's window drops old calls in steps, while this one slides continuously. Polly
+    opens only on a failure, while here a success can also open the breaker if it brings the number
+    of calls up to the minimum.
 
     Examples:
         >>> from foundation_lab import CircuitBreaker, Simulation, breaker_presets
@@ -75,9 +76,9 @@ def finagle() -> dict[str, Any]:
     again. Each failed probe doubles the break, from 5 s up to 300 s.
 
     Source: https://twitter.github.io/finagle/guide/Clients.html, "Failure Accrual", and the
-    documentation of its ``Backoff.equalJittered``. Two differences: Finagle draws each break after
-    the first at random between the previous break and the value used here, and it also marks a node
-    as dead if its success rate is below 80 %.
+    documentation of its ``Backoff.equalJittered``. Finagle differs in two ways. From the second
+    break on, it picks a random length between the previous break and the value used here. It also
+    marks a node as dead if the node's success rate is below 80 %.
 
     Examples:
         >>> from foundation_lab import CircuitBreaker, Simulation, breaker_presets

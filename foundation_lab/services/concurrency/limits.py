@@ -216,10 +216,10 @@ class Gradient2Limit:
     """Keeps the latency of calls near its long-term average.
 
     The new limit is ``limit * gradient + queue_size``, smoothed and then clamped to its bounds,
-    with ``gradient = max(0.5, min(1, tolerance * long / rtt))``. `long` is an exponential average
-    of the latency over `long_window` calls. If it is more than twice the latency of a call, as
-    after a long overload, it is also reduced by 5 %. The limit does not change if less than half of
-    it was in use. Drops have no effect.
+    with ``gradient = max(0.5, min(1, tolerance * long / rtt))``. Here rtt is the call's latency,
+    and `long` is its exponential average over `long_window` calls. If the average exceeds twice
+    rtt, as after a long overload, the average is also reduced by 5 %. The limit does not change if
+    less than half of it was in use. Drops have no effect.
 
     Each call has the weight ``2 / (long_window + 1)`` in the average; the first ten have equal
     weights. Smoothing gives ``old * (1 - smoothing) + new * smoothing``.

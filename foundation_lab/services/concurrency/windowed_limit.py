@@ -24,11 +24,12 @@ if TYPE_CHECKING:
 class WindowedLimit:
     """Combines the calls of a time window into one sample for another limit.
 
-    The sample has the mean latency of the calls, or a percentile of it, and their maximum number in
-    flight. It is marked as dropped if one of the calls was. A window includes the first call that
-    ends after (not at) its planned end. The next window is twice as long as the shortest latency in
-    this one, within its bounds. A window with fewer than `size` calls is discarded. The first
-    window ends with the first call.
+    The sample has the calls' mean latency (or a percentile) and the maximum number of calls in
+    flight. It is marked as dropped if any call was dropped. A window closes with the first call
+    that ends strictly after the window's planned end, and includes that call. The first window
+    closes with the first call. Each later window is planned to last twice the shortest latency in
+    the previous one, clamped between `least` and `most`. A window with fewer than `size` calls is
+    discarded.
 
     Behaviour and defaults are those of Netflix's ``WindowedLimit``, except that Netflix truncates
     the mean to whole nanoseconds.

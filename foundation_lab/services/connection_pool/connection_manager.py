@@ -40,21 +40,23 @@ class ConnectionManager(ConnectionPool):
 
     - Each checkout emits exactly one of ``connection_acquired`` and ``connection_failed``.
       Interrupts and outer time limits count as failures.
-    - If a hedge, a timeout with ghosts, or another process or task returns a connection to a
-      caller, the caller becomes its owner.
+    - A caller becomes the owner of a connection that it receives as the result of a hedge, of
+      another process or task, or of a timeout that lets abandoned calls (ghosts) continue.
     - A release takes no time, nor does a reset on return (a rollback).
 
     Opening, with ``opened_by="pool"``:
 
     - The pool opens one connection at a time. It pauses for 30 ms after a success, and for 10 ms,
       20 ms, 40 ms, … 5 s after failures.
-    - A connection is needed while fewer than `min_idle` are idle, or more callers wait than
-      connections are idle.
-    - A waiting caller requests one connection. A closed connection and each housekeeping round
-      request as many as are missing to `min_idle`. Requests beyond `size` are dropped.
-    - So only housekeeping replaces the idle connections that the first checkouts take. With
-      ``min_idle=0``, if the last connection is closed on its return, a waiting caller gets a new
-      one only when another caller joins the queue. HikariCP does the same.
+    - The pool needs another connection while the number of idle connections is below `min_idle` or
+      below the number of waiting callers.
+    - Each waiting caller asks the pool to open one connection. When a connection closes, and in
+      each housekeeping round, the pool is asked to open enough to reach `min_idle`. Requests beyond
+      `size` are dropped.
+    - Taking an idle connection does not open a new one, so those taken by the first checkouts are
+      replaced only by housekeeping. With ``min_idle=0``, closing the last connection on its return
+      opens none either: a waiting caller gets a new one only when another caller joins the queue.
+      HikariCP does the same.
 
     Dead connections:
 
@@ -62,27 +64,31 @@ class ConnectionManager(ConnectionPool):
       at its next use.
     - Without `validation`, the use of a dead connection fails with `ConnectionLost` before `fn` is
       called. The connection is closed on its return.
-    - A check closes a dead connection. If callers open connections, the caller then opens a new
-      one, without a time limit. Otherwise it joins the end of the queue for the rest of its
-      `checkout_timeout`.
+    - Validation closes a connection that it finds dead. If the pool is configured so that callers
+      open connections, the caller then opens a new one, without a time limit. Otherwise the caller
+      joins the end of the queue for the rest of its `checkout_timeout`.
     - `checkout_timeout` does not interrupt a check. If the caller gives up during a check, a dead
       connection is closed at once, and a live one returns to the pool.
     - A connection cannot be checked out during its keepalive check.
-    - `invalidate_all` applies to the connections whose opening began before the dead one was found.
+    - When a dead connection is found, `invalidate_all` applies to all connections that began
+      opening before that moment.
 
     Retirement:
 
     - `recycle` counts from the start of the opening.
     - At exactly `recycle`, `idle_timeout`, `alive_bypass` or `leak_threshold`, nothing happens yet.
     - A `max_lifetime` of up to 10 s is not varied.
-    - Housekeeping rounds count from the start of the pool, and run only if there is work.
+    - Housekeeping rounds are scheduled relative to the start of the pool, and run only if there is
+      work.
 
-    When the pool is killed, callers with a connection get `ConnectionLost`. Callers that wait, open
-    or check get `ServiceDown`. No events are emitted about single connections.
+    When the pool is killed, callers that hold a connection get `ConnectionLost`. Callers that are
+    waiting for, opening or checking a connection get `ServiceDown`. No events are emitted for
+    individual connections.
 
-    Invariants: open and connecting connections never exceed ``size + max_overflow``, unless the
-    pool was made smaller, and then none is idle. No caller waits while an unreserved connection is
-    idle. Each connection that is in use, being opened or being checked has its own slot.
+    Invariants: the number of connections that are open or being opened never exceeds
+    ``size + max_overflow``. After the pool was made smaller it may, but only while no connection is
+    idle. No caller waits while an unreserved connection is idle. Each connection that is in use,
+    being opened or being checked occupies one slot of the pool's capacity.
 
     Args:
         sim: The simulation.
@@ -92,9 +98,9 @@ class ConnectionManager(ConnectionPool):
         checkout_timeout: Maximum wait for a connection in seconds; null (``None``) sets no limit. A
             connection that becomes available exactly at the timeout is still used.
         health_interval: Seconds between health checks; by default there are none.
-        min_idle: Number of idle connections at the start, which a pool that opens connections
-            itself also tries to maintain. By default `size`, or 0 if callers open connections and
-            opening one takes time or can fail.
+        min_idle: Number of idle connections at the start. A pool that opens connections itself also
+            tries to maintain this number. The default is `size`, except when connections are opened
+            by callers and opening takes time or can fail; then it is 0.
         order: Which idle connection is used first: the one returned first (``fifo``) or last
             (``lifo``).
         opened_by: Whether the ``caller`` opens a connection when it needs one, or the ``pool``

@@ -119,15 +119,16 @@ class ConsistentHash(Algorithm):
     their keys move to other hosts.
 
     Positions are MD5 hashes, so they are the same in every process. An added host takes over about
-    1/n of the keys. The share for `bound` includes the new request.
+    1/n of the keys. The limit that `bound` sets is computed from all active requests, including the
+    new one.
 
     Args:
         hashes: Number of hashes for a host of weight 1, with four points on the ring each; 40, as
             in libketama, gives 160 points. The number is proportional to the weight, and at least
             1.
-        bound: Maximum active requests of a host relative to its share by weight, rounded up; above
-            1, such as 1.25. Further requests go to the next host on the ring. No maximum by
-            default.
+        bound: A factor above 1, such as 1.25. A host's active requests are limited to this factor
+            times its weighted share of all active requests, rounded up. Further requests go to the
+            next host on the ring. No limit by default.
 
     Examples:
         >>> from foundation_lab import Backend, ConsistentHash, LoadBalancer, Simulation

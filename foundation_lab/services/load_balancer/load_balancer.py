@@ -42,14 +42,16 @@ class LoadBalancer(Service):
     """Distributes requests over several hosts.
 
     The host serves the request in the caller's process; its result or error is returned unchanged.
-    A request is active from before ``picked`` until it ends in any way, even if the balancer goes
-    down. Keys are strings, integers or bytes. The initial hosts start healthy and at full weight.
+    A request becomes active just before the ``picked`` event and stays active until it ends in any
+    way, even if the balancer goes down. Keys are strings, integers or bytes. The initial hosts
+    start healthy and at full weight.
 
-    While weights differ, also in a slow start, the algorithms that compare load let the hosts take
-    turns as ``weighted`` does. The effective weight is ``weight / (active + 1)``, for ``peak_ewma``
-    also divided by the latency. This is Envoy's weighted least request with an
-    ``active_request_bias`` of 1. Under low load the shares equal the weights; under high load they
-    approach their square roots. Every host gets requests, however small its weight.
+    When the hosts' weights differ, including during a slow start, load-based algorithms use
+    weighted round robin, like ``weighted``. The effective weight is ``weight / (active + 1)``;
+    ``peak_ewma`` also divides it by the latency. This is Envoy's weighted least request with an
+    ``active_request_bias`` of 1. Under low load, traffic is proportional to the weights; under high
+    load, roughly to the square roots of the weights. Every host gets requests, however small its
+    weight.
 
     Args:
         sim: The simulation.

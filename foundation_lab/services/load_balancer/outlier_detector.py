@@ -43,11 +43,13 @@ class OutlierDetector(Service):
       Calls to an ejected host are counted, but do not eject it again.
     - A success rate is too low if it is below the mean minus `stdev_factor` times the standard
       deviation of the population. `max_ejected` is rounded down to whole hosts.
-    - Each sweep subtracts one ejection from every host that was in rotation for the whole interval.
-      The number of ejections stops at the first whose time would exceed the maximum (11 by
-      default), so one or two quiet intervals do not shorten the next ejection.
-    - Order of a sweep: hosts return; the rates of all hosts in rotation are compared; the counts
-      are cleared; outliers are ejected in the order of `hosts`; ejections are subtracted.
+    - An ejection lasts the base time multiplied by the host's ejection count, up to the maximum
+      time. Each sweep lowers the count by 1 if the host was in rotation for the whole interval. The
+      count is capped at the first value that exceeds the maximum time (a count of 11 by default),
+      so from there one or two quiet intervals do not shorten the next ejection.
+    - Order of a sweep: ejected hosts that are due are readmitted; the success rates of all hosts in
+      rotation are compared; the call counts are cleared; outliers are ejected in the order of
+      `hosts`; ejection counts are lowered.
     - A detector that is down counts nothing and readmits no host, but `call` still makes calls.
 
     Args:

@@ -79,10 +79,11 @@ def cost(latency: float, active: int) -> float:
 class PeakEwma(PowerOfTwo):
     """Picks the cheaper of two random hosts, by latency * (active requests + 1).
 
-    A higher latency replaces the estimate at once. A lower one has the weight ``1 - exp(-t /
-    decay_time)``, t seconds after the last response or comparison; a comparison counts as a latency
-    of 0. A host without responses so far costs nothing while it is idle, and 39 hours while it has
-    active requests. With unequal weights, it counts as average instead.
+    A latency above a host's estimate replaces the estimate at once. A lower one is averaged in with
+    the weight ``1 - exp(-t / decay_time)``, where t is the seconds since the last update. Comparing
+    the host with another also updates the estimate, with a latency of 0. A host that has not
+    responded yet has a cost of 0 while idle, and a penalty cost of 39 hours while it has active
+    requests. If the hosts' weights differ, such a host gets the mean latency of the others instead.
 
     All requests count, including failed and interrupted ones, as in Finagle. A host that fails fast
     therefore seems fast; use an `OutlierDetector` to eject it.
@@ -117,8 +118,8 @@ class PeakEwma(PowerOfTwo):
     def loads(self, hosts: tuple[Host, ...], now: float) -> list[float]:
         """Return the load of each host: its latency times its active requests and the next one.
 
-        A host with unknown latency gets the mean of the known ones, so that it receives the share
-        that its weight entitles it to.
+        A host with unknown latency gets the mean of the known latencies, so that its share of
+        requests follows its weight.
         """
         latencies = [self._latency(host, now) for host in hosts]
         known = [latency for latency in latencies if latency >= FORGOTTEN]

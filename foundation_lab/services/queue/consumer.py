@@ -39,10 +39,11 @@ class Consumer(Service):
     publisher, and the delivery as their cause. A failure or an interrupt of the handler returns the
     message. Any other exception is a bug and is raised.
 
-    A handler that fails at once would get its message back forever at one instant. After 100 such
-    failures of a message, the consumer pauses after each immediate failure: as long as the failures
-    have lasted, from 10 ms to 1 s. Other consumers can take the message meanwhile. There are no
-    pauses if the queue has a `retry_delay`, or `max_deliveries` up to 1000.
+    A handler that fails immediately would receive the same message endlessly, without time
+    advancing. So after 100 such failures of a message, the consumer pauses after each immediate
+    failure. The pause equals the time since the failures began, but is at least 10 ms and at most
+    1 s. Other consumers can take the message meanwhile. There are no pauses if the queue has a
+    `retry_delay`, or if `max_deliveries` is 1000 or less.
 
     - The visibility timeout also runs for prefetched messages.
     - An orderly stop finishes the messages being handled, and returns the others. Under a

@@ -167,7 +167,8 @@ class Redrive:
 
     Without `to`, a message returns to the last queue in its `history`. It joins the end of that
     queue with a new id, time to live and delivery count, and keeps its body, key, priority, history
-    and correlation id. A full queue that drops its oldest message accepts it.
+    and correlation id. A full queue still accepts the moved message if its overflow policy is to
+    drop the oldest.
 
     The redrive fails at the first message that cannot be moved; that message and those after it
     stay. It is cancelled by `cancel`, or by an event handler that raises an exception.

@@ -39,8 +39,8 @@ class Queue(QueueState):
     - A message expires at exactly its `ttl`; one in flight expires when it is returned.
     - Dead letters are dropped while their queue is down or full.
     - After a crash, the deliveries that were in flight count for `max_deliveries`.
-    - Each step is completed before its first event. If a handler of that event changes the queue,
-      the new events follow the rest of the step.
+    - Each queue operation makes all its changes before it emits any event. If an event handler
+      changes the queue, the resulting events are emitted after the operation's remaining events.
     - An event about a message has the previous event about it as its cause, and the correlation id
       of the publisher.
 

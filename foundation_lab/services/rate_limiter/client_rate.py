@@ -158,8 +158,9 @@ class FillingBucket:
 class ClientRate:
     """Sending rate of a client: unlimited until the first throttling error, then adaptive.
 
-    Each response sets the rate to that of the CUBIC curve, but at most to twice the measured rate.
-    A throttling error is attributed to the measured rate or, if lower, the current limit.
+    Each response sets the rate to the value of the CUBIC curve, capped at twice the measured rate.
+    After a throttling error, the curve reduces the rate starting from the measured rate or the
+    current limit, whichever is lower.
 
     Args:
         now: The virtual time in seconds.

@@ -45,14 +45,15 @@ class _Request:
 class RateLimiter(Service):
     """Limits the rate of calls or other actions, separately for each key.
 
-    An interrupted request leaves the queue and delays no other. Rounding does not cost a permit:
-    less than 1e-9 of a permit, or of the amount, may be missing.
+    An interrupted request leaves the queue and delays no other. To allow for rounding errors, a
+    request is granted even if it is short by up to 1e-9 permits, or by 1e-9 of the requested amount
+    if that is more.
 
-    With a wrong `clock`, a request sleeps as long as the clock's present rate requires, at most a
-    hundred times the true time, and then checks again. After the clock was set back, token buckets
-    and leaky buckets do not refill until it has caught up, as in Go's ``x/time/rate``. Fixed
-    windows and sliding counters gain no permits from the step back: the last 256 windows with
-    grants keep their counts.
+    If `clock` runs fast or slow, a request's wait is scaled to the clock's current rate, up to 100
+    times the normal wait; the request then checks again. If the clock is set back, token buckets
+    and leaky buckets do not refill until the clock reaches its earlier reading, as in Go's
+    ``x/time/rate``. Fixed windows and sliding counters gain no permits either: the last 256 windows
+    that granted permits keep their counts.
 
     Args:
         sim: The simulation.
@@ -142,7 +143,8 @@ class RateLimiter(Service):
 
         A request for few permits waits behind an earlier one for many. A limit with reservations
         (`CycleLimit`) has no queue: the request reserves permits of future cycles at once and waits
-        until these cycles begin. It may therefore need more permits than one cycle has.
+        until these cycles begin. With such a limit, a request can ask for more permits than one
+        cycle has.
 
         Args:
             key: The key whose limit applies.

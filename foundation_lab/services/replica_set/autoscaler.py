@@ -56,11 +56,13 @@ class Autoscaler(Service):
 
     - Measurements without a value (NaN, infinity, ``None``) are left out. A period without any
       value changes nothing.
-    - If the number of ready replicas changed during the period, a second mean is computed, with the
-      load of each measurement spread over the present number. The mean that is nearer to the target
-      applies. If the two lie on different sides of the target, nothing changes.
-    - The number of replicas at the first evaluation counts as a recommendation, so by default
-      nothing is scaled down in the first 300 s.
+    - Decisions use the mean of the period's measurements. If the number of ready replicas changed
+      during the period, a second mean is computed, with each measurement rescaled to the current
+      number of replicas. The mean nearer to the target is used. If the target lies between the two,
+      nothing changes.
+    - By default, scaling down uses the highest recommended replica count of the last 300 s. The
+      count at the first evaluation is treated as a recommendation, so nothing is scaled down in the
+      first 300 s.
     - A set outside of `minimum` and `maximum` is corrected at once. A set at 0 is left alone.
 
     Args:

@@ -49,8 +49,8 @@ class ReplicaSet(Service):
     The initial replicas are ready at once. Replicas are named ``name-1``, ``name-2``, …; names are
     never reused.
 
-    The backend of a later replica is created when it becomes ready. A request that ends at exactly
-    the end of `grace_period` succeeds.
+    A replica added after the start gets its backend only when the replica becomes ready. A request
+    that finishes exactly when `grace_period` expires succeeds.
 
     Args:
         sim: The simulation.
@@ -179,8 +179,8 @@ class ReplicaSet(Service):
             make: Function that returns a new backend or event loop with the given name; by default
                 the previous one.
             max_unavailable: Maximum number of desired replicas that are not ready: a whole number,
-                or a float as a fraction of the desired number, rounded down. If `max_surge` amounts
-                to 0 replicas, at least 1.
+                or a float as a fraction of the desired number, rounded down. This limit is at least
+                1 if `max_surge` amounts to 0 replicas.
             max_surge: Maximum number of replicas above the desired number, not counting draining
                 ones: a whole number, or a float as a fraction, rounded up.
 

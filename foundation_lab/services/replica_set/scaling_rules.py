@@ -20,8 +20,8 @@ from foundation_lab.simulation.arguments import one_of, positive
 class ScalingPolicy(msgspec.Struct, frozen=True):
     """A limit on how much the number of replicas may change within a period.
 
-    Earlier changes within the period are subtracted. A change that is exactly one period old no
-    longer counts.
+    Earlier changes within the period count towards the limit. A change that is exactly one period
+    old no longer counts.
 
     Attributes:
         value: Maximum change, in replicas or in per cent of the replicas at the beginning of the
@@ -75,8 +75,8 @@ class ScalingRules(msgspec.Struct, frozen=True):
     Attributes:
         policies: Limits on the change; the one that allows the largest change applies. Without any,
             the number of replicas does not change in this direction.
-        stabilisation: Seconds during which a recommendation counts. Replicas are removed down to
-            the highest recommendation that counts, and added up to the lowest.
+        stabilisation: Seconds for which each recommended number of replicas stays valid. Scaling
+            down stops at the highest valid recommendation, and scaling up stops at the lowest.
 
     Examples:
         >>> from foundation_lab import Autoscaler, Backend, ReplicaSet, ScalingPolicy, ScalingRules

@@ -203,8 +203,9 @@ class RetryQuota:
     `refill`. The cost of failed retries is not refunded. Source: AWS SDKs and Tools Reference
     Guide, "Retry behavior"; botocore's ``RetryQuotaChecker``.
 
-    This is version 2.0 of the SDKs' retry specification. botocore's 2.1 charges 5 for throttling
-    errors and 14 for all others, and begins at 50 ms. For a server that never throttles, that is
+    This class follows version 2.0 of the SDKs' retry specification. Version 2.1, as implemented in
+    botocore, charges 5 for throttling errors and 14 for all others, and its backoff begins at
+    50 ms. To model 2.1 for a server that never throttles, use
     ``RetryQuota(cost=14, timeout_cost=14)`` with ``exponential_backoff(0.05, cap=20)``.
 
     Args:

@@ -40,8 +40,9 @@ class Retry(Service):
 
     1. ``attempt_success``: the attempt returned a result. A result for which `retry_if_result` is
        true counts as a failure named ``UnwantedResult`` instead.
-    2. ``ignored_error``: the error is not one to retry, and is raised. Interrupts, bugs and
-       `DeadlinePassed` are not retried. Steps 3 to 6 follow an ``attempt_failure``.
+    2. ``ignored_error``: the error is not retryable, and is raised. Interrupts, bugs and
+       `DeadlinePassed` are not retried. A retryable failure instead emits ``attempt_failure`` and
+       continues with steps 3 to 6.
     3. ``exhausted``: this was the last attempt. Its error is raised unchanged, or its unwanted
        result is returned.
     4. ``deadline_exceeded``: the pause would not end before `total_timeout`; ends as in 3.
@@ -54,8 +55,8 @@ class Retry(Service):
     `DeadlinePassed`. A pause that is interrupted emits nothing and leaves no timer. Interrupts and
     outer time limits do not affect a budget.
 
-    A retry that is down raises `ServiceDown`; calls in progress continue. Its random streams are
-    ``retry.<name>`` and ``retry.<name>.budget``.
+    While the retry service is down, new calls raise `ServiceDown`; calls in progress continue. The
+    service's random streams are ``retry.<name>`` and ``retry.<name>.budget``.
 
     Args:
         sim: The simulation.

@@ -43,14 +43,14 @@ class Server(QueueingResponder):
     """Serves requests to its endpoints, which work and call other services, with limited workers.
 
     - A call that fails, and that the handler does not catch, fails the request with `BackendError`.
-    - When the caller gives up, the request and its calls are cancelled, down to a service with
-      ``abandoned="served"``.
+    - When the caller gives up, the request and its downstream calls are cancelled. The cancellation
+      does not affect a service with ``abandoned="served"`` or the calls that it makes.
     - When a time limit of the caller expires, `DeadlinePassed` is raised in the handler. A handler
       that catches every `ServiceError` must raise this one again.
     - A crash or an outage fails requests with `ServiceDown` wherever they wait. Their retries stop,
       and their calls are cancelled.
-    - Slow-downs, pauses and the warm-up affect own work only. Hangs and resets are drawn once for
-      a request, at its first work.
+    - Slow-downs, pauses and the warm-up affect only the server's own work, not its calls to other
+      services. Whether a request hangs or is reset is decided once, at its first step of work.
     - Random streams: ``server.<name>.work`` and ``server.<name>.errors``.
 
     Args:
@@ -182,8 +182,9 @@ class Server(QueueingResponder):
             baggage: Any value for the handler.
 
         Raises:
-            BackendError: The request failed, or one of its calls did. The error of that call is
-                the ``__cause__``: a caller must not mistake it for a rejection of its own request.
+            BackendError: The request failed, or one of its calls did. A failed call's error is
+                wrapped as the ``__cause__``, so that the caller does not mistake that error for a
+                rejection of its own request.
             ConnectionLost: A fault lost the request, the response or the connection.
             LoadShed: The queue discipline rejected the request or dropped it from the queue.
             QueueFull: The queue has reached its limit.

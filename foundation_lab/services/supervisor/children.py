@@ -192,9 +192,10 @@ BRUTAL_KILL: Final = "brutal_kill"
 class Child(msgspec.Struct, frozen=True, eq=False):
     """Specification of a supervised child, as in OTP.
 
-    A child that is down at exactly the end of `shutdown` is not killed. A service sets the duration
-    of its stop with `stop_time` or `wind_down`; consumers, queues and brokers finish the work that
-    they have begun. Children that the supervisor itself ends do not count for `auto_shutdown`.
+    A child that finishes stopping exactly when its `shutdown` limit expires is not killed. A
+    service sets how long it takes to stop with `stop_time` or `wind_down`; consumers, queues and
+    brokers finish the work that they have begun. Children that the supervisor itself stops do not
+    trigger `auto_shutdown`.
 
     Attributes:
         service: The child.

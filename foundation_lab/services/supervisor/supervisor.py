@@ -41,19 +41,20 @@ class Supervisor(Service):
 
     A restart has these steps:
 
-    1. The exit is handled within its instant, after everything else that is due then.
+    1. The child's exit is handled at the same virtual time, after everything else that is due then.
     2. The restart is counted. `period` includes its boundary: with intensity 1 and period 5,
        crashes at 0 and 5 s are too many.
-    3. The affected children are stopped one after the other, the last one first. Their own exits
-       are ignored. Two crashes at one instant therefore count once with ``one_for_all``; with
-       ``rest_for_one`` they count once only if the earlier child crashed first.
+    3. The affected children are stopped one at a time, in reverse order, and these exits are
+       ignored. Two crashes at the same instant therefore count as one restart with ``one_for_all``.
+       With ``rest_for_one``, they count as one only if the child listed first also crashed first.
     4. After `restart_delay`, the affected children start in their order. This includes transient
        children that had ended normally, but not temporary ones.
-    5. A child whose `on_restart` raises a failure counts as another restart. The children after it
-       wait for it.
+    5. If a child's `on_restart` raises a failure, this counts as another restart. Later children
+       wait until that child has started.
 
-    While the supervisor waits for a child to stop, it handles no other exits. It does handle them
-    during a restart delay: the restart of an earlier child then replaces the pending one.
+    While the supervisor waits for a child to stop, it handles no other exits. During a restart
+    delay it does handle exits: if a child earlier in the list crashes, that child's restart
+    replaces the pending restart.
 
     A supervisor that gives up stops its children as `stop` does, and exits with ``shutdown``. If a
     child fails to start while the supervisor itself restarts, the supervisor stays down.
@@ -61,9 +62,10 @@ class Supervisor(Service):
     Args:
         sim: The simulation.
         name: Name of the supervisor.
-        children: The supervised services and agents, in the order of their start. A plain service
-            or agent is a ``transient`` child, so that it can be stopped. A plain supervisor is a
-            ``permanent`` child, because a supervisor that gives up exits with ``shutdown``.
+        children: The supervised services and agents, in start order. By default, a service or agent
+            is a ``transient`` child, so that it can be stopped. A supervisor is by default a
+            ``permanent`` child: it exits with ``shutdown`` when it gives up, and a transient child
+            would then not be restarted.
         strategy: Children that are restarted after a crash. ``one_for_one``: only the crashed
             child. ``one_for_all``: all children. ``rest_for_one``: the crashed child and all
             children after it.

@@ -62,8 +62,9 @@ class VirtualLoop(LoopInterface):
         network: Network for connections and servers; by default one without latency.
         reads_at_once: Maximum number of clock readings by one callback; more are a busy wait.
         callbacks_at_once: Maximum number of callbacks at one instant, likewise.
-        read_cost: Seconds that each call of `time` adds to its results, for code that waits until a
-            time and then expects to be past it (``<`` instead of ``<=``).
+        read_cost: Seconds by which each call of `time` advances the clock reading. Use it for code
+            that waits until a deadline and then expects the clock to be past it (comparing deadline
+            ``<`` now instead of ``<=``).
         uptime: Clock that `time` reads instead of the virtual time, as in `virtual_time`.
         apart: Whether callbacks run only while the loop itself is run, like those of a real loop;
             by default, they run whenever the simulation does.

@@ -226,13 +226,13 @@ class Gauge(Metric):
 class Histogram(Metric):
     """The distribution of a measurement.
 
-    Rules read cumulative counts by upper bound, as from Prometheus: ``NAME_bucket``, with the label
-    ``le``, ``NAME_sum`` and ``NAME_count``. Quantiles come from finer buckets, which keep seven
-    binary digits of each value: their relative error is at most 0.8 %.
+    Rules see the same series as in Prometheus: ``NAME_bucket`` (cumulative counts, with the upper
+    bound in the label ``le``), ``NAME_sum`` and ``NAME_count``. Quantiles come from finer buckets,
+    which keep seven significant bits of each value, so their relative error is at most 0.8 %.
 
     Args:
-        buckets: The upper bounds in ascending order, without infinity. The default suits seconds
-            from 5 ms to 10 s, and for other units amounts from 1 to 5000. For all others see
+        buckets: The upper bounds in ascending order, without infinity. The default covers 5 ms to
+            10 s for values in seconds, and 1 to 5000 for other units. For the other arguments, see
             `Metric`.
 
     Examples:

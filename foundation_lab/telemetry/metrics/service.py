@@ -71,11 +71,11 @@ class HandlerHealth:
 class TelemetryService:
     """Collects the samples of metrics while a simulation runs; `Simulation.observe` returns it.
 
-    Samples are taken at the end of each instant ``k * every``, from the events since the last one.
-    They change neither the run nor its recording.
+    A sample is taken at each time ``k * every``, after all events at that time, and covers the
+    events since the previous sample. Sampling changes neither the run nor its recording.
 
-    They equal those of the recording, also if the simulation writes events to disk or keeps
-    aggregates only.
+    The live samples equal the samples computed from the recording, even if the simulation writes
+    events to disk or keeps only aggregates.
 
     Examples:
         >>> from foundation_lab import Counter, Simulation, Workload, constant_rate
