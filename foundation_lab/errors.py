@@ -389,7 +389,6 @@ class AgentLost(SessionFailed):
 
 def too_deep() -> str:
     """Return the reason for refusing JSON whose decoding raised `RecursionError`."""
-    return (
-        "JSON is nested too deeply; the limit is Python's recursion limit, "
-        f"{sys.getrecursionlimit():,} levels"
-    )
+    # From Python 3.12 on, decoders in C have a limit of their own, which Python does not reveal.
+    levels = f", {sys.getrecursionlimit():,} levels" if sys.version_info < (3, 12) else ""
+    return f"JSON is nested too deeply; the limit is Python's recursion limit{levels}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from datetime import timedelta
 from decimal import Decimal
 from fractions import Fraction
@@ -63,11 +64,15 @@ def test_a_length_of_time_is_exactly_its_seconds(value, length):
     assert seconds(value) == length
 
 
+with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # since numpy 2.5
+    WITHOUT_UNIT = np.timedelta64(1)
+
+
 @pytest.mark.parametrize(
     "value",
     [
         "", "-", "h", "1h30", "30m1h", "1s1s", "1M", "1,5h", "1h-5m", "1e999s", "nan", "1 month",
-        None, [1], np.timedelta64(1, "M"), np.timedelta64(1),
+        None, [1], np.timedelta64(1, "M"), WITHOUT_UNIT,
     ],
 )  # fmt: skip
 def test_a_value_without_one_length_is_refused_with_the_name_of_the_argument(value):

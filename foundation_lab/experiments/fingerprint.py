@@ -75,6 +75,8 @@ def _parts_of_code(value: CodeType | FunctionType | ModuleType | type | property
     if isinstance(value, type):
         members = vars(value).items() if own else ()
         defined = [(n, v) for n, v in members if not n.startswith("__") or inspect.isfunction(v)]
+        # The function that evaluates annotations (Python 3.14) refers to the class's line number.
+        defined = [(n, v) for n, v in defined if n != "__annotate_func__"]
         return [value.__qualname__, value.__bases__, defined]
     closure = [_content(cell) for cell in value.__closure__ or ()]
     read = [value.__globals__.get(name) for name in _globals(value.__code__)] if own else []

@@ -11,7 +11,7 @@ import os
 import signal
 import tempfile
 import threading
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -133,6 +133,8 @@ def reserved(
 
 def require_replaceable(path: Path, kind: Kind, *, force: bool, cli: bool = False) -> None:
     """Raise `FileExistsError` if a path holds something that must not be replaced."""
+    with suppress(FileNotFoundError, NotADirectoryError):
+        path.lstat()  # from Python 3.14 on, `exists` hides other errors, such as a name too long
     if not path.exists():
         return
     if kind.noun == "file" and path.is_dir():

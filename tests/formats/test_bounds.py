@@ -16,7 +16,7 @@ from foundation_lab.recording.recording import Recording
 if TYPE_CHECKING:
     from pathlib import Path
 
-DEEP = "[" * 100_000 + "]" * 100_000
+DEEP = "[" * 1_000_000 + "]" * 1_000_000  # Python 3.14 decodes as deep as its stack allows
 SPAN = (
     '{"resourceSpans":[{"scopeSpans":[{"spans":[{"traceId":"0a","spanId":"0b","name":"get",'
     '"startTimeUnixNano":"1700000000000000000","endTimeUnixNano":"1700000001000000000",'
