@@ -11,7 +11,7 @@ from foundation_lab.telemetry import events
 from foundation_lab.testing.formatting import describe_record, describe_wanted
 from foundation_lab.testing.history import past_records
 from foundation_lab.testing.service_waits import metrics_of, of_class, what_is_there
-from foundation_lab.testing.waits import MatchingEvents, Wait, unchanged, until
+from foundation_lab.testing.waits import MatchingEvents, Wait, until
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -32,13 +32,9 @@ def wait_for_resource_cleanup(
 ) -> Any:
     """Wait until all tokens of a resource have been returned to every resource manager that has it.
 
-    The `block` should not itself wait for the tokens. Other arguments are those of `wait_for`.
-
-    Returns:
-        ``True``.
-
-    Raises:
-        AssertionError: The wait timed out, or no resource manager has such a resource.
+    The result is ``True``. The wait times out if no resource manager has such a resource. The
+    `block` should not itself wait for the tokens. Other arguments and errors are those of
+    `wait_for`.
 
     Examples:
         >>> from foundation_lab import ResourceManager, Simulation
@@ -67,14 +63,8 @@ def wait_for_resource_cleanup(
         lines = [f"{name} still has {used:g} tokens in use" for name, used in out().items()]
         return lines or [f"no resource manager has {resource!r}"]
 
-    wait = Wait(
-        predicate=cleaned_up,
-        within=within,
-        what=f"all tokens of {resource!r} to be returned",
-        seen=seen,
-        held_before=unchanged(sim, cleaned_up, since),
-    )
-    return until(sim, "wait_for_resource_cleanup", wait, block=block)
+    wait = Wait(cleaned_up, within, f"all tokens of {resource!r} to be returned", seen)
+    return until(sim, "wait_for_resource_cleanup", wait, since=since, block=block)
 
 
 def wait_for_connection_pool_ready(
@@ -87,13 +77,8 @@ def wait_for_connection_pool_ready(
 ) -> Any:
     """Wait until a pool can lease a connection at once: it is up, one is free, no request waits.
 
-    Arguments are those of `wait_for`.
-
-    Returns:
-        The pool.
-
-    Raises:
-        AssertionError: The wait timed out, or there is no such pool.
+    The result is the pool. The wait times out if there is no such pool. Other arguments and errors
+    are those of `wait_for`.
 
     Examples:
         >>> from foundation_lab import ConnectionManager, Simulation
@@ -114,14 +99,9 @@ def wait_for_connection_pool_ready(
         # pool.active does not count a connection that was granted at this instant; pool.free does.
         return pool if pool.free > 0 else None
 
-    wait = Wait(
-        predicate=ready,
-        within=within,
-        what=f"pool {pool_id!r} to be ready",
-        seen=what_is_there(sim, pool_id, ConnectionManager.kind),
-        held_before=unchanged(sim, ready, since),
-    )
-    return until(sim, "wait_for_connection_pool_ready", wait, block=block)
+    seen = what_is_there(sim, pool_id, ConnectionManager.kind)
+    wait = Wait(ready, within, f"pool {pool_id!r} to be ready", seen)
+    return until(sim, "wait_for_connection_pool_ready", wait, since=since, block=block)
 
 
 def wait_for_metric_threshold(
@@ -137,13 +117,8 @@ def wait_for_metric_threshold(
     """Wait until a metric is at least its threshold, or with ``comparison="<="`` at most.
 
     `metric` is a metric of a service's health check as ``<service>.<metric>``, for instance
-    ``db.waiting``, or a function that returns a number. Other arguments are those of `wait_for`.
-
-    Returns:
-        The metric's value.
-
-    Raises:
-        AssertionError: The wait timed out, or no service has such a metric.
+    ``db.waiting``, or a function that returns a number. The result is its value. The wait times out
+    if no service has such a metric. Other arguments and errors are those of `wait_for`.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation
@@ -177,15 +152,9 @@ def wait_for_metric_threshold(
         return [f"no service has this metric, <service>.<metric>; there are {hint}"]
 
     name = metric if isinstance(metric, str) else describe_wanted(metric)
-    wait = Wait(
-        predicate=reached,
-        within=within,
-        what=f"{name} {comparison} {threshold:g}",
-        seen=seen,
-        give=lambda found: found[0],
-        held_before=unchanged(sim, reached, since),
-    )
-    return until(sim, "wait_for_metric_threshold", wait, block=block)
+    what = f"{name} {comparison} {threshold:g}"
+    wait = Wait(reached, within, what, seen, give=lambda found: found[0])
+    return until(sim, "wait_for_metric_threshold", wait, since=since, block=block)
 
 
 # -- Agents and coordination sessions --------------------------------------------------------------
@@ -209,14 +178,9 @@ def wait_for_agent_registration(
 ) -> Any:
     """Wait until an agent is registered, according to the events of the registry.
 
-    Events before `since` do not count; other arguments are those of `wait_for`.
-
-    Returns:
-        The record of the registration. It can be a past one, unless the agent was unregistered
-        since.
-
-    Raises:
-        AssertionError: The wait timed out.
+    The result is the record of the registration. It can be a past one, unless the agent was
+    unregistered since. Events before `since` do not count; other arguments and errors are those of
+    `wait_for`.
 
     Examples:
         >>> from foundation_lab import Simulation
@@ -235,16 +199,11 @@ def wait_for_agent_registration(
         last = collected.records[-1] if collected.records else None
         return last if last and isinstance(last.event, events.agent.Registered) else None
 
-    wait = Wait(
-        predicate=registered,
-        within=within,
-        what=f"agent {agent_id!r} to be registered",
-        seen=lambda: (
-            [f"last: {describe_record(record)}" for record in collected.records[-1:]]
-            or _others(sim, events.agent.Registered, "agent_id")
-        ),
-        during=collected,
-    )
+    def seen() -> list[str]:
+        last = [f"last: {describe_record(record)}" for record in collected.records[-1:]]
+        return last or _others(sim, events.agent.Registered, "agent_id")
+
+    wait = Wait(registered, within, f"agent {agent_id!r} to be registered", seen, during=collected)
     return until(sim, "wait_for_agent_registration", wait, block=block)
 
 
@@ -258,13 +217,9 @@ def wait_for_coordination_completion(
 ) -> Any:
     """Wait until a coordination session, given itself or by id, has completed.
 
-    Events before `since` do not count; other arguments are those of `wait_for`.
-
-    Returns:
-        The record of ``coordination.completed``; its `event` has the result.
-
-    Raises:
-        AssertionError: The session failed, which ends the wait at once, or the wait timed out.
+    The result is the record of ``coordination.completed``, whose `event` has the session's result.
+    If the session fails, the wait raises an `AssertionError` at once. Events before `since` do not
+    count; other arguments and errors are those of `wait_for`.
 
     Examples:
         >>> from foundation_lab import Simulation

@@ -1,13 +1,10 @@
-"""Waits for services; see `foundation_lab.testing.waits`.
-
-`kind` (``backend``, ...) selects one of several services with the same name. With ``since=`` a
-mark, a wait warns if the service was in the expected state there and was not restarted since. Other
-arguments are those of `wait_for`.
-"""
+"""Waits for services; see `foundation_lab.testing.waits`."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, TypeVar
+
+import msgspec
 
 from foundation_lab.errors import UnknownName, nearest
 from foundation_lab.services.service import Health, Service
@@ -33,15 +30,10 @@ def wait_for_service_ready(
 ) -> Any:
     """Wait until a service exists and is up; it can be created during the wait.
 
-    `kind` selects one of several services with the same name. Other arguments are those of
-    `wait_for`.
-
-    Returns:
-        The service.
-
-    Raises:
-        AssertionError: The wait timed out.
-        ValueError: Several services have this name.
+    Like all waits for a service, it returns the service. `kind` (``backend``, ...) selects one of
+    several services with the same name; without it they raise a `ValueError`. With ``since=`` a
+    mark, the wait warns if the service was in the expected state there and was not restarted since.
+    Other arguments and errors are those of `wait_for`.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation
@@ -70,14 +62,8 @@ def wait_for_service_health(
 ) -> Any:
     """Wait until a service has the expected health, by its state and not by its last health check.
 
-    `expected` is ``healthy``, ``degraded``, ``unhealthy`` or ``unknown``.
-
-    Returns:
-        The service.
-
-    Raises:
-        AssertionError: The wait timed out.
-        ValueError: `expected` is not a health status, or several services have this name.
+    `expected` is ``healthy``, ``degraded``, ``unhealthy`` or ``unknown``; another value raises a
+    `ValueError`. Other arguments, the result and errors are those of `wait_for_service_ready`.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation
@@ -109,15 +95,10 @@ def wait_for_health_improvement(
     Unhealthy and unknown are the worst, degraded is better, healthy is the best. `than` is the
     health to improve on. It defaults to the first of these that exists: the health at the mark
     `since`, the result of the last recorded health check, or the health just before the `block`
-    runs.
-
-    Returns:
-        The service.
+    runs. Other arguments, the result and errors are those of `wait_for_service_ready`.
 
     Raises:
-        AssertionError: The wait timed out.
-        ValueError: The earlier health was the best already, or there is no such service, or
-            several.
+        ValueError: The earlier health was the best already, or there is no such service.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation
@@ -162,15 +143,11 @@ def wait_for_process_restart(
     By default any restart in the past counts. With `above`, the service's `restart_count` must
     exceed that number. With `since` or `block`, only later restarts count. (If `since` is a mark,
     the wait compares the service's restart count; if it is a sequence number, the wait counts
-    restart events.)
-
-    Returns:
-        The service, in its new incarnation.
+    restart events.) The result is the service, in its new incarnation. Other arguments and errors
+    are those of `wait_for_service_ready`.
 
     Raises:
-        AssertionError: The wait timed out.
         UnknownName: There is no such service.
-        ValueError: Several services have this name.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation, Supervisor
@@ -199,11 +176,9 @@ def wait_for_process_restart(
     def restarted() -> Service | None:
         return service if service.up and service.restart_count > above else None
 
+    what = f"service {name!r} to be restarted (restart_count above {above})"
     wait = Wait(
-        predicate=restarted,
-        within=within,
-        what=f"service {name!r} to be restarted (restart_count above {above})",
-        seen=lambda: [f"{service!r} has restart_count {service.restart_count}"],
+        restarted, within, what, lambda: [f"{service!r} has restart_count {service.restart_count}"]
     )
     return until(sim, "wait_for_process_restart", wait, block=block)
 
@@ -224,24 +199,19 @@ def _state(
         service = find_service(sim, name, kind)
         return service if service is not None and good(service.up, service.health()) else None
 
+    wait = Wait(found, within, f"service {name!r} to be {what}", what_is_there(sim, name, kind))
+    if since is None:
+        return wait
+    sequence_at(sim, since)  # refuses the mark of another simulation
+
     def held_at_the_mark() -> bool:
-        service = found()
-        if service is None or since is None:
+        if (service := found()) is None:
             return False
-        seen = _seen(since, service)
-        if seen is None:
+        if (seen := _seen(since, service)) is None:
             return nothing_since(sim, since)
         return good(seen.up, Health(seen.health)) and seen.restart_count == service.restart_count
 
-    if since is not None:
-        sequence_at(sim, since)  # refuses the mark of another simulation
-    return Wait(
-        predicate=found,
-        within=within,
-        what=f"service {name!r} to be {what}",
-        seen=what_is_there(sim, name, kind),
-        held_before=None if since is None else held_at_the_mark,
-    )
+    return msgspec.structs.replace(wait, held_before=held_at_the_mark)
 
 
 def _health(name: Health | str) -> Health:

@@ -24,7 +24,7 @@ from foundation_lab.testing.expected_event import wanted_event
 from foundation_lab.testing.formatting import describe_wanted
 from foundation_lab.testing.history import Mark, past_records, sequence_at
 from foundation_lab.testing.listener import free_id
-from foundation_lab.testing.run_until import is_running, require_no_driven_loop, require_seconds
+from foundation_lab.testing.run_until import is_running, require_no_driven_loop
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -70,13 +70,8 @@ def wait_for(
         (['ready'], 1.5)
     """
     __tracebackhide__ = True
-    wait = Wait(
-        predicate=_called(predicate),
-        within=within,
-        what=what or describe_wanted(predicate),
-        held_before=unchanged(sim, predicate, since),
-    )
-    return until(sim, "wait_for", wait, block=block)
+    wait = Wait(_called(predicate), within, what or describe_wanted(predicate))
+    return until(sim, "wait_for", wait, since=since, block=block)
 
 
 def assert_condition(
@@ -109,8 +104,7 @@ def assert_condition(
         ['ready']
     """
     __tracebackhide__ = True
-    words = what or describe_wanted(predicate)
-    wait = Wait(predicate=_called(predicate), within=within, what=words)
+    wait = Wait(_called(predicate), within, what or describe_wanted(predicate))
     return ConditionExpectation(sim, "assert_condition", wait, block=block).called()
 
 
@@ -125,15 +119,7 @@ def _called(predicate: Callable[[], object]) -> Callable[[], object]:
 # -- Base of all waits -----------------------------------------------------------------------------
 
 
-def _accept(_value: object) -> None:
-    """Accept every value."""
-
-
-def _same(value: Any) -> Any:
-    return value
-
-
-class Wait(msgspec.Struct, frozen=True, kw_only=True):
+class Wait(msgspec.Struct, frozen=True):
     """The condition of a wait and how to report it.
 
     Attributes:
@@ -152,26 +138,28 @@ class Wait(msgspec.Struct, frozen=True, kw_only=True):
     within: float
     what: str
     seen: Callable[[], list[str]] = list
-    refuse: Callable[[Any], tuple[str, list[str]] | None] = _accept
-    give: Callable[[Any], Any] = _same
+    refuse: Callable[[Any], tuple[str, list[str]] | None] = lambda _value: None
+    give: Callable[[Any], Any] = lambda value: value
     held_before: Callable[[], bool] | None = None
     during: Any = None
 
 
 def until(
-    sim: Simulation, call: str, wait: Wait, *, block: Callable[[], object] | None = None
+    sim: Simulation,
+    call: str,
+    wait: Wait,
+    *,
+    since: Mark | int | None = None,
+    block: Callable[[], object] | None = None,
 ) -> Any:
-    """Wait at once in the main program, else return an expectation that waits.
-
-    Returns:
-        The first true value of the predicate, or an expectation that yields it.
+    """Wait at once in the main program, else return an expectation that waits; see `wait_for`.
 
     Raises:
-        AssertionError: The wait timed out.
         RuntimeError: The caller is a coroutine on an event loop that is not the simulation's.
     """
     __tracebackhide__ = True
-    wait = msgspec.structs.replace(wait, within=require_seconds(wait.within))
+    if since is not None:
+        wait = msgspec.structs.replace(wait, held_before=unchanged(sim, wait.predicate, since))
     expectation = ConditionExpectation(sim, call, wait, block=block)
     if is_running(sim):
         return expectation
