@@ -8,12 +8,7 @@ from typing import TYPE_CHECKING, Any
 from foundation_lab.errors import SchedulingError
 from foundation_lab.quantities import as_seconds
 from foundation_lab.testing.failure_message import compose, describe_ending, describe_simulation
-from foundation_lab.testing.run_until import (
-    Ending,
-    require_outside,
-    require_seconds,
-    run_until_settled,
-)
+from foundation_lab.testing.run_until import require_outside, require_seconds, run_until_settled
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -101,30 +96,21 @@ class Clock:
         if math.isinf(time):
             sim.run()
             return self.now
-        ending = run_until_settled(sim, _never, time - self.now)
+        ending = run_until_settled(sim, lambda: False, time - self.now)
         if time > self.now and ending.kind in {"deadline", "quiet"}:
             sim.run(until=time)  # no events were left, or a sum of floats fell short of the time
-            ending = run_until_settled(sim, _never, 0)
+            ending = run_until_settled(sim, lambda: False, 0)
         if ending.kind == "stopped":
             message = f"{sim.name!r} was stopped at t={self.now:.9g}, on the way to t={time:.9g}"
             raise RuntimeError(message)
         if ending.kind in {"livelock", "wall"}:
-            raise AssertionError(self._stuck(time, ending))
+            headline = f"the clock did not reach t={time:.9g}"
+            message = compose(headline, describe_ending(sim, ending), describe_simulation(sim))
+            raise AssertionError(message)
         return self.now
-
-    def _stuck(self, time: float, ending: Ending) -> str:
-        return compose(
-            f"the clock did not reach t={time:.9g}",
-            describe_ending(self._sim, ending),
-            describe_simulation(self._sim),
-        )
 
     def __repr__(self) -> str:
         return f"<Clock at t={self.now:.9g}>"
-
-
-def _never() -> bool:
-    return False
 
 
 class Events:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 import warnings
+from contextlib import ExitStack
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.testing.expectation_block import Expectation
@@ -16,8 +17,6 @@ from foundation_lab.testing.run_until import DONE, Ending, advance, is_running, 
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from contextlib import AbstractContextManager
-    from types import TracebackType
 
     from simpy.events import Event
 
@@ -64,9 +63,8 @@ class ConditionExpectation(Expectation):
         self._wait = wait
         self._held_before = False
         self._is_watched = False
-        self._acts = True
         self._time: float | None = None
-        self._during: AbstractContextManager[object] | None = wait.during
+        self._during = ExitStack()
         self._checks: ConditionChecks | None = None
 
     @property
@@ -88,7 +86,7 @@ class ConditionExpectation(Expectation):
 
     def wait_only(self) -> ConditionExpectation:
         """Do not warn if the condition holds already, because there is no action."""
-        self._acts = False
+        self._has_body = False
         return self
 
     def waited(self) -> Any:
@@ -98,19 +96,6 @@ class ConditionExpectation(Expectation):
             self._act()
         return self._outcome
 
-    def __iter__(self) -> Any:
-        self._acts = self._block is not None
-        return super().__iter__()
-
-    def __await__(self) -> Any:
-        self._acts = self._block is not None
-        return super().__await__()
-
-    def as_event(self) -> Any:
-        """Return an event that is triggered with the value when the condition holds."""
-        self._acts = self._block is not None
-        return super().as_event()
-
     # -- private -------------------------------------------------------------------------------
 
     @property
@@ -119,10 +104,10 @@ class ConditionExpectation(Expectation):
 
     def _attach(self) -> None:
         __tracebackhide__ = True
-        if self._during is not None:
-            self._during.__enter__()
+        if self._wait.during is not None:
+            self._during.enter_context(self._wait.during)
         self._is_watched = True
-        if self._acts or self._wait.held_before is not None:
+        if self._has_body or self._block is not None or self._wait.held_before is not None:
             try:
                 ending = watched(self._check_before)
             except BaseException:
@@ -138,14 +123,8 @@ class ConditionExpectation(Expectation):
         self._held_before = holds(self._wait.predicate() if held is None else held())
 
     def _detach(self) -> None:
-        if self._is_watched:
-            self._is_watched = False
-            if self._during is not None:
-                nothing: tuple[
-                    type[BaseException] | None, BaseException | None, TracebackType | None
-                ]
-                nothing = (None, None, None)
-                self._during.__exit__(*nothing)
+        self._is_watched = False
+        self._during.close()
 
     @property
     def _is_attached(self) -> bool:
@@ -207,10 +186,7 @@ class ConditionExpectation(Expectation):
         if self._checks is not None:
             self._checks.remove(self._check_in_run)
             self._checks = None
-        self._stop_waiting(window)
-        if self._time is not None or self._broken is not None or self._check():
-            return DONE
-        return DONE if window.over is None else Ending(window.over)
+        return super()._close_window(window)
 
     def _conclude(self, ending: Ending) -> None:
         __tracebackhide__ = True

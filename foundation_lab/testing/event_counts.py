@@ -19,7 +19,7 @@ from foundation_lab.testing.failure_message import (
     earlier,
     near_misses,
 )
-from foundation_lab.testing.formatting import describe_record, is_misspelt
+from foundation_lab.testing.formatting import describe_record, is_misspelt, record_lines
 from foundation_lab.testing.listener import Listener
 from foundation_lab.virtual_runtime.locks import VirtualLock
 
@@ -91,18 +91,13 @@ class CountExpectation(Expectation):
         else:
             return None
         most = 100 if current().verbose else 5
-        came = [f"  {describe_record(record)}" for record in self.records[-most:]]
-        return compose(
-            headline,
-            describe_ending(self._sim, ending),
-            ["these came:" if count <= most else f"the last {most} of them:", *came]
-            if came
-            else [],
-            near_misses(self._sim, wanted, self.since, but=self.records)
-            if count < self.least
-            else [],
-            describe_simulation(self._sim),
-        )
+        lines = describe_ending(self._sim, ending)
+        if count:
+            lines.append("these came:" if count <= most else f"the last {most} of them:")
+            lines += record_lines(self.records[-most:])
+        if count < self.least:
+            lines += near_misses(self._sim, wanted, self.since, but=self.records)
+        return compose(headline, lines, describe_simulation(self._sim))
 
     @property
     def _bounds(self) -> str:
@@ -199,14 +194,13 @@ class Refutation(Expectation):
         return True
 
     def _verdict(self, ending: Ending) -> str | None:
-        if self._decisive is None:
-            self._warn_of_threads()
         if self._decisive is not None:
             return compose(
                 f"{self._wanted[0]} happened, although it must not, {self._span}",
                 [f"it was {describe_record(self._decisive)}"],
                 describe_simulation(self._sim),
             )
+        self._warn_of_threads()
         if ending.kind in ("stopped", "livelock", "wall"):
             return compose(
                 f"{self._wanted[0]} did not happen, but the run ended early: it still may",
@@ -295,7 +289,7 @@ class Capture(Listener):
                 return self.records.pop(place)
         message = compose(
             f"{self} holds no {sought}",
-            [f"it holds {len(self.records)}:", *map(_line, self.records)]
+            [f"it holds {len(self.records)}:", *record_lines(self.records)]
             if self.records
             else ["it holds nothing"],
             near_misses(self._sim, sought, self.since),
@@ -322,7 +316,8 @@ class Capture(Listener):
         if self._consume and self.records:
             message = compose(
                 f"captured events that were not popped: {len(self.records)}",
-                [*map(_line, self.records), "pop() what is expected, clear() what does not matter"],
+                record_lines(self.records),
+                ["pop() what is expected, clear() what does not matter"],
                 describe_simulation(self._sim),
             )
             raise AssertionError(message)
@@ -364,7 +359,3 @@ def capture_events(
 
 
 capture_telemetry = capture_events
-
-
-def _line(record: Record) -> str:
-    return f"  {describe_record(record)}"

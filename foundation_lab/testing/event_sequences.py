@@ -60,10 +60,7 @@ class SequenceExpectation(Expectation):
         if search.settled:
             return
         search.take(record)
-        self.records = search.furthest.records
-        self.bound = search.furthest.bound
-        if search.found is not None:
-            self.records, self.bound = search.found.records, search.found.bound
+        self.records, self.bound = search.furthest.records, search.furthest.bound
         if search.settled:
             self._settle(record)
 
@@ -120,19 +117,15 @@ class SequenceExpectation(Expectation):
         last = self._search.furthest.last
         if self.order == "none" or last is None or self._sim.keep != "events":
             return None
-        step, taken = self._steps[place], self._search.furthest.records
-        too_early = [
-            record
-            for record in past_records(
-                self._sim.recording,
-                step.wanted.matches_name,
-                since=self.since,
-                before=last.sequence,
-            )
-            if record.sequence not in {each.sequence for each in taken}
-            and not step.wanted.difference(record, self._search.furthest.bound)
-        ]
-        return too_early[-1] if too_early else None
+        wanted, furthest = self._steps[place].wanted, self._search.furthest
+        taken = {each.sequence for each in furthest.records}
+        past = past_records(
+            self._sim.recording, wanted.matches_name, since=self.since, before=last.sequence
+        )
+        for record in reversed(past):
+            if record.sequence not in taken and not wanted.difference(record, furthest.bound):
+                return record
+        return None
 
     def _progress(self) -> list[str]:
         taken = self._search.furthest.taken

@@ -60,6 +60,7 @@ class Expectation(Listener):
         self._call = call
         self._block = block
         self._decisive: Record | None = None
+        self._has_body = True  # whether a `with` block of the test acts
         self._waited = False
         self._runs = False
         self._signal: Event | None = None
@@ -120,6 +121,7 @@ class Expectation(Listener):
         self._conclude(ending)
 
     def __iter__(self) -> Generator[Event, Any, Any]:
+        self._has_body = False
         with self:
             self._act()
             yield from self.wait()
@@ -131,6 +133,7 @@ class Expectation(Listener):
         It fails with the `AssertionError`. The expectation records events from now on. ``yield
         expectation`` in a process waits for this event.
         """
+        self._has_body = False
         self.__enter__()
         self._process = self._sim.process(self._finish(), name=self._call)
         return self._process
@@ -198,6 +201,7 @@ class Expectation(Listener):
         return self._outcome
 
     async def _wait_async(self) -> Any:
+        self._has_body = False
         async with self:
             self._act()
         return self._outcome
@@ -254,13 +258,10 @@ class Expectation(Listener):
         return signal, Window(self._sim, self.within, over)
 
     def _close_window(self, window: Window) -> Ending:
-        self._stop_waiting(window)
-        return DONE if self._settled or window.over is None else Ending(window.over)
-
-    def _stop_waiting(self, window: Window) -> None:
         window.cancel()
         self._signal = None
         stop_waiting(self._sim, self)
+        return DONE if self._settled or window.over is None else Ending(window.over)
 
     def _conclude(self, ending: Ending) -> None:
         __tracebackhide__ = True

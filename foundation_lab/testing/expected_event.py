@@ -237,11 +237,7 @@ class Wanted(msgspec.Struct, frozen=True):
         """Return (expected, actual) for each field of a record that differs.
 
         A matcher that raises counts as a mismatch, so that its error does not replace the failure
-        message.
-
-        Args:
-            record: The record.
-            bound: Values that are already bound to names; see `bind`.
+        message. `bound` has the values that `bind` has already given names to.
         """
         fields, names = stamped_fields(record), dict(bound or {})
         found: dict[str, tuple[Any, Any]] = {}
@@ -257,11 +253,9 @@ class Wanted(msgspec.Struct, frozen=True):
         return self.match(record, {}) is not None
 
     def match(self, record: Record, bound: dict[str, Any]) -> dict[str, Any] | None:
-        """Return the bound values if a record matches, else ``None``.
+        """Return `bound` with the values that a record binds if it matches, else ``None``.
 
-        Args:
-            record: The record.
-            bound: Values that are already bound to names; not modified.
+        The given dictionary is not modified.
         """
         if not self.matches_name(record.name):
             return None
@@ -305,11 +299,7 @@ def wanted_event(
 ) -> Wanted:
     """Return an expected event; its name and the names of its fields are checked.
 
-    Args:
-        name: An event class, a name, a prefix or a pattern.
-        fields: Expected values by field name (``from`` or ``from_``), including the columns that
-            the event bus fills (``node``, ``process``, ``correlation_id``, ...).
-        where: Predicate on the whole record.
+    Arguments are those of `assert_event`.
 
     Raises:
         UnknownName: No event in the catalogue has this name or field; the message lists the nearest

@@ -17,13 +17,14 @@ from foundation_lab.testing.formatting import (
     describe_record,
     describe_wanted,
     place,
+    record_lines,
     seconds,
 )
 from foundation_lab.testing.history import latest_records, past_records
 from foundation_lab.testing.trial import command, trial_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from typing import Any
 
     from foundation_lab.simulation.engine import Simulation
@@ -73,6 +74,7 @@ def describe_ending(sim: Simulation, ending: Ending) -> list[str]:
 
 
 NOTHING_KEPT = "this simulation keeps aggregates only, so what happened cannot be shown"
+_PREDICATE_FAILED = "all fields as wanted, but its predicate did not hold then"
 
 
 def near_misses(
@@ -87,16 +89,9 @@ def near_misses(
 ) -> list[str]:
     """Return the events since a mark that are closest to the expected one, with differences.
 
-    The result is empty if all events of the name matched other steps.
-
-    Args:
-        sim: The simulation.
-        wanted: The expected event.
-        since: The sequence number of the mark.
-        bound: The values of the names given by `bind`.
-        but: Events that matched already.
-        when: The period since the mark, in words.
-        objection: Returns why an event with matching fields was rejected.
+    `but` are events that matched other steps; the result is empty if there are no others of the
+    name. `bound` has the values of the names given by `bind`, and `when` is the period since the
+    mark in words. `objection` returns why an event with matching fields was rejected.
     """
     if sim.keep != "events":
         return [NOTHING_KEPT]
@@ -117,13 +112,8 @@ def near_misses(
     lines = [f"nearest of {len(candidates)} with this name:"]
     for difference, record in differences[: NEAREST_IN_FULL if current().verbose else NEAREST]:
         lines.append(f"  {place(record)} {record.name}")
-        if difference:
-            lines += [f"      {line}" for line in _differing(difference, record)]
-        else:
-            why = objection(record)
-            lines.append(
-                f"      {why or 'all fields as wanted, but its predicate did not hold then'}"
-            )
+        reasons = _differing(difference, record) or [objection(record) or _PREDICATE_FAILED]
+        lines += [f"      {reason}" for reason in reasons]
     return lines
 
 
@@ -184,14 +174,8 @@ def excerpt(sim: Simulation, most: int | None = None) -> list[str]:
         return ["no event happened at all"]
     if sim.keep != "events":
         return [f"{total} events so far; {NOTHING_KEPT}"]
-    return [
-        f"last {min(most, total)} of {total} events:",
-        *_lines(latest_records(sim.recording, most)),
-    ]
-
-
-def _lines(records: Iterable[Record]) -> list[str]:
-    return [f"  {describe_record(record)}" for record in records]
+    last = latest_records(sim.recording, most)
+    return [f"last {min(most, total)} of {total} events:", *record_lines(last)]
 
 
 def _differing(difference: dict[str, tuple[Any, Any]], record: Record) -> list[str]:

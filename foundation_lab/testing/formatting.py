@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from foundation_lab.testing.configuration import current
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
     from types import CodeType, FunctionType
 
     from foundation_lab.telemetry.record import Record
@@ -35,6 +36,11 @@ def describe_record(record: Record) -> str:
     """Return a record as one line: sequence number, time, name, fields, process."""
     fields = ", ".join(f"{name}={describe_got(value)}" for name, value in record.fields.items())
     return f"{place(record)} {record.name}({fields}) by {record.process}"
+
+
+def record_lines(records: Iterable[Record]) -> list[str]:
+    """Return an indented line for each record."""
+    return [f"  {describe_record(record)}" for record in records]
 
 
 def describe_got(value: object) -> str:

@@ -42,13 +42,7 @@ def latest_records(recording: Recording, most: int) -> list[Record]:
 
 
 class Seen(msgspec.Struct, frozen=True):
-    """The state of a service at a mark.
-
-    Attributes:
-        up: Whether the service was up.
-        health: Its health, by its state.
-        restart_count: Its number of restarts.
-    """
+    """The state of a service at a mark; `health` is by its state, not by its last health check."""
 
     up: bool
     health: str

@@ -68,38 +68,28 @@ class Listener:
             self._read_past_events(self._mark)
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         """Detach the handler; an exception in the block propagates."""
         __tracebackhide__ = True
         try:
-            if error is None:
+            if kind is None:
                 self._leave()
         finally:
             self._detach()
-        if error is None:
+        if kind is None:
             self._raise_broken()
 
     async def __aenter__(self) -> Self:
         return self.__enter__()
 
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
         __tracebackhide__ = True
         try:
-            if error is None:
+            if kind is None:
                 await self._leave_async()
         finally:
             self._detach()
-        if error is None:
+        if kind is None:
             self._raise_broken()
 
     def __del__(self) -> None:
@@ -160,15 +150,10 @@ class Listener:
             self._sim.telemetry.detach(self._id)
 
     def _read_past_events(self, mark: int) -> None:
-        names = [wanted.matches_name for wanted in self._wanted]
-        if self.listens_to_all:
-            names = [lambda _name: True]
-        for record in past_records(
-            self._sim.recording,
-            lambda name: any(matches(name) for matches in names),
-            since=mark,
-            before=self.since,
-        ):
+        def is_heard(name: str) -> bool:
+            return self.listens_to_all or any(each.matches_name(name) for each in self._wanted)
+
+        for record in past_records(self._sim.recording, is_heard, since=mark, before=self.since):
             self._handle(record)
         self.since = mark
 

@@ -66,9 +66,7 @@ def _crashes(recording: Recording) -> list[tuple[float, str, str]]:
 def _known(rows: list[dict[str, Any]], horizon: dict[str, int]) -> list[dict[str, Any]]:
     """Return the messages that agents had read before an event, and those that led to them.
 
-    Args:
-        rows: All messages.
-        horizon: The sequence number of the event, by agent.
+    `rows` are all messages, and `horizon` has the sequence number of the event by agent.
     """
     horizon = dict(horizon)
     found = []

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Self
 from foundation_lab.quantities import seconds as length_of_time
 from foundation_lab.recording.replay import records
 from foundation_lab.testing.failure_message import compose, describe_simulation
-from foundation_lab.testing.formatting import describe_record
+from foundation_lab.testing.formatting import record_lines
 from foundation_lab.testing.listener import free_id, from_the_test
 from foundation_lab.testing.message_history import message_history
 from foundation_lab.testing.pending import attempt, gather, keep
@@ -16,7 +16,6 @@ from foundation_lab.testing.properties import as_property
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-    from types import TracebackType
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.simulation.engine import Simulation
@@ -168,16 +167,11 @@ class Monitor:
     def __enter__(self) -> Self:
         return self.attach()
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         """Check the properties, unless the block raised an exception, and detach."""
         __tracebackhide__ = True
         try:
-            if error is None:
+            if kind is None:
                 self.check()
             else:
                 self._read = self._verdicts()  # the run was cut short, so no verdict is reported
@@ -312,10 +306,7 @@ def judge(recording: Recording, *properties: Property | Invariant, start: float 
 
 def explained(verdict: Verdict) -> list[str]:
     """Return a violated property with its counterexample, as lines."""
-    return [
-        f"{verdict.name}: {verdict.why}",
-        *(f"  {describe_record(record)}" for record in verdict.counterexample),
-    ]
+    return [f"{verdict.name}: {verdict.why}", *record_lines(verdict.counterexample)]
 
 
 def _some(properties: tuple[Property | Invariant, ...]) -> None:

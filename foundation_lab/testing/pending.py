@@ -39,14 +39,9 @@ _KEPT: WeakKeyDictionary[Simulation, list[Monitor]] = WeakKeyDictionary()
 
 
 class Attempt:
-    """One run of a test.
+    """One run of a test; it is `cut_short` if it failed or was skipped."""
 
-    Attributes:
-        cut_short: Whether the run failed or was skipped.
-    """
-
-    def __init__(self) -> None:
-        self.cut_short = False
+    cut_short = False
 
 
 def attempt() -> Attempt:

@@ -49,12 +49,8 @@ def run_until_settled(sim: Simulation, settled: Callable[[], bool], within: floa
     """Run at the engine's full speed until a handler calls ``sim.stop()``.
 
     Steps at the instant of the deadline are included. Afterwards the clock stands at the deciding
-    step, at the deadline, or at the last step.
-
-    Args:
-        sim: The simulation; it must not be running.
-        settled: Returns whether the condition is met.
-        within: Timeout in virtual seconds.
+    step, at the deadline, or at the last step. The simulation must not be running yet. `settled`
+    returns whether the condition is met, and `within` is the timeout in virtual seconds.
     """
     __tracebackhide__ = True
     window = None if within == math.inf else Window(sim, within)
@@ -141,11 +137,7 @@ def watched(ask: Callable[[], object]) -> Ending:
 
 
 def require_seconds(seconds: object, name: str = "within") -> float:
-    """Return a duration in virtual seconds after checking it.
-
-    Args:
-        seconds: The duration, in any form that `as_seconds` reads.
-        name: The name of the argument, for the error message.
+    """Return the argument `name`, a duration in any form that `as_seconds` reads, in seconds.
 
     Raises:
         ValueError: The duration is negative or not a number.

@@ -45,11 +45,7 @@ class Fifo:
 
 
 class Shuffle:
-    """Each actor is equally likely.
-
-    Args:
-        stream: The source of random numbers.
-    """
+    """Each actor is equally likely; `stream` is the source of random numbers."""
 
     def __init__(self, stream: random.Random) -> None:
         self._stream = stream

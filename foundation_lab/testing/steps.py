@@ -162,13 +162,11 @@ class Search:
         self.why = ""
         self._rules = rules
         self._start = start
-        nothing = Beginning((None,) * len(steps))
-        self.furthest = nothing
-        self._beginnings = [nothing]
+        self.furthest = Beginning((None,) * len(steps))
+        self._beginnings = [self.furthest]
         self._causes: dict[int, int | None] = {}
-        limits = [min(each.within, rules.gap) for each in steps]
-        self._limits = limits
-        self._has_gaps = any(limit < math.inf for limit in limits)
+        self._limits = [min(each.within, rules.gap) for each in steps]
+        self._has_gaps = any(limit < math.inf for limit in self._limits)
 
     @property
     def settled(self) -> bool:

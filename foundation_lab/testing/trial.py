@@ -97,11 +97,7 @@ class Trial(NamedTuple):
         return f"{text}~{self.jitter!r}" if self.jitter else text
 
     def simulation(self, **options: Any) -> Simulation:
-        """Return a simulation for this trial.
-
-        Args:
-            options: Arguments of `Simulation` except the seed.
-        """
+        """Return a simulation for this trial, with any arguments of `Simulation` but the seed."""
         from foundation_lab.simulation.engine import Simulation  # noqa: PLC0415  (heavy)
 
         if not self.explores:
@@ -121,11 +117,9 @@ class Trial(NamedTuple):
 
 
 def command(test: str, trial: Trial | None = None) -> str:
-    """Return the command that repeats a test.
+    """Return the command that repeats a test, given by its node id from the root of the project.
 
-    Args:
-        test: The test's node id, relative to the root of the project.
-        trial: The trial, if the plugin controls how the test is run.
+    There is a `trial` if the plugin controls how the test is run.
     """
     folders = current().folders
     path, *names = test.split("::", 1)

@@ -17,7 +17,7 @@ from foundation_lab.simulation.asyncio_loop.tasks import is_user_code, line_of_t
 from foundation_lab.virtual_runtime.originals import new_lock, running_thread, start_thread
 
 if TYPE_CHECKING:
-    from types import FrameType, TracebackType
+    from types import FrameType
 
 
 class Watch:
@@ -60,12 +60,7 @@ class Watch:
             start_thread(self._wait, (self.limit,))
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> bool:
+    def __exit__(self, _kind: object, error: BaseException | None, *_: object) -> bool:
         """Stop the watch and suppress its own interrupt."""
         if self.limit is not None:
             try:

@@ -21,11 +21,7 @@ def keep_failure(
 ) -> None:
     """Save the recordings and the message of a failed test, and add their paths to its report.
 
-    Args:
-        folder: The folder for artifacts; each test gets a folder inside it.
-        nodeid: The test.
-        report: The report of the failure.
-        sims: The simulations of the test.
+    Each test gets a folder of its own inside `folder`.
     """
     place = expanded(folder) / folder_name(nodeid)
     text = "\n\n".join([report.longreprtext, *(f"-- {a} --\n{b}" for a, b in report.sections)])

@@ -40,8 +40,7 @@ OTHER_HASHES = "sets of strings are iterated in another order, or hash() of a st
 def suspicion(found: dict[str, None]) -> Iterator[None]:
     """Record the lines of the user's code that call one of the `WATCHED` functions in the block.
 
-    Args:
-        found: Receives a description of each call as a key.
+    `found` receives a description of each call as a key.
     """
     import importlib  # noqa: PLC0415  (only here)
 
@@ -86,12 +85,7 @@ def recordings(done: Round) -> list[Recording]:
 def what_differs(
     one: tuple[str, list[Recording]], other: tuple[str, list[Recording]]
 ) -> str | None:
-    """Return the first difference between two rounds, in words, or ``None``.
-
-    Args:
-        one: Outcome and recordings of the first round.
-        other: Outcome and recordings of the second round.
-    """
+    """Return the first difference between the outcomes and recordings of two rounds, if any."""
     from foundation_lab.recording.difference import first_difference  # noqa: PLC0415  (heavy)
 
     if len(one[1]) != len(other[1]):

@@ -42,18 +42,9 @@ def check(item: Any, plan: Plan, nextitem: Any) -> None:
     with suspicion(suspects):
         second = run_round(item, trial, plan, nextitem)
     other = outcome(second), recordings(second)
-    complaint = None
-    if one[0] != "skipped":
-        complaint = compared(item, one, other, suspects)
-    if complaint is not None:
-
-        def fail() -> None:
-            raise NotDeterministic(complaint)
-
-        report = report_of(item, fail)
-        report.longrepr = complaint
+    if one[0] != "skipped" and (complaint := compared(item, one, other, suspects)) is not None:
         second.reports[:] = [r for r in second.reports if r.when != "call"]
-        second.reports.insert(1, report)
+        second.reports.insert(1, _failure(item, NotDeterministic(complaint)))
     log_reports(item, second.reports)
 
 
@@ -77,6 +68,17 @@ def compared(item: Any, one: Any, other: Any, suspects: dict[str, None]) -> str 
         difference,
         [*hashes, OTHER_HASHES, *others],
     )
+
+
+def _failure(item: Any, error: AssertionError) -> Any:
+    """Return the report of a call that failed with an error, without a traceback."""
+
+    def fail() -> None:
+        raise error
+
+    report = report_of(item, fail)
+    report.longrepr = str(error)
+    return report
 
 
 def _message(headline: str, difference: str, suspects: list[str]) -> str:
@@ -117,12 +119,7 @@ def examine(item: Any, plan: Plan, nextitem: Any) -> None:
     last = run_round(item, plain, plan, nextitem)
     verdict, why = judged(item, [first, second, last], explored)
     if verdict not in {"stable", "skipped"} and not last.failed:
-
-        def fail() -> None:
-            raise Flaky(f"{verdict}: {why}")
-
-        report = report_of(item, fail)
-        report.longrepr = f"{verdict}: {why}"
+        report = _failure(item, Flaky(f"{verdict}: {why}"))
         last.reports[:] = [report if one.when == "call" else one for one in last.reports]
     for report in last.reports:
         report.user_properties.append((VERDICT, verdict))
@@ -132,13 +129,7 @@ def examine(item: Any, plan: Plan, nextitem: Any) -> None:
 
 
 def judged(item: Any, same: list[Round], explored: list[Round]) -> tuple[str, str]:
-    """Return the verdict and its reason.
-
-    Args:
-        item: The test.
-        same: Rounds of the same trial.
-        explored: Rounds with different schedules.
-    """
+    """Return verdict and reason, from rounds of the `same` trial and with `explored` schedules."""
     first, *others = ((outcome(done), recordings(done)) for done in same)
     if first[0] == "skipped":
         return "skipped", "there is no outcome to compare"

@@ -109,18 +109,12 @@ def _checked(marker: pytest.Mark) -> Iterator[tuple[str, Any]]:
         f"{_written(marker)}: give some of {', '.join(KEYS)}, "
         "as @pytest.mark.lab(seed=7, seeds=200)",
     )
-    _check(
-        _is_whole(said.get("seed", 0)),
-        f"{_written(marker)}: give a whole number as @pytest.mark.lab(seed=7)",
-    )
-    _check(
-        _is_count(said.get("seeds", 1)),
-        f"{_written(marker)}: give a number of seeds as @pytest.mark.lab(seeds=200)",
-    )
-    _check(
-        isinstance(said.get("jitter", 0.0), int | float),
-        f"{_written(marker)}: give a fraction as @pytest.mark.lab(jitter=0.05)",
-    )
+    for is_valid, what, example in (
+        (_is_whole(said.get("seed", 0)), "a whole number", "seed=7"),
+        (_is_count(said.get("seeds", 1)), "a number of seeds", "seeds=200"),
+        (isinstance(said.get("jitter", 0.0), int | float), "a fraction", "jitter=0.05"),
+    ):
+        _check(is_valid, f"{_written(marker)}: give {what} as @pytest.mark.lab({example})")
     if "failures" in said:
         _check_failures(marker)
     yield from said.items()

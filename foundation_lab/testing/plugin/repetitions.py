@@ -22,12 +22,7 @@ _BEGAN = pytest.StashKey[int]()
 
 @dataclass
 class Round:
-    """The result of one trial.
-
-    Attributes:
-        bench: The state of the trial.
-        reports: The reports of setup, call and teardown.
-    """
+    """The result of one trial: its state, and the reports of setup, call and teardown."""
 
     bench: Bench
     reports: list[pytest.TestReport]
@@ -59,26 +54,17 @@ class Round:
 def run_round(item: Any, trial: Trial, plan: Plan, nextitem: Any) -> Round:
     """Run a test once, with its own fixtures, without reporting it.
 
-    Args:
-        item: The test.
-        trial: The trial.
-        plan: The plan of the test.
-        nextitem: The next test. If the same test follows, its parent, which keeps the fixtures of
-            modules and classes.
+    If the same test follows, `nextitem` is its parent, which keeps the fixtures of modules and
+    classes.
     """
+    from foundation_lab.testing.pending import gathering  # noqa: PLC0415  (as the others)
     from foundation_lab.virtual_runtime.clock_readings import same_start  # noqa: PLC0415  (heavy)
 
     bench = item.stash[BENCH] = Bench(trial, plan)
-    with _gathering(bench), same_start(item.stash.get(_BEGAN, None)) as began:
+    with gathering(bench.verdicts), same_start(item.stash.get(_BEGAN, None)) as began:
         item.stash[_BEGAN] = began
         reports = runtestprotocol(item, log=False, nextitem=nextitem)
     return Round(bench, reports)
-
-
-def _gathering(bench: Bench) -> Any:
-    from foundation_lab.testing.pending import gathering  # noqa: PLC0415  (as the others)
-
-    return gathering(bench.verdicts)
 
 
 def report_of(

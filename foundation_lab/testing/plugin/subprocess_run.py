@@ -24,13 +24,9 @@ PLUGIN = "foundation_lab.testing.plugin"
 
 
 class SubprocessRun:
-    """The results of tests under another hash seed.
+    """The results of tests, given by their node ids, under another hash seed.
 
     All tests run in one process, which starts when the first result is requested.
-
-    Args:
-        config: The configuration of this run of pytest.
-        nodeids: The tests.
     """
 
     def __init__(self, config: pytest.Config, nodeids: list[str]) -> None:
