@@ -96,9 +96,12 @@ def window_length(window: float | str | None, width: float | str | None) -> floa
         raise TypeError("give the length of a window once, such as window='1m'")
     argument, given = ("width", width) if window is None else ("window", window)
     assert given is not None  # noqa: S101 - for the type checker
-    length = seconds(given, argument)
-    require_positive(argument, length)
-    return length
+    return positive_seconds(argument, given)
+
+
+def positive_seconds(argument: str, value: float | str) -> float:
+    """Return a length of time in seconds; raise ValueError unless it is finite and above 0."""
+    return require_positive(argument, seconds(value, argument))
 
 
 def require_positive(argument: str, value: float) -> float:

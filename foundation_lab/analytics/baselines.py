@@ -8,14 +8,13 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import (
     group_columns,
+    positive_seconds,
     require_numbers,
-    require_positive,
     require_unused_names,
 )
 from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.percentiles import VALUE, measured
-from foundation_lab.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -69,9 +68,7 @@ def baseline(
     require_numbers(rows, "column", column)
     require_unused_names(rows, ["expected", "low", "high"])
     groups = group_columns(rows, by)
-    length, cycle = seconds(window, "window"), seconds(period, "period")
-    require_positive("window", length)
-    require_positive("period", cycle)
+    length, cycle = positive_seconds("window", window), positive_seconds("period", period)
     if not 0 < coverage < 1:
         raise ValueError(f"coverage={coverage!r} must lie between 0 and 1; give for example 0.9")
     instants = timed.since_epoch(is_local=cycle % _DAY == 0 or _DAY % cycle == 0)

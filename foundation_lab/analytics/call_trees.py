@@ -156,9 +156,7 @@ def critical_path(calls: Frame, correlation_id: str | None = None) -> Frame:
     _require_seconds(rows)
     rows = request_calls(rows, correlation_id)
     root = rows.row(0, named=True)
-    inside: dict[int | None, list[dict[str, Any]]] = {}
-    for call in rows.iter_rows(named=True):
-        inside.setdefault(call["parent"], []).append(call)
+    inside = by_parent(rows)
     schema = {name: rows.schema[name] for name in _STEP if name in rows.columns}
     steps = [
         {**step, "duration": step["time"] - step["start"]} for step in path_steps(root, inside)
@@ -275,11 +273,7 @@ def service_map(calls: Frame, pools: pl.DataFrame | None = None) -> Frame:
 
 
 def _calls(calls: Frame, *more: str) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Frame]]:
-    """Return the calls as a polars DataFrame, and the function that converts a result back.
-
-    Raises:
-        ValueError: One of the needed columns, or of `more`, is missing.
-    """
+    """Return `as_polars` of calls that have the needed columns and `more`."""
     rows, back = as_polars(calls)
     require_columns(rows, "calls", [*_NEEDED, *more])
     # In pandas, whole numbers with gaps are floats.
@@ -310,6 +304,14 @@ def _skew() -> pl.Expr:
 
 
 _STEP = ("start", "time", "duration", "kind", "service", "outcome", "sequence", "operation")
+
+
+def by_parent(calls: pl.DataFrame) -> dict[int | None, list[dict[str, Any]]]:
+    """Return the calls that each call made, in the order of the frame."""
+    inside: dict[int | None, list[dict[str, Any]]] = {}
+    for call in calls.iter_rows(named=True):
+        inside.setdefault(call["parent"], []).append(call)
+    return inside
 
 
 def path_steps(

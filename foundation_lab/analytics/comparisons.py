@@ -9,10 +9,10 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import (
     group_columns,
+    positive_seconds,
     require_columns,
     require_confidence,
     require_numbers,
-    require_positive,
 )
 from foundation_lab.analytics.differences import (
     cliffs_delta,
@@ -31,7 +31,6 @@ from foundation_lab.analytics.frames import (
     sorted_by_time,
 )
 from foundation_lab.analytics.percentiles import quantile_names
-from foundation_lab.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -95,7 +94,7 @@ def compare(
         before, back = as_polars(first)
         after, _ = as_polars(second)
     else:
-        before, after, back = _periods(Timed.of(first, time), seconds(window, "window"))
+        before, after, back = _periods(Timed.of(first, time), positive_seconds("window", window))
     groups = group_columns(before, by, reserved=["statistic", *_RESULTS, "value"])
     group_columns(after, by)
     if time != "time":
@@ -125,7 +124,6 @@ def compare(
 
 def _periods(timed: Timed[Frame], length: float) -> tuple[pl.DataFrame, pl.DataFrame, Any]:
     """Return the rows of the period before the last, those of the last, and the way back."""
-    require_positive("window", length)
     rows = timed.rows.sort("time", maintain_order=True)
     times = rows["time"].cast(pl.Float64)
     age = ((pl.lit(times).max() - pl.lit(times)) / length + tolerance(times, length)).floor()

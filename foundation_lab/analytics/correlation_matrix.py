@@ -9,10 +9,10 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.arguments import (
+    positive_seconds,
     require_columns,
     require_not_negative,
     require_numbers,
-    require_positive,
 )
 from foundation_lab.analytics.correlation import EQUAL_STRENGTH, pearson, shifted
 from foundation_lab.analytics.correlation_significance import Pair, deviations, p_values
@@ -143,8 +143,7 @@ def _averaged(
 ) -> tuple[pl.DataFrame, float]:
     """Return the mean of each column in each window, and the length of a window."""
     times = rows["time"].cast(pl.Float64)
-    length = usual_step(times) if window is None else seconds(window, "window")
-    require_positive("window", length)
+    length = usual_step(times) if window is None else positive_seconds("window", window)
     windows, _ = numbered(times, length)
     means = (
         rows.select(windows, *(pl.col(name).cast(pl.Float64).fill_nan(None) for name in names))

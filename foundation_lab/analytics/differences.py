@@ -98,14 +98,7 @@ def quantile_difference(
     )
     old, new = statistic(before, q), statistic(after, q)
     low, high = difference_interval(before, after, q, confidence, is_series=is_series)
-    return QuantileDifference(
-        first=old,
-        second=new,
-        difference=new - old,
-        low=low,
-        high=high,
-        superiority=_superiority(before, after),
-    )
+    return QuantileDifference(old, new, new - old, low, high, _superiority(before, after))
 
 
 def effect_size(first: Any, second: Any, column: str = "duration") -> float:
@@ -159,13 +152,8 @@ def difference_interval(
     For means, it is Welch's interval. For quantiles, the distances to the ends of their own
     intervals are added like standard errors (method of variance estimates recovery).
 
-    Args:
-        before: The first values.
-        after: The second values.
-        q: The quantile, or ``None`` for the mean.
-        confidence: Confidence level of the interval.
-        is_series: Whether the values are in time order, so that the interval allows for neighbours
-            that resemble each other.
+    `q` is ``None`` for the mean. With `is_series`, the values are in time order, and the interval
+    allows for neighbours that resemble each other.
     """
     difference = statistic(after, q) - statistic(before, q)
     if q is None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab.analytics.arguments import (
+    positive_seconds,
     require_count,
     require_not_negative,
     require_positive,
@@ -81,7 +82,7 @@ def machine_repairman(
     """
     users = require_count("users", users, least=1)
     servers = require_count("servers", servers, least=1)
-    think_time = require_positive("think_time", seconds(think_time, "think_time"))
+    think_time = positive_seconds("think_time", think_time)
     service_rate = require_positive("service_rate", service_rate)
     shares = _birth_and_death(
         (users - busy + 1) / (think_time * min(busy, servers) * service_rate)

@@ -202,11 +202,7 @@ def sorted_by_time(frame: pl.DataFrame, time: str = "time") -> pl.DataFrame:
 
 
 def _parsed(values: pl.Series) -> pl.Series:
-    """Return dates for a column of text, and any other column as it is.
-
-    Raises:
-        ValueError: A text is no date.
-    """
+    """Return dates for a column of text, and any other column as it is."""
     if values.dtype == pl.Time:
         return values.cast(pl.Duration("ns"))
     if values.dtype in (pl.Categorical, pl.Enum):

@@ -9,13 +9,12 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import (
     group_columns,
+    positive_seconds,
     require_count,
     require_numbers,
-    require_positive,
 )
 from foundation_lab.analytics.frames import Frame, Timed, as_polars, finite_rows, in_order
 from foundation_lab.analytics.windows import every_window, numbered
-from foundation_lab.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -200,8 +199,7 @@ def heat_map(
         >>> heat_map(calls, window=10.0, bins=2).rows()
         [(0.0, 1.0, 2.0, 2), (0.0, 2.0, 3.0, 0), (10.0, 1.0, 2.0, 0), (10.0, 2.0, 3.0, 1)]
     """
-    length = seconds(window, "window")
-    require_positive("window", length)
+    length = positive_seconds("window", window)
     timed = Timed.of(frame, time)
     require_numbers(timed.rows, "column", column)
     groups = group_columns(

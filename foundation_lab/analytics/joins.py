@@ -192,11 +192,7 @@ def effects(events: Frame, sequence: int) -> Frame:
 
 
 def _cause_of(events: pl.DataFrame, sequence: int) -> dict[int, int | None]:
-    """Return the cause of each event, in the order in which they were emitted.
-
-    Raises:
-        ValueError: A column is missing, or there is no event with this `sequence`.
-    """
+    """Return the cause of each event, in the order of emission; `sequence` must be among them."""
     require_columns(events, "events", ["sequence", "cause"])
     pairs = events.select(pl.col("sequence", "cause").cast(pl.Int64)).sort("sequence")
     # An event is emitted after its cause; any other cause would lead in a circle.

@@ -227,12 +227,7 @@ def known_messages(recording: Recording, agent: str, sequence: int | str) -> pl.
 
 
 def leading_messages(recording: Recording, sequences: Iterable[int]) -> list[str | None]:
-    """Return for each event the id of the last message whose arrival led to it, if any.
-
-    Args:
-        recording: The recording.
-        sequences: The `sequence` of each event.
-    """
+    """Return for each event, by `sequence`, the id of the last message whose arrival led to it."""
     received = _frame(recording, "message_received")
     arrivals = dict(zip(received["sequence"], received["message_id"], strict=True))
     events = recording.events

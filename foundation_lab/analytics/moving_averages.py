@@ -9,14 +9,13 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import (
     group_columns,
+    positive_seconds,
     require_count,
     require_numbers,
-    require_positive,
     require_unused_names,
 )
 from foundation_lab.analytics.floats import tick_count, ticks
 from foundation_lab.analytics.frames import Frame, Timed
-from foundation_lab.quantities import seconds
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -68,9 +67,8 @@ def moving_average(
     require_unused_names(rows, ["moving_average"])
     groups = group_columns(rows, by)
     rows = timed.in_time_order(groups).rows
-    window = seconds(window, "window")
+    window = positive_seconds("window", window)
     values = pl.col(column).cast(pl.Float64).fill_nan(None)
-    require_positive("window", window)
     if unit == "seconds":
         rows = rows.with_columns(ticks(rows["time"]).alias(_TICK))
         average = values.rolling_mean_by(_TICK, f"{tick_count('window', window)}i", closed="right")
@@ -128,8 +126,7 @@ def ewma(
         >>> ewma(load, "queue", half_life=10.0)["ewma"].to_list()
         [0.0, 6.0]
     """
-    half = seconds(half_life, "half_life")
-    require_positive("half_life", half)
+    half = positive_seconds("half_life", half_life)
     timed = Timed.of(frame, time)
     rows = timed.rows
     require_numbers(rows, "column", column)

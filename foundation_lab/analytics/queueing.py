@@ -6,6 +6,7 @@ import math
 from typing import TYPE_CHECKING, NamedTuple
 
 from foundation_lab.analytics.arguments import (
+    positive_seconds,
     require_count,
     require_not_negative,
     require_positive,
@@ -114,15 +115,7 @@ def mmc(arrival_rate: float, service_rate: float, servers: int) -> Queue:
     load = arrival_rate / service_rate
     waits = erlang_c(load, servers)
     mean_wait = waits / (servers * service_rate - arrival_rate)
-    mean_time = mean_wait + 1 / service_rate
-    return Queue(
-        utilisation=load / servers,
-        wait_probability=waits,
-        mean_wait=mean_wait,
-        mean_time=mean_time,
-        mean_waiting=arrival_rate * mean_wait,
-        mean_number=arrival_rate * mean_time,
-    )
+    return _queue(arrival_rate, load / servers, waits, mean_wait, 1 / service_rate)
 
 
 def mm1(arrival_rate: float, service_rate: float) -> Queue:
@@ -168,20 +161,11 @@ def mg1(arrival_rate: float, mean_service: float | str, squared_variation: float
         0.5
     """
     arrival_rate = require_not_negative("arrival_rate", arrival_rate)
-    mean_service = require_positive("mean_service", seconds(mean_service, "mean_service"))
+    mean_service = positive_seconds("mean_service", mean_service)
     load = _load(arrival_rate, mean_service)
     squared_variation = require_not_negative("squared_variation", squared_variation)
     remaining = arrival_rate * (1 + squared_variation) * mean_service**2 / 2
-    mean_wait = remaining / (1 - load)
-    mean_time = mean_wait + mean_service
-    return Queue(
-        utilisation=load,
-        wait_probability=load,
-        mean_wait=mean_wait,
-        mean_time=mean_time,
-        mean_waiting=arrival_rate * mean_wait,
-        mean_number=arrival_rate * mean_time,
-    )
+    return _queue(arrival_rate, load, load, remaining / (1 - load), mean_service)
 
 
 def md1(arrival_rate: float, service_time: float) -> Queue:
@@ -226,7 +210,7 @@ def processor_sharing(
         1.0
     """
     arrival_rate = require_not_negative("arrival_rate", arrival_rate)
-    mean_service = require_positive("mean_service", seconds(mean_service, "mean_service"))
+    mean_service = positive_seconds("mean_service", mean_service)
     load = _load(arrival_rate, mean_service)
     if work is None:
         work = mean_service
@@ -259,7 +243,7 @@ def priority_waits(
         [0.666667, 1.333333]
     """
     arrival_rates = [require_not_negative("arrival_rates", rate) for rate in arrival_rates]
-    mean_service = require_positive("mean_service", seconds(mean_service, "mean_service"))
+    mean_service = positive_seconds("mean_service", mean_service)
     total = sum(arrival_rates)
     _load(total, mean_service)
     squared_variation = require_not_negative("squared_variation", squared_variation)
@@ -270,6 +254,11 @@ def priority_waits(
         waits.append(remaining / ((1 - above) * (1 - upto)))
         above = upto
     return waits
+
+
+def _queue(rate: float, utilisation: float, waits: float, wait: float, service: float) -> Queue:
+    """Return the steady state for a mean wait and service time; Little's law gives the lengths."""
+    return Queue(utilisation, waits, wait, wait + service, rate * wait, rate * (wait + service))
 
 
 def _load(arrival_rate: float, mean_service: float) -> float:

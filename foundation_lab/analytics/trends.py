@@ -74,9 +74,6 @@ def trend(
             1 - `confidence`.
         time: Time column: seconds, dates, durations, or dates as text.
 
-    Returns:
-        A `Trend`.
-
     Raises:
         ValueError: A column is unknown or not numeric, there are fewer than 5 values, all values
             are at one instant, or `confidence` is not between 0 and 1.

@@ -340,11 +340,7 @@ def _without_pools(calls: pl.DataFrame) -> pl.DataFrame:
 
 
 def _equal(outcomes: pl.Series, success: Any) -> pl.Series:
-    """Return whether each outcome is the one of a success.
-
-    Raises:
-        ValueError: The outcomes are of another type.
-    """
+    """Return whether each outcome is the one of a success; refuse outcomes of another type."""
     if outcomes.dtype != pl.Null and (
         outcomes.dtype in (pl.String, pl.Categorical, pl.Enum)
     ) != isinstance(success, str):

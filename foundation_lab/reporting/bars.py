@@ -19,8 +19,6 @@ from foundation_lab.reporting.summary.spans import alert_spans, breaker_spans, f
 from foundation_lab.reporting.units import duration_text
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.metrics import Metric
 
@@ -46,20 +44,10 @@ def breakers(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     spans = breaker_spans(recording).filter(pl.col("duration") > 0)
     if spans.is_empty():
         return empty_chart(title, "There is no circuit breaker in this recording.")
-    names, shown = _row_names(spans, "service")
-    canvas = _bar_canvas(recording, title, names, shown, wall_clock=wall_clock)
-    for state, colour in STATE_COLOURS.items():
-        own = _in_rows(spans.filter(pl.col("state") == state), "service", shown)
-        if own.height:
-            texts = [
-                span_text(
-                    f"{row['service']} {state.replace('_', '-')}", row["start"], row["duration"]
-                )
-                for row in own.iter_rows(named=True)
-            ]
-            canvas.bars(state.replace("_", "-"), own.with_columns(text=pl.Series(texts)), colour)
-    canvas.rows(shown)
-    return canvas.finish()
+    state = pl.col("state").str.replace_all("_", "-")
+    bars = spans.with_columns(name="service", kind=state, what=pl.format("{} {}", "service", state))
+    colours = {state.replace("_", "-"): colour for state, colour in STATE_COLOURS.items()}
+    return _bar_canvas(recording, title, bars, colours, wall_clock=wall_clock).finish()
 
 
 @as_figure
@@ -90,48 +78,36 @@ def incidents(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     spans = pl.concat([faults, alerts])
     if spans.is_empty():
         return empty_chart(title, "No fault was injected and no alert fired in this recording.")
-    names, shown = _row_names(spans, "name")
-    canvas = _bar_canvas(recording, title, names, shown, wall_clock=wall_clock)
-    for kind, colour in (("fault", FAULT_COLOUR), ("alert", ALERT_COLOUR)):
-        own = _in_rows(spans.filter(pl.col("kind") == kind), "name", shown)
-        if own.height:
-            texts = [
-                span_text(f"{kind} {row['name']}", row["start"], row["duration"])
-                for row in own.iter_rows(named=True)
-            ]
-            canvas.bars(kind, own.with_columns(text=pl.Series(texts)), colour)
-    canvas.rows(shown)
+    bars = spans.with_columns(what=pl.format("{} {}", "kind", "name"))
+    colours = {"fault": FAULT_COLOUR, "alert": ALERT_COLOUR}
+    canvas = _bar_canvas(recording, title, bars, colours, wall_clock=wall_clock)
     return canvas.finish(incidents=False)
-
-
-def _row_names(spans: pl.DataFrame, by: str) -> tuple[list[str], list[str]]:
-    """Return the names of all rows, and of those shown, from bottom to top."""
-    sizes = spans.group_by(by, maintain_order=True).len()
-    names = sizes[by].to_list()
-    shown = sizes.sort("len", descending=True, maintain_order=True)[by].head(MAX_ROWS).to_list()
-    return names, [name for name in reversed(names) if name in set(shown)]
 
 
 def _bar_canvas(
     recording: Recording,
     title: str,
-    names: Sequence[str],
-    shown: Sequence[str],
+    bars: pl.DataFrame,
+    colours: dict[str, str],
     *,
     wall_clock: bool | None,
 ) -> Canvas:
+    """Draw a row for each `name` and a trace for each `kind`; `what` begins a bar's tooltip."""
+    sizes = bars.group_by("name", maintain_order=True).len()
+    busiest = set(sizes.sort("len", descending=True, maintain_order=True)["name"].head(MAX_ROWS))
+    shown = [name for name in reversed(sizes["name"]) if name in busiest]  # from bottom to top
     height = 30 * len(shown) + 30
     canvas = Canvas(recording, title, wall_clock=wall_clock, series=4, panel_height=height)
-    if len(shown) < len(names):
-        canvas.notes.append(f"the {len(shown)} busiest of {len(names)} rows")
+    if len(shown) < len(sizes):
+        canvas.notes.append(f"the {len(shown)} busiest of {len(sizes)} rows")
+    places = pl.DataFrame({"name": shown, "row": range(len(shown))})
+    for kind, colour in colours.items():
+        own = bars.filter(kind=kind).join(places, on="name", maintain_order="left")
+        if own.height:
+            texts = [span_text(*row) for row in own.select("what", "start", "duration").rows()]
+            canvas.bars(kind, own.with_columns(text=pl.Series(texts)), colour)
+    canvas.rows(shown)
     return canvas
-
-
-def _in_rows(spans: pl.DataFrame, by: str, shown: Sequence[str]) -> pl.DataFrame:
-    places = pl.DataFrame(
-        {by: list(shown), "row": range(len(shown))}, schema_overrides={by: pl.String}
-    )
-    return spans.join(places, on=by, how="inner", maintain_order="left")
 
 
 MOST_SERIES = len(SERIES_COLOURS)
@@ -165,8 +141,9 @@ def metric(
 
     canvas = Canvas(recording, label(str(metric)), wall_clock=wall_clock)
     width = canvas.timeline.window(width)
+    shown = metric
     if isinstance(metric, Histogram):
-        shown: Metric = Summary(
+        shown = Summary(
             metric.name,
             metric.event,
             value=metric.value,
@@ -176,8 +153,6 @@ def metric(
             quantiles=(0.5, 0.99),
             window=width,
         )
-    else:
-        shown = metric
     samples = recording.series(shown, width)
     if samples.is_empty():
         return empty_chart(label(str(metric)), "The metric has no samples in this recording.")
@@ -198,14 +173,7 @@ def metric(
     names = sizes["series"].to_list()[-MOST_SERIES:]
     for name, colour in zip(sorted(names), SERIES_COLOURS, strict=False):
         own = named.filter(pl.col("series") == name)
-        canvas.add(
-            "scatter",
-            x=canvas.timeline.at(own["time"].to_numpy()),
-            y=own["value"].to_numpy(),
-            name=label(name),
-            mode="lines",
-            line={"color": colour, "width": 1.5},
-        )
+        canvas.line(label(name), own, color=colour, width=1.5)
     if len(sizes) > len(names):
         canvas.notes.append(f"the {len(names)} largest of {len(sizes)} series")
     unit = "increase per second" if isinstance(metric, Counter) else "value"

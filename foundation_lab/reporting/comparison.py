@@ -69,7 +69,10 @@ def comparison(
     first = next(iter(recordings.values()))
     canvas = Canvas(first, title, panels=panels, panel_height=190, series=2 * len(finished))
     width = canvas.timeline.window(width)
-    windows = {name: _windows(frame, canvas.timeline, width) for name, frame in finished.items()}
+    windows = {
+        name: windows_of(frame.filter(outcome="ok"), canvas.timeline, width, "duration")
+        for name, frame in finished.items()
+    }
     longest = pl.concat(frame["p99"] for frame in windows.values()).max()
     unit = unit_of(longest if isinstance(longest, float) else 0.0)
     for (name, frame), colour in zip(windows.items(), SERIES_COLOURS, strict=False):
@@ -95,11 +98,6 @@ def comparison(
     canvas.y_axes(rangemode="tozero")
     canvas.y_axes(title={"text": unit.symbol}, panel=1)
     return canvas.finish(hovermode="x unified")
-
-
-def _windows(finished: pl.DataFrame, timeline: Timeline, width: float) -> pl.DataFrame:
-    """Return per window the rate and the latency of successful requests."""
-    return windows_of(finished.filter(outcome="ok"), timeline, width, "duration")
 
 
 def _sizes(values: pl.Series) -> list[int]:

@@ -232,16 +232,7 @@ def event_rates(
     width = canvas.timeline.window(width)
     for (name, own), colour in zip(groups, SERIES_COLOURS, strict=False):
         times = pl.concat(recording.frame(event, ["time"]) for event in own)
-        windows = windows_of(times, canvas.timeline, width)
-        middle = (windows["start"] + windows["end"]) / 2
-        canvas.add(
-            "scatter",
-            x=canvas.timeline.at(middle.to_numpy()),
-            y=windows["rate"].to_numpy(),
-            name=label(name),
-            mode="lines",
-            line={"color": colour, "width": 1.5},
-        )
+        canvas.line(label(name), _rates(times, canvas, width), color=colour, width=1.5)
     canvas.notes.append(f"in windows of {duration_text(width)}")
     canvas.y_axes(title={"text": "events per second"}, rangemode="tozero")
     return canvas.finish(hovermode="x unified")
@@ -266,20 +257,16 @@ def coordination(
     canvas = Canvas(recording, title, wall_clock=wall_clock, panels=panels, panel_height=160)
     width = canvas.timeline.window(width)
     for name, frame, colour, dash in kinds:
-        if frame.is_empty():
-            continue
-        windows = windows_of(frame, canvas.timeline, width)
-        middle = (windows["start"] + windows["end"]) / 2
-        canvas.add(
-            "scatter",
-            x=canvas.timeline.at(middle.to_numpy()),
-            y=windows["rate"].to_numpy(),
-            name=name,
-            mode="lines",
-            line={"color": colour, "width": 1.5, "dash": dash},
-        )
+        if frame.height:
+            canvas.line(name, _rates(frame, canvas, width), color=colour, width=1.5, dash=dash)
     if running.height:
         canvas.steps("running", running, panel=1, fill="tozeroy", color=ORANGE, width=1.5)
     canvas.notes.append(f"messages in windows of {duration_text(width)}")
     canvas.y_axes(rangemode="tozero")
     return canvas.finish(hovermode="x unified")
+
+
+def _rates(rows: pl.DataFrame, canvas: Canvas, width: float) -> pl.DataFrame:
+    """Return the rows per second as `value`, at the `time` in the middle of each window."""
+    windows = windows_of(rows, canvas.timeline, width)
+    return windows.select(time=(pl.col("start") + pl.col("end")) / 2, value="rate")

@@ -77,25 +77,19 @@ def plot(
         >>> charts.plot(analytics.percentiles(calls, by="service")).layout.title.text
         'Percentiles'
     """
-    if isinstance(result, (Investigation, QuantileDifference, Trend)):
-        figure = _of_numbers(result, series, column, time)
+    if isinstance(result, Investigation):
+        figure = investigation(result)
+    elif isinstance(result, Trend):
+        figure = _of_trend(result, series, column, time)
+    elif isinstance(result, QuantileDifference):
+        row = {"statistic": "quantile", "is_significant": result.is_significant, **asdict(result)}
+        figure = distribution_plots.comparison(pl.DataFrame([row]), [])
     else:
         figure = _of_frame(result, series, column, by, time)
     for line in figure.select_traces({"type": "scatter", "mode": "lines"}):
         if len(line.y) == 1:
             line.mode = "lines+markers"  # a line with one point is invisible
     return figure
-
-
-def _of_numbers(
-    result: Investigation | QuantileDifference | Trend, series: Any, column: str | None, time: str
-) -> go.Figure:
-    if isinstance(result, Investigation):
-        return investigation(result)
-    if isinstance(result, Trend):
-        return _of_trend(result, series, column, time)
-    row = {"statistic": "quantile", "is_significant": result.is_significant, **asdict(result)}
-    return distribution_plots.comparison(pl.DataFrame([row]), [])
 
 
 def _of_frame(

@@ -9,12 +9,7 @@ from foundation_lab.telemetry.event import NAMESPACE
 
 
 class Unit(NamedTuple):
-    """A unit of time.
-
-    Attributes:
-        symbol: Its symbol.
-        seconds: Its length in seconds.
-    """
+    """A unit of time: its symbol and its length."""
 
     symbol: str
     seconds: float
@@ -41,7 +36,7 @@ def unit_of(longest: float) -> Unit:
     ['ms', 'ms', 's', 'min', 'min']
     """
     fitting = [unit for unit in UNITS if longest >= unit.seconds * (3 if unit.seconds > 1 else 1)]
-    return fitting[-1] if fitting else _smallest(longest)
+    return fitting[-1] if fitting else UNITS[2] if longest == 0 else UNITS[0]
 
 
 def duration_text(seconds: float | None) -> str:
@@ -144,7 +139,3 @@ _TINY = 1e-3
 _FULL = 1000
 _MINUTE = 59.95
 _LEAST = 0.01
-
-
-def _smallest(longest: float) -> Unit:
-    return UNITS[2] if longest == 0 else UNITS[0]

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import polars as pl
 
-from foundation_lab.analytics.call_trees import critical_path, request_calls
+from foundation_lab.analytics.call_trees import by_parent, critical_path, request_calls
 from foundation_lab.reporting.figure import Figure
 from foundation_lab.reporting.palette import OUTCOME_COLOURS
 from foundation_lab.reporting.style import base_layout, empty_figure, label
@@ -105,9 +105,7 @@ def call_name(call: dict[str, Any], longest: int = 44) -> str:
 
 def _in_tree_order(calls: pl.DataFrame) -> Iterator[dict[str, Any]]:
     """Yield each call after the call that made it."""
-    inside: dict[int | None, list[dict[str, Any]]] = {}
-    for call in calls.sort("start", "sequence", descending=[False, True]).iter_rows(named=True):
-        inside.setdefault(call["parent"], []).append(call)
+    inside = by_parent(calls.sort("start", "sequence", descending=[False, True]))
     left = inside.get(None, [])[::-1]
     while left:
         call = left.pop()

@@ -6,13 +6,14 @@ events, such as how long a circuit breaker was open, the use of a pool, or the t
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections import Counter
+from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 import polars as pl
 
 from foundation_lab.reporting.summary.incidents import of_kind
-from foundation_lab.reporting.summary.measures import Latency
+from foundation_lab.reporting.summary.measures import Latency, latency_of
 from foundation_lab.reporting.summary.objectives import Verdict, objectives_of_totals
 from foundation_lab.reporting.summary.requests import (
     ERROR_FIELDS,
@@ -20,7 +21,7 @@ from foundation_lab.reporting.summary.requests import (
     Client,
     client_of,
 )
-from foundation_lab.reporting.summary.summary import WITH_OWN_TABLES, Run
+from foundation_lab.reporting.summary.summary import WITH_OWN_TABLES, Run, run_of
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -130,34 +131,18 @@ class _Frames(NamedTuple):
     labels: pl.DataFrame
     measurements: pl.DataFrame
 
-    def counts(self, event: type[Event]) -> dict[str, int]:
-        """Return the number of events by service, in order of first appearance."""
-        own = self.occurrences.filter(pl.col("event") == event.event_name).sort("first", "service")
-        return dict(own.select("service", "count").iter_rows())
-
-    def values(self, event: type[Event], field: str) -> dict[tuple[str, str], int]:
-        """Return the number of events by service and value of a field."""
-        own = self.labels.filter((pl.col("event") == event.event_name) & (pl.col("field") == field))
-        return {
-            (service, value): count
-            for service, value, count in own.select("service", "value", "count").iter_rows()
-        }
+    def kinds(self, event: type[Event]) -> Counter[tuple[str, str]]:
+        """Return the number of events by service and value of the field `kind`."""
+        own = self.labels.filter(event=event.event_name, field="kind")
+        rows = own.select("service", "value", "count").iter_rows()
+        return Counter({(service, kind): count for service, kind, count in rows})
 
 
 def _run(aggregates: Aggregates) -> Run:
-    facts = aggregates.facts
+    until = aggregates.facts.until
     groups = [group for event in aggregates.counts for group in aggregates.groups(event)]
-    return Run(
-        name=facts.name,
-        seed=facts.seed,
-        status=facts.status,
-        error=facts.error,
-        start=facts.start,
-        begin=min(0.0, min((each.first for each in groups), default=facts.until)),
-        end=max([facts.until, *(each.last for each in groups)]),
-        events=len(aggregates),
-        digest=aggregates.digest,
-    )
+    begin = min(0.0, min((each.first for each in groups), default=until))
+    return run_of(aggregates, begin, max([until, *(each.last for each in groups)]))
 
 
 def _clients(aggregates: Aggregates, seconds: float) -> tuple[Client, ...]:
@@ -175,7 +160,7 @@ def _clients(aggregates: Aggregates, seconds: float) -> tuple[Client, ...]:
             name,
             started.get(name, 0),
             finished.get(name, {}),
-            _latency(aggregates.latency(name)),
+            latency_of(aggregates.latency(name)),
             seconds,
         )
         for name in dict.fromkeys((*started, *finished))
@@ -185,7 +170,7 @@ def _clients(aggregates: Aggregates, seconds: float) -> tuple[Client, ...]:
 def _total(clients: tuple[Client, ...], aggregates: Aggregates, seconds: float) -> Client:
     """Return the requests of all clients together, under the name ``all``."""
     finished = sum(client.finished for client in clients)
-    latency = _latency(aggregates.latency())
+    latency = latency_of(aggregates.latency())
     ended = {name: sum(getattr(client, name) for client in clients) for name in OUTCOMES}
     started = sum(client.started for client in clients)
     return client_of("all", started, {"finished": finished, **ended}, latency, seconds)
@@ -193,25 +178,19 @@ def _total(clients: tuple[Client, ...], aggregates: Aggregates, seconds: float) 
 
 def _services(frames: _Frames) -> tuple[CountedService, ...]:
     e = events.service
-    started, stopped, restarted = (
-        frames.values(event, "kind") for event in (e.Started, e.Stopped, e.Restarted)
-    )
+    started, restarted = frames.kinds(e.Started), frames.kinds(e.Restarted)
     emitted: dict[str, dict[str, int]] = {}
     for event, service, count in frames.occurrences.select("event", "service", "count").iter_rows():
         emitted.setdefault(service, {})[event] = count
-    injected, cleared = (
-        frames.values(each, "kind") for each in (events.fault.Injected, events.fault.Cleared)
-    )
-    down = {each for each, count in stopped.items() if count > restarted.get(each, 0)}
-    in_outage = {
-        name for name, _ in started if _n(injected, name, "outage") > _n(cleared, name, "outage")
-    }
+    down = set(frames.kinds(e.Stopped) - restarted)
+    active = frames.kinds(events.fault.Injected) - frames.kinds(events.fault.Cleared)
     down |= {
         (name, kind)
         for name, kind in started
-        if name in in_outage and (kind == "backend" or (name, "backend") not in started)
+        if active[name, "outage"] and (kind == "backend" or (name, "backend") not in started)
     }
-    order = list(frames.counts(e.Started))
+    starts = frames.occurrences.filter(event=e.Started.event_name).sort("first", "service")
+    order = starts["service"].to_list()
     kinds: dict[str, list[str]] = {}
     for name, kind in sorted(started, key=lambda each: order.index(each[0])):
         kinds.setdefault(name, []).append(kind)
@@ -220,7 +199,7 @@ def _services(frames: _Frames) -> tuple[CountedService, ...]:
             name=name,
             kind=kind,
             status="down" if (name, kind) in down else "up",
-            restarts=_n(restarted, name, kind),
+            restarts=restarted[name, kind],
             events=of_kind(emitted[name], kind, kinds[name]),
         )
         for name in kinds
@@ -228,16 +207,12 @@ def _services(frames: _Frames) -> tuple[CountedService, ...]:
     )
 
 
-def _n(counts: dict[tuple[str, str], int], name: str, kind: str) -> int:
-    return counts.get((name, kind), 0)
-
-
 def _durations(frames: _Frames) -> tuple[CountedDuration, ...]:
     timed = frames.measurements.filter(
         (pl.col("unit") == "s") & (pl.col("count") > 0) & pl.col("service").is_not_null()
     )
     return tuple(
-        CountedDuration(row["service"], row["event"], row["field"], _latency(row))
+        CountedDuration(row["service"], row["event"], row["field"], latency_of(row))
         for row in timed.sort("service", "event", "field").iter_rows(named=True)
         if not row["event"].startswith(WITH_OWN_TABLES)
     )
@@ -248,7 +223,3 @@ def _failures(frames: _Frames) -> tuple[CountedError, ...]:
     alike = named.sort("count", "event", "service", "value", descending=[True, False, False, False])
     columns = alike.select("event", "service", "value", "count")
     return tuple(CountedError(*row) for row in columns.iter_rows())
-
-
-def _latency(row: dict[str, Any]) -> Latency:
-    return Latency(**{name: row[name] for name in Latency.__struct_fields__})

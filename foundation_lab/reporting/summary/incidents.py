@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.summary.spans import Tally
+    from foundation_lab.telemetry.event import Event
 
 
 class Service(msgspec.Struct, frozen=True):
@@ -60,57 +61,36 @@ class Service(msgspec.Struct, frozen=True):
 def services(recording: Recording, tally: Tally) -> tuple[Service, ...]:
     """Return all services that emitted a start event, in order of their start."""
     key = ["service", "kind"]
-    started, restarted, health = (
-        recording.frame(event, [*key, column]).group_by(key, maintain_order=True)
-        for event, column in (
-            (events.service.Started, "pid"),
-            (events.service.Restarted, "pid"),
-            (events.service.HealthCheck, "status"),
-        )
-    )
+
+    def last(event: type[Event], column: str) -> dict[tuple[str, str], str]:
+        rows = recording.frame(event, [*key, column])
+        latest = rows.group_by(key, maintain_order=True).agg(pl.col(column).last())
+        return {(name, kind): value for name, kind, value in latest.iter_rows()}
+
+    started, restarted = last(events.service.Started, "pid"), last(events.service.Restarted, "pid")
+    health, own = last(events.service.HealthCheck, "status"), _own_events(recording)
     spans = down_spans(recording)
     still_down = set(spans.filter("open").select(key).iter_rows())
-    down = merge_spans(spans, key).group_by(key, maintain_order=True)
-    table = (
-        started.agg(pid=pl.col("pid").last())
-        .join(
-            restarted.agg(restarts=pl.len(), again=pl.col("pid").last()),
-            on=key,
-            how="left",
-            maintain_order="left",
-        )
-        .join(health.agg(health=pl.col("status").last()), on=key, how="left", maintain_order="left")
-        .join(
-            down.agg(down_seconds=pl.col("duration").sum()),
-            on=key,
-            how="left",
-            maintain_order="left",
-        )
-    )
-    own = _own_events(recording)
+    down = merge_spans(spans, key).group_by(key, maintain_order=True).agg(pl.col("duration").sum())
+    down_seconds = {(name, kind): seconds for name, kind, seconds in down.iter_rows()}
     kinds: dict[str, list[str]] = {}
-    for name, kind in table.select(key).iter_rows():
+    for name, kind in started:
         kinds.setdefault(name, []).append(kind)
-    return tuple(
-        Service(
-            name=row["service"],
-            kind=row["kind"],
-            pid=row["pid"] if row["again"] is None else row["again"],
-            status="down" if (row["service"], row["kind"]) in still_down else "up",
-            restarts=row["restarts"] or 0,
-            down_seconds=row["down_seconds"] or 0.0,
-            health=row["health"],
-            events=dict(
-                sorted(
-                    {
-                        **of_kind(tally.events(row["service"]), row["kind"], kinds[row["service"]]),
-                        **own.get((row["service"], row["kind"]), {}),
-                    }.items()
-                )
-            ),
+
+    def service(name: str, kind: str) -> Service:
+        emitted = of_kind(tally.events(name), kind, kinds[name]) | own[name, kind]
+        return Service(
+            name=name,
+            kind=kind,
+            pid=restarted.get((name, kind), started[name, kind]),
+            status="down" if (name, kind) in still_down else "up",
+            restarts=emitted.get(events.service.Restarted.event_name, 0),
+            down_seconds=down_seconds.get((name, kind), 0.0),
+            health=health.get((name, kind)),
+            events=dict(sorted(emitted.items())),
         )
-        for row in table.iter_rows(named=True)
-    )
+
+    return tuple(service(name, kind) for name, kind in started)
 
 
 def of_kind(counts: dict[str, int], kind: str, kinds: list[str]) -> dict[str, int]:

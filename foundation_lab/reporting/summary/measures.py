@@ -55,10 +55,12 @@ class Latency(msgspec.Struct, frozen=True):
 def latencies(frame: pl.DataFrame, by: str, column: str = "duration") -> dict[str, Latency]:
     """Return the statistics of a column for each value of `by`, ignoring nulls."""
     table = percentiles(frame, column, by=by, q=QUANTILES)
-    return {
-        row[by]: Latency(**{name: row[name] for name in Latency.__struct_fields__})
-        for row in table.iter_rows(named=True)
-    }
+    return {row[by]: latency_of(row) for row in table.iter_rows(named=True)}
+
+
+def latency_of(row: Mapping[str, Any]) -> Latency:
+    """Return the statistics in a row that has a column for each of them."""
+    return Latency(**{name: row[name] for name in Latency.__struct_fields__})
 
 
 T = TypeVar("T", bound="ServiceSummary")
@@ -86,14 +88,13 @@ class ServiceSummary(msgspec.Struct, frozen=True):
     """The field of events that names the entry; by default the one that names the service."""
 
     name: str
+    """The name of the service."""
 
     @classmethod
     def others(cls, recording: Recording, names: list[str]) -> Others:  # noqa: ARG003
         """Return the fields declared with `other`, by name of the service.
 
-        Args:
-            recording: The recording.
-            names: The services that emitted events of their family. Further ones may be added.
+        `names` are the services that emitted events of their family. Further ones may be added.
         """
         return {}
 

@@ -140,12 +140,8 @@ def client_of(
 ) -> Client:
     """Return the summary of a client.
 
-    Args:
-        name: Its name.
-        started: Requests sent.
-        ended: Number of requests that ended in total, as ``finished``, and by outcome.
-        latency: The latency of successful requests.
-        seconds: The duration of the recording.
+    `ended` has the number of requests that ended in total, as ``finished``, and by outcome.
+    `seconds` is the duration of the recording; the other arguments are fields of `Client`.
     """
     finished = ended.get("finished", 0)
     counts = {outcome: ended.get(outcome, 0) for outcome in OUTCOMES}
@@ -215,12 +211,9 @@ class Failures(msgspec.Struct, frozen=True):
 
 
 def failures(recording: Recording, most: int = 50) -> Failures:
-    """Return the errors of a recording, grouped by event, emitter and name.
+    """Return the errors of a recording in at most `most` groups, by event, emitter and name.
 
-    Args:
-        recording: The recording. Errors are events whose text field ``error`` or ``final_error`` is
-            not null.
-        most: Largest number of groups to list individually.
+    Errors are events whose text field ``error`` or ``final_error`` is not null.
     """
     parts = [part for name in recording.counts if (part := _errors(recording, name)) is not None]
     if not parts:

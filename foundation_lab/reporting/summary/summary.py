@@ -60,6 +60,7 @@ from foundation_lab.reporting.summary.spans import Tally, with_service
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
+    from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.event import Event
 
@@ -180,7 +181,7 @@ def summarise(recording: Recording) -> Summary:
     }
     injected, verdicts = faults(recording), objectives(recording)
     return Summary(
-        run=_run(recording),
+        run=run_of(recording, *recording.horizon),
         requests=total(recording),
         clients=clients(recording),
         services=services(recording, tally),
@@ -210,9 +211,9 @@ def service_kinds() -> dict[str, type[ServiceSummary]]:
     }
 
 
-def _run(recording: Recording) -> Run:
-    facts = recording.facts
-    begin, end = recording.horizon
+def run_of(source: Recording | Aggregates, begin: float, end: float) -> Run:
+    """Return the run that a recording or its aggregates come from."""
+    facts = source.facts
     return Run(
         name=facts.name,
         seed=facts.seed,
@@ -221,8 +222,8 @@ def _run(recording: Recording) -> Run:
         start=facts.start,
         begin=begin,
         end=end,
-        events=len(recording),
-        digest=recording.digest,
+        events=len(source),
+        digest=source.digest,
     )
 
 

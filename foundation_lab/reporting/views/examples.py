@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.call_trees import path_steps, request_calls
+from foundation_lab.analytics.call_trees import by_parent, path_steps, request_calls
 from foundation_lab.reporting.units import count_text, duration_text, event_text
 from foundation_lab.reporting.views.activity import WRAPPERS
 from foundation_lab.reporting.views.drawing import safe
@@ -90,7 +90,8 @@ def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
     calls = _with_queues(recording, pl.concat(levels))
     imported = bool(recording.facts.files)
     causes = {} if imported else _causes(recording, requests["sequence"].to_list())
-    inside, admissions, found = _by_parent(calls), _admissions(recording, ids), []
+    inside = by_parent(calls.sort("start", "sequence"))
+    admissions, found = _admissions(recording, ids), []
     callers = calls.select(parent="sequence", caller="service")
     pairs = calls.join(callers, on="parent").select("caller", "service").unique()
     callees = dict(pairs.unique("caller", keep="none").iter_rows())
@@ -98,7 +99,7 @@ def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
         own, tree = inside, _tree(request, inside)
         if imported and any(_is_skewed(call, inside) for call in tree):
             rows = calls.filter(pl.col("sequence").is_in([call["sequence"] for call in tree]))
-            own = _by_parent(request_calls(rows, None))
+            own = by_parent(request_calls(rows, None).sort("start", "sequence"))
             tree = _tree(request, own)
         admitted = admissions[request["correlation_id"]]
         path = [
@@ -120,13 +121,6 @@ def listing(found: list[Example], windows: Windows) -> tuple[str, int]:
             break
     lines = min(len(found[0].calls), _MOST_ROWS) + (len(found[0].causes) + 1) // 2
     return rows, 27 * min(len(found), SHOWN) + 18 * lines + 90
-
-
-def _by_parent(calls: pl.DataFrame) -> dict[int | None, list[Row]]:
-    inside: dict[int | None, list[Row]] = {}
-    for call in calls.sort("start", "sequence").to_dicts():
-        inside.setdefault(call["parent"], []).append(call)
-    return inside
 
 
 def _tree(call: Row, inside: dict[int | None, list[Row]], depth: int = 0) -> list[Row]:

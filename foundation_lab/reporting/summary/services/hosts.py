@@ -32,7 +32,6 @@ class Backend(ServiceSummary, frozen=True):
     """A backend.
 
     Attributes:
-        name: Its name.
         served: Processed requests, successful or not.
         failed: Processed requests that failed.
         rejected: Rejected requests.
@@ -83,7 +82,6 @@ class EventLoop(ServiceSummary, frozen=True):
     """An event loop.
 
     Attributes:
-        name: Its name.
         served: Processed requests, successful or not.
         failed: Processed requests that failed.
         rejected: Rejected requests.
@@ -119,7 +117,6 @@ class Server(ServiceSummary, frozen=True):
     """A server.
 
     Attributes:
-        name: Its name.
         requests: Requests that have ended.
         failed: Those that failed, were rejected or were cancelled.
         workers: The largest number of workers.
@@ -167,7 +164,6 @@ class Balancer(ServiceSummary, frozen=True):
     """A load balancer.
 
     Attributes:
-        name: Its name.
         picked: Requests sent to a host.
         rejected: Rejected requests.
         ejected: Number of ejections of a host from the rotation.
@@ -203,7 +199,6 @@ class Autoscaler(ServiceSummary, frozen=True):
     """An autoscaler.
 
     Attributes:
-        name: Its name.
         decisions: Number of evaluations of its metric.
         scaled_up: Number of decisions to add replicas.
         scaled_down: Number of decisions to remove replicas.
@@ -243,7 +238,6 @@ class Supervisor(ServiceSummary, frozen=True):
     """A supervisor.
 
     Attributes:
-        name: Its name.
         exits: Children that exited without being stopped by the supervisor.
         restarts: Decisions to restart a child.
         failed: Children that failed to start.

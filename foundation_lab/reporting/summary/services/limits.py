@@ -37,7 +37,6 @@ class Bulkhead(ServiceSummary, frozen=True):
     """A bulkhead.
 
     Attributes:
-        name: Its name.
         admitted: Admitted calls.
         rejected: Rejected calls.
         rejected_share: `rejected` / (`admitted` + `rejected`).
@@ -87,7 +86,6 @@ class AdaptiveLimit(ServiceSummary, frozen=True):
     """An adaptive limiter.
 
     Attributes:
-        name: Its name.
         permitted: Permitted calls.
         rejected: Rejected calls.
         changed: Number of changes of the limit.
@@ -141,7 +139,6 @@ class Shedder(ServiceSummary, frozen=True):
     """A load shedder, or the queue of a backend that sheds load.
 
     Attributes:
-        name: Its name.
         admitted: Admitted calls; 0 for a backend, whose queue does not report them.
         rejected: Calls rejected on arrival.
         expired: Calls removed from the queue.
@@ -185,7 +182,6 @@ class Resource(ServiceSummary, frozen=True):
     """A limited resource.
 
     Attributes:
-        name: Its name.
         acquired: Acquired tokens.
         released: Released tokens.
         exhausted: Times that no token was left.
@@ -216,7 +212,6 @@ class Pool(ServiceSummary, frozen=True):
     """A connection pool.
 
     Attributes:
-        name: Its name.
         capacity: Largest number of connections, size + overflow; ``None`` if the pool's creation is
             not recorded.
         acquired: Successful checkouts.
@@ -286,7 +281,6 @@ class Queue(ServiceSummary, frozen=True):
     """A message queue.
 
     Attributes:
-        name: Its name.
         published: Accepted messages.
         full: Times that a message arrived at a full queue.
         delivered: Deliveries.

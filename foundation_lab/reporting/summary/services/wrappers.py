@@ -32,7 +32,6 @@ class Breaker(ServiceSummary, frozen=True):
     """A circuit breaker.
 
     Attributes:
-        name: Its name.
         state: Its state at the end: one of `services.State`, or ``down``.
         seconds: Seconds spent in each state.
         opened: Number of times that it opened.
@@ -93,7 +92,6 @@ class Retry(ServiceSummary, frozen=True):
     """A service that retries failed calls.
 
     Attributes:
-        name: Its name.
         calls: Calls received, which is the number of first attempts.
         attempts: Attempts in total.
         attempts_per_call: `attempts` / `calls`; 1 if nothing was retried.
@@ -128,7 +126,6 @@ class Hedge(ServiceSummary, frozen=True):
     """A service that hedges calls: it starts another attempt if the first one is slow.
 
     Attributes:
-        name: Its name.
         calls: Calls received, which is the number of first attempts.
         attempts: Attempts in total.
         hedged: Calls with a second attempt.
@@ -171,7 +168,6 @@ class Timeout(ServiceSummary, frozen=True):
     """A timeout.
 
     Attributes:
-        name: Its name.
         calls: Calls that ended or timed out.
         timed_out: Calls that timed out.
         timed_out_share: `timed_out` / `calls`.
@@ -199,7 +195,6 @@ class Fallback(ServiceSummary, frozen=True):
     """A fallback.
 
     Attributes:
-        name: Its name.
         calls: Calls in total.
         used: Failed calls that were answered by the fallback.
         used_share: `used` / `calls`.
@@ -223,7 +218,6 @@ class Cache(ServiceSummary, frozen=True):
     """A cache.
 
     Attributes:
-        name: Its name.
         hits: Calls whose key was cached, including cached errors.
         misses: Calls whose key was not cached.
         hit_ratio: `hits` / (`hits` + `misses`); ``None`` without calls.
