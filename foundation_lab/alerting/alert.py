@@ -71,12 +71,8 @@ class Transition:
 class Alert:
     """The successive alerts of one rule and one key.
 
-    Args:
-        rule: The rule.
-        key: The label of the group; empty without `by`.
-        condition: The rule's condition; the evaluator updates it.
-        place: Sort key among alerts that change at the same instant.
-        number: Number of earlier alerts of this rule and key.
+    `key` is empty without `by`. The evaluator updates the `condition`, and sorts alerts that change
+    at the same instant by `place`. `number` counts the earlier alerts of this rule and key.
     """
 
     def __init__(

@@ -24,9 +24,6 @@ if TYPE_CHECKING:
 class Dispatcher:
     """Passes notifications to notifiers, whose exceptions do not affect the simulation.
 
-    Args:
-        recipients: The notifiers, and the date of virtual time 0.
-
     Attributes:
         failures: One line for each exception raised by a notifier, in order.
 
@@ -96,13 +93,7 @@ class Dispatcher:
 def notification_of(
     delivery: Delivery, rules: Mapping[str, Rule | AlertRule], epoch: float | None = None
 ) -> Notification:
-    """Return the notification of a delivery.
-
-    Args:
-        delivery: The delivery.
-        rules: The rules by name.
-        epoch: The Unix time of virtual time 0, if it is known.
-    """
+    """Return the notification of a delivery; `epoch` is the Unix time of virtual time 0."""
     alone = [
         Notification(
             state=about.state,

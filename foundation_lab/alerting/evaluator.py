@@ -66,7 +66,7 @@ class Evaluator:
         self._serial = count()
         for rule_alerts in self._rule_alerts:
             if not rule_alerts.rule.by:
-                self._schedule(rule_alerts.open("", start))
+                self._schedule(rule_alerts.alert("", start))
 
     def feed(self, record: Record | Observation) -> list[Transition]:
         """Process the next event; return all transitions up to its time, deadlines included.
@@ -160,15 +160,11 @@ class _RuleAlerts:
         self._numbers: dict[str, int] = {}
 
     def alert(self, key: str, time: float) -> Alert:
-        known = self.alerts.get(key)
-        return self.open(key, time) if known is None else known
-
-    def open(self, key: str, time: float) -> Alert:
-        condition = condition_of(self.rule, time)
-        place = (self._index, next(self._opened))
-        alert = Alert(self.rule, key, condition, place, self._numbers.pop(key, 0))
-        self.alerts[key] = alert
-        return alert
+        """Return the alert of a key, which is opened at `time` if there is none."""
+        if key not in self.alerts:
+            condition, place = condition_of(self.rule, time), (self._index, next(self._opened))
+            self.alerts[key] = Alert(self.rule, key, condition, place, self._numbers.pop(key, 0))
+        return self.alerts[key]
 
     def clean_up(self, alert: Alert, time: float) -> None:
         """Discard this alert if idle, and all idle alerts whenever their number has doubled."""
@@ -203,15 +199,8 @@ class Pager:
     So if an alert's `keep_firing_for` ends just as its escalation is due, the alert is not
     escalated. If an event resolves the alert at that instant, it is escalated first.
 
-    Args:
-        rules: The rules. The changes of an `AlertRule` come from `change`.
-        routes: Routes for the alerts of rules without `notifiers`.
-        notifiers: The names of all notifiers.
-        start: The virtual time at which the evaluation starts.
-        inhibit: Which alerts mute others.
-        silences: Which alerts are muted for a time.
-        recipients: Notifiers, routes, inhibitions and silences as one object, instead of the
-            arguments with these names.
+    The changes of an `AlertRule` come from `change`. The evaluation starts at the virtual time
+    `start`; the other arguments are those of `Router`.
     """
 
     def __init__(

@@ -26,10 +26,7 @@ if TYPE_CHECKING:
 class Muting:
     """Decides which alerts are muted.
 
-    Args:
-        inhibit: The inhibitions.
-        silences: The silences.
-        epoch: The Unix time of virtual time 0, for the time intervals of routes.
+    `epoch` is the Unix time of virtual time 0, for the time intervals of routes.
     """
 
     def __init__(
@@ -121,10 +118,7 @@ class Notice(NamedTuple):
 class Group:
     """Decides when and about what the notifiers of a group are notified.
 
-    Args:
-        name: Identifies the group; empty for a single alert that is notified at once.
-        policy: The settings of its route.
-        muting: Silences and inhibitions, which mute alerts.
+    Its `name` is empty for a single alert that is notified at once.
     """
 
     def __init__(self, name: str, policy: Policy, muting: Muting) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import cached_property
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.alerting.alert import Transition
@@ -71,8 +72,7 @@ class AlertHistory:
         severity, cause (sequence number of the event that caused the transition, or null).
         """
         columns = ("time", "rule", "alert_id", "key", "state", "value", "severity", "cause")
-        rows = [tuple(getattr(step, name) for name in columns) for step in self._transitions]
-        return _frame(rows, columns)
+        return _frame(list(map(attrgetter(*columns), self._transitions)), columns)
 
     @cached_property
     def episodes(self) -> pl.DataFrame:
@@ -82,19 +82,12 @@ class AlertHistory:
         began to hold), firing_at and resolved_at (null if not reached), duration (seconds of
         firing, up to the end of the history if unresolved; null if the alert never fired).
         """
-        columns = (
-            "rule",
-            "key",
-            "alert_id",
-            "severity",
-            "state",
-            "pending_at",
-            "firing_at",
-            "resolved_at",
-            "duration",
-        )
-        last = {step.alert_id: step for step in self._transitions}
-        return _frame([self._episode(step) for step in last.values()], columns)
+        rows = []
+        for last in {step.alert_id: step for step in self._transitions}.values():
+            fired, ended = last.firing_at, last.time if last.state == "resolved" else None
+            duration = None if fired is None else (self.until if ended is None else ended) - fired
+            rows.append((*attrgetter(*_ALERT)(last), last.since, fired, ended, duration))
+        return _frame(rows, (*_ALERT, "pending_at", "firing_at", "resolved_at", "duration"))
 
     @cached_property
     def deliveries(self) -> pl.DataFrame:
@@ -105,33 +98,11 @@ class AlertHistory:
         (empty for a single alert), alerts (their number). For a group, rule and alert_id are those
         of its first firing alert.
         """
-        columns = (
-            "time",
-            "rule",
-            "alert_id",
-            "notifier",
-            "state",
-            "level",
-            "reminder",
-            "group",
-            "alerts",
-        )
-        rows = [
-            (
-                step.time,
-                step.transition.rule,
-                step.transition.alert_id,
-                step.notifier,
-                step.transition.state,
-                step.level,
-                step.reminder,
-                step.group,
-                max(1, len(step.alerts)),
-            )
-            for step in self.steps
-            if isinstance(step, Delivery)
-        ]
-        return _frame(rows, columns)
+        about = ("transition.rule", "transition.alert_id")
+        paths = ("time", *about, "notifier", "transition.state", "level", "reminder", "group")
+        steps = (step for step in self.steps if isinstance(step, Delivery))
+        rows = [(*attrgetter(*paths)(step), max(1, len(step.alerts))) for step in steps]
+        return _frame(rows, [*(path.removeprefix("transition.") for path in paths), "alerts"])
 
     @cached_property
     def counts(self) -> pl.DataFrame:
@@ -145,7 +116,7 @@ class AlertHistory:
         for step in self.steps:
             if isinstance(step, Delivery):
                 found[step.transition.rule, "notified"] += 1
-                if step.level and not step.reminder and _is_firing(step):
+                if step.level and not step.reminder and step.transition.state == "firing":
                     found[step.transition.rule, "escalated"] += 1
         rows = [(r.name, *(found[r.name, name] for name in columns[1:])) for r in self.rules]
         return _frame(rows, columns)
@@ -160,30 +131,11 @@ class AlertHistory:
     def _transitions(self) -> list[Transition]:
         return [step for step in self.steps if isinstance(step, Transition)]
 
-    def _episode(self, last: Transition) -> tuple[Any, ...]:
-        ended = last.time if last.state == "resolved" else None
-        fired = last.firing_at
-        duration = None if fired is None else (self.until if ended is None else ended) - fired
-        return (
-            last.rule,
-            last.key,
-            last.alert_id,
-            last.severity,
-            last.state,
-            last.since,
-            fired,
-            ended,
-            duration,
-        )
 
-
+_ALERT = ("rule", "key", "alert_id", "severity", "state")
 _STATES: tuple[State, ...] = ("pending", "firing", "resolved", "inactive")
 _NUMBERS = ("time", "value", "pending_at", "firing_at", "resolved_at", "duration")
 _WHOLE = ("cause", "level", "reminder", "alerts", *_STATES, "notified", "escalated")
-
-
-def _is_firing(delivery: Delivery) -> bool:
-    return delivery.transition.state == "firing"
 
 
 def _frame(rows: Sequence[tuple[Any, ...]], columns: Sequence[str]) -> pl.DataFrame:

@@ -22,7 +22,6 @@ from foundation_lab.telemetry.events import alert as events
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
-    from types import TracebackType
 
     from foundation_lab.alerting.alert import State
     from foundation_lab.alerting.evaluator import Step
@@ -33,6 +32,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.series_evaluator import SeriesEvaluator
     from foundation_lab.alerting.series_rules import AlertRule, RecordingRule, RuleGroup
     from foundation_lab.telemetry.bus import Telemetry
+    from foundation_lab.telemetry.event import Event
     from foundation_lab.telemetry.metrics.service import TelemetryService
     from foundation_lab.telemetry.record import Record
 
@@ -229,12 +229,7 @@ class Watch:
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self.finish()
 
     def __repr__(self) -> str:
@@ -327,7 +322,7 @@ class Watch:
     def _changed(self, step: Transition) -> None:
         value = 0.0 if step.value is None else step.value
         alert = (step.rule, step.alert_id, step.key)
-        event: events.Pending | events.Firing | events.Resolved
+        event: Event
         if step.state == "pending":
             event = events.Pending(*alert, value)
         elif step.state == "firing":
@@ -360,17 +355,7 @@ class Watch:
             )
             self._emit(grouped, sequence)
 
-    def _emit(
-        self,
-        event: events.Pending
-        | events.Firing
-        | events.Resolved
-        | events.Notified
-        | events.Escalated
-        | events.Grouped
-        | events.Acknowledged,
-        cause: int,
-    ) -> int:
+    def _emit(self, event: Event, cause: int) -> int:
         # The context restores the cause of the running process for the events that it emits next.
         with self._sim.telemetry.context(cause=cause):
             return self._sim.telemetry.emit(event, cause=cause)

@@ -251,19 +251,13 @@ class Silence:
 class Policy:
     """The settings of a route with those of its parents.
 
+    `wait`, `interval`, `repeat` and `limit` are the `group_wait`, `group_interval`,
+    `repeat_interval` and `repeat_limit` of `Route`; `muted` and `active` are its time intervals.
+
     Attributes:
         path: The matchers from the top to the route, as text.
-        notifiers: The names of the notifiers.
         group_by: The labels that make a group; ``None`` if each alert is notified at once.
-        wait: As `Route.group_wait`.
-        interval: As `Route.group_interval`.
-        repeat: As `Route.repeat_interval`; ``None`` for no repetitions.
-        limit: As `Route.repeat_limit`.
-        escalation: As `Route.escalation`.
-        muted: As `Route.mute_time_intervals`.
-        active: As `Route.active_time_intervals`.
-        labels: As `Route.labels`.
-        send_resolved: As `Route.send_resolved`.
+        repeat: ``None`` for no repetitions.
     """
 
     path: str

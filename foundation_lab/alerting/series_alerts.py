@@ -79,9 +79,6 @@ class _Open:
 class SeriesAlerts:
     """Changes the states of a rule's alerts.
 
-    Args:
-        rule: The rule.
-
     Attributes:
         twins: The number of earlier rules with the same name and labels.
         queries: Whether an annotation uses ``query``; see `answer_queries`.

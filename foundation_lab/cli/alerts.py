@@ -44,7 +44,6 @@ def alerts(
             help="Files of alert rules, also those for Prometheus, or folders of such files; by "
             "default the rules of the recorded scenario. Each is evaluated on its own, but with "
             "--alertmanager all are evaluated together.",
-            show_default=False,
         ),
     ] = None,
     incidents: Annotated[

@@ -179,7 +179,6 @@ ScenarioFile = Annotated[
     typer.Argument(
         metavar="SCENARIO",
         help="A scenario file (YAML), or the name of a scenario: foundation-lab list shows them.",
-        show_default=False,
     ),
 ]
 Folder = Annotated[
@@ -188,7 +187,6 @@ Folder = Annotated[
         metavar="DIR",
         help="The folder of a saved recording, or the name of a scenario for its newest recording "
         "in runs/.",
-        show_default=False,
     ),
 ]
 Overrides = Annotated[

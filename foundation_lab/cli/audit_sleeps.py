@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -19,9 +19,6 @@ from foundation_lab.cli.app import (
     show,
 )
 
-if TYPE_CHECKING:
-    from foundation_lab.sleep_audit import Audit
-
 
 @app.command(
     "audit-sleeps",
@@ -31,18 +28,14 @@ if TYPE_CHECKING:
 )
 def audit_sleeps(
     paths: Annotated[
-        list[Path],
-        typer.Argument(metavar="PATH...", help="Files and folders of tests.", show_default=False),
+        list[Path], typer.Argument(metavar="PATH...", help="Files and folders of tests.")
     ],
     as_json: AsJson = False,
     as_markdown: Annotated[bool, typer.Option("--md", help="Print Markdown.")] = False,
     page: Annotated[
         Path | None,
         typer.Option(
-            "--html",
-            metavar="FILE",
-            help="Write an HTML page; only an earlier audit is replaced.",
-            show_default=False,
+            "--html", metavar="FILE", help="Write an HTML page; only an earlier audit is replaced."
         ),
     ] = None,
     most: Annotated[
@@ -93,10 +86,6 @@ def _audit(
         print_table(pages.table(found, most))
         if page is not None:
             show(f"page  {page}")
-    _check_maximum(found, most)
-
-
-def _check_maximum(found: Audit, most: int | None) -> None:
     counted = len(found.counted)
     if most is not None and counted > most:
         say(f"{counted} sleeps are not allowed by a comment, and --max is {most}")

@@ -74,10 +74,7 @@ def events(
 
 @app.command(epilog=examples("validate first_run"))
 def validate(
-    scenarios: Annotated[
-        list[Path],
-        typer.Argument(metavar="SCENARIO...", help="Scenario files.", show_default=False),
-    ],
+    scenarios: Annotated[list[Path], typer.Argument(metavar="SCENARIO...", help="Scenario files.")],
     overrides: Overrides = None,
     as_json: AsJson = False,
 ) -> None:
@@ -132,7 +129,6 @@ def list_scenarios(
             metavar="DIR",
             help="The folder to list; by default the folder scenarios, or the bundled scenarios if "
             "it does not exist.",
-            show_default=False,
         ),
     ] = None,
     as_json: AsJson = False,
@@ -164,9 +160,7 @@ def list_scenarios(
 def _description(path: Path, *, check: bool) -> str:
     """Return the description of a scenario; the tables that it refers to are not read.
 
-    Args:
-        path: The scenario file.
-        check: Whether to validate the file, which takes most of the time. Bundled files are valid.
+    `check` validates the file, which takes most of the time. Bundled files are valid.
 
     Raises:
         InvalidFile: The file is no YAML document, or it was checked and is invalid.

@@ -43,28 +43,18 @@ def compare(
     variants: Annotated[
         list[str] | None,
         typer.Option(
-            "--variant",
-            help="A variant to run; may be repeated. All variants by default.",
-            show_default=False,
+            "--variant", help="A variant to run; may be repeated. All variants by default."
         ),
     ] = None,
     seed: Seed = None,
     until: Until = None,
     overrides: Overrides = None,
     client: Annotated[
-        str | None,
-        typer.Option(
-            help="The client whose requests the page shows; all by default.", show_default=False
-        ),
+        str | None, typer.Option(help="The client whose requests the page shows; all by default.")
     ] = None,
     out: Annotated[
         Path | None,
-        typer.Option(
-            "--out",
-            metavar="FILE",
-            help="Write an HTML page: which change helped?",
-            show_default=False,
-        ),
+        typer.Option("--out", metavar="FILE", help="Write an HTML page: which change helped?"),
     ] = None,
     as_json: AsJson = False,
     force: Force = False,

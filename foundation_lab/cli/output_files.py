@@ -32,10 +32,7 @@ class Saved(NamedTuple):
 def save(write: Callable[[Output], Path], output: Output, kind: Kind) -> Saved:
     """Save a finished run; the first Ctrl-C takes effect only afterwards.
 
-    Args:
-        write: Writes the result and returns its path.
-        output: The reserved file or folder.
-        kind: The kind of output.
+    `write` writes the result to a reserved file or folder, and returns its path.
 
     Raises:
         KeyboardInterrupt: Ctrl-C was pressed during the call.

@@ -145,7 +145,6 @@ def import_files(
             help="Files of the same period: access logs, JSON lines, traces (OpenTelemetry, Tempo, "
             "Jaeger, Zipkin), results of load tests, answers of Prometheus, or tables of calls or "
             "metrics.",
-            show_default=False,
         ),
     ],
     options: Annotated[

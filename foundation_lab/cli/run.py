@@ -53,9 +53,7 @@ if TYPE_CHECKING:
 )
 def run(
     scenario: ScenarioFile,
-    variant: Annotated[
-        str | None, typer.Option(help="One of the scenario's variants.", show_default=False)
-    ] = None,
+    variant: Annotated[str | None, typer.Option(help="One of the scenario's variants.")] = None,
     seed: Seed = None,
     until: Until = None,
     overrides: Overrides = None,
@@ -63,8 +61,7 @@ def run(
         Keep | None,
         typer.Option(
             help="Keep all events, or only aggregates, in bounded memory; by default as the "
-            "scenario says.",
-            show_default=False,
+            "scenario says."
         ),
     ] = None,
     out: Annotated[
@@ -74,7 +71,6 @@ def run(
             metavar="PATH",
             help="The folder of the recording, or the file of the aggregates; by default "
             "runs/NAME-SEED-HASH or runs/NAME-SEED-HASH.json.",
-            show_default=False,
         ),
     ] = None,
     row_limit: Annotated[
@@ -86,7 +82,6 @@ def run(
         typer.Option(
             "--report/--no-report",
             help="Write report.html into the recording's folder; the default if events are kept.",
-            show_default=False,
         ),
     ] = None,
     as_json: AsJson = False,

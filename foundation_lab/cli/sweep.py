@@ -43,7 +43,7 @@ _VALUES: Final = "a list such as 2,4,8, a range such as 1..8, or one with steps 
 
 
 def _option(name: str, metavar: str, text: str, **more: Any) -> Any:
-    return typer.Option(name, metavar=metavar, help=text, show_default=False, **more)
+    return typer.Option(name, metavar=metavar, help=text, **more)
 
 
 Texts = list[str] | None

@@ -23,12 +23,13 @@ from foundation_lab.reporting.units import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from rich.console import RenderableType
 
-    from foundation_lab.reporting.summary.aggregate_summary import AggregateSummary
-    from foundation_lab.reporting.summary.requests import Client
+    from foundation_lab.reporting.summary.aggregate_summary import AggregateSummary, CountedError
+    from foundation_lab.reporting.summary.measures import Latency
+    from foundation_lab.reporting.summary.requests import Client, Failure
     from foundation_lab.reporting.summary.summary import Summary
 
 
@@ -80,11 +81,8 @@ def _requests(summary: Summary | AggregateSummary) -> Table:
     for client in _clients(summary):
         failed = client.error + client.cancelled
         counts = (client.started, client.ok, failed, client.timeout, client.rejected)
-        cells = (
-            *(f"{count:,}" for count in (*counts, client.in_flight)),
-            share_text(client.success),
-        )
-        table.add_row(Text(client.name), *cells)
+        numbers = (f"{count:,}" for count in (*counts, client.in_flight))
+        table.add_row(Text(client.name), *numbers, share_text(client.success))
     return table
 
 
@@ -94,12 +92,12 @@ def _latencies(summary: Summary | AggregateSummary) -> Table:
         "Throughput and latency (latency of successful requests)", ("client",), columns
     )
     for client in _clients(summary):
-        latency = client.latency
-        seconds = (latency.mean, latency.p50, latency.p95, latency.p99, latency.max)
-        table.add_row(
-            Text(client.name), number_text(client.throughput), *map(duration_text, seconds)
-        )
+        table.add_row(Text(client.name), number_text(client.throughput), *_texts(client.latency))
     return table
+
+
+def _texts(latency: Latency) -> Iterator[str]:
+    return map(duration_text, (latency.mean, latency.p50, latency.p95, latency.p99, latency.max))
 
 
 def _periods(summary: Summary) -> Table:
@@ -161,21 +159,14 @@ def _durations(summary: AggregateSummary) -> Table:
         ("count", "mean", "p50", "p95", "p99", "max"),
     )
     for each in summary.durations:
-        latency = each.latency
-        seconds = (latency.mean, latency.p50, latency.p95, latency.p99, latency.max)
         names = map(Text, (each.service, event_text(each.event), each.field))
-        table.add_row(*names, f"{latency.count:,}", *map(duration_text, seconds))
+        table.add_row(*names, f"{each.latency.count:,}", *_texts(each.latency))
     return table
 
 
 def _counted_errors(summary: AggregateSummary) -> Table:
-    table = plain_table("Errors", ("event", "service", "error"), ("count",))
-    for each in summary.failures[:_MAX_ERRORS]:
-        event = event_text(each.event)
-        names = (event, "" if each.service is None else each.service, each.error)
-        table.add_row(*map(Text, names), f"{each.count:,}")
-    others = len(summary.failures) - _MAX_ERRORS
-    if others > 0:
+    table = _errors(summary.failures)
+    if others := len(summary.failures) - table.row_count:
         table.caption = f"there are {others} further rows"
     return table
 
@@ -190,18 +181,11 @@ def _protocols(summary: Summary) -> Table:
         ("protocol",),
         ("sessions", "completed", "failed", "messages", "lost", "late", "p50", "p99"),
     )
-    for entry in summary.protocols:
-        table.add_row(
-            Text(entry.protocol),
-            f"{entry.started:,}",
-            f"{entry.completed:,}",
-            f"{entry.failed:,}",
-            f"{entry.sent:,}",
-            f"{entry.dropped - entry.late:,}",
-            f"{entry.late:,}",
-            duration_text(entry.duration.p50),
-            duration_text(entry.duration.p99),
-        )
+    for each in summary.protocols:
+        counts = (each.started, each.completed, each.failed, each.sent, each.dropped - each.late)
+        numbers = (f"{count:,}" for count in (*counts, each.late))
+        seconds = map(duration_text, (each.duration.p50, each.duration.p99))
+        table.add_row(Text(each.protocol), *numbers, *seconds)
     return table
 
 
@@ -235,15 +219,18 @@ def _objectives(summary: Summary | AggregateSummary) -> Table:
 
 
 def _failures(summary: Summary) -> Table:
-    table = plain_table("Errors", ("event", "service", "error"), ("count",))
-    shown = summary.failures.groups[:_MAX_ERRORS]
-    for group in shown:
-        event = event_text(group.event)
-        names = (event, "" if group.service is None else group.service, group.error)
-        table.add_row(*map(Text, names), f"{group.count:,}")
-    others = len(summary.failures.groups) - len(shown) + summary.failures.other_groups
+    table = _errors(summary.failures.groups)
+    others = len(summary.failures.groups) - table.row_count + summary.failures.other_groups
     if others:
         table.caption = f"{others} further rows are in the report"
+    return table
+
+
+def _errors(groups: Sequence[Failure | CountedError]) -> Table:
+    table = plain_table("Errors", ("event", "service", "error"), ("count",))
+    for each in groups[:_MAX_ERRORS]:
+        names = (event_text(each.event), each.service or "", each.error)
+        table.add_row(*map(Text, names), f"{each.count:,}")
     return table
 
 

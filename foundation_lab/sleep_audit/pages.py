@@ -41,10 +41,8 @@ def headline(audit: Audit) -> str:
 def table(audit: Audit, most: int | None = None) -> RenderableType:
     """Return an audit as tables: by purpose, by file, by test, and every finding.
 
-    Args:
-        audit: The audit.
-        most: The accepted number of sleeps. With it the tables contain only sleeps that no comment
-            allows, and appear only if there are more of these than accepted.
+    With `most`, the accepted number of sleeps, the tables contain only sleeps that no comment
+    allows, and appear only if there are more of these than accepted.
     """
     from rich.console import Group  # noqa: PLC0415  (not needed for the other forms)
     from rich.text import Text  # noqa: PLC0415
@@ -52,12 +50,8 @@ def table(audit: Audit, most: int | None = None) -> RenderableType:
     parts: list[RenderableType] = [Text(headline(audit))]
     shown = audit if most is None else structs.replace(audit, findings=audit.counted)
     if shown.findings and (most is None or len(shown.findings) > most):
-        parts += [
-            _sums("By what they wait for", shown.by_purpose()),
-            _sums("By file", shown.by_file()),
-            _sums("By test", shown.by_test()),
-            _findings(shown.findings),
-        ]
+        parts += [_sums(title, rows) for title, rows in _grouped(shown).items()]
+        parts.append(_findings(shown.findings))
     parts += [Text(f"{p.file}:{p.line}: {p.message}") for p in audit.problems]
     return Group(*parts)
 
@@ -86,11 +80,7 @@ def measured(result: Measurement) -> RenderableType:
 def markdown(audit: Audit) -> str:
     """Return an audit as Markdown."""
     lines = ["# Sleeps", "", headline(audit), ""]
-    for title, rows in (
-        ("By what they wait for", audit.by_purpose()),
-        ("By file", audit.by_file()),
-        ("By test", audit.by_test()),
-    ):
+    for title, rows in _grouped(audit).items():
         if rows:
             lines += [
                 f"## {title}",
@@ -134,11 +124,7 @@ def markdown(audit: Audit) -> str:
 def html(audit: Audit) -> str:
     """Return an audit as one HTML page without scripts or external resources."""
     body = [f"<h1>Sleeps</h1><p>{escape(headline(audit))}</p>"]
-    for title, rows in (
-        ("By what they wait for", audit.by_purpose()),
-        ("By file", audit.by_file()),
-        ("By test", audit.by_test()),
-    ):
+    for title, rows in _grouped(audit).items():
         if rows:
             cells = "".join(
                 f"<tr><td>{escape(r.name)}</td><td>{r.sleeps}</td><td>{r.seconds:g}</td><td>{r.unknown}</td></tr>"
@@ -186,6 +172,15 @@ def seconds(value: float) -> str:
     ('0.05 s', '1,234 s')
     """
     return f"{value:,.0f} s" if value >= 1000 else f"{value:.3g} s"
+
+
+def _grouped(audit: Audit) -> dict[str, list[Sum]]:
+    """Return the sums of an audit by their headings."""
+    return {
+        "By what they wait for": audit.by_purpose(),
+        "By file": audit.by_file(),
+        "By test": audit.by_test(),
+    }
 
 
 def _plural(number: int, noun: str) -> str:
