@@ -8,13 +8,13 @@ each annotation is evaluated with `FILE_TYPES`, which maps type names to types o
 
 import re
 from collections.abc import Callable
+from functools import cache
 from inspect import Parameter, cleandoc, get_annotations, signature
 from math import inf
 from types import GenericAlias, new_class
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self, cast
 
 from pydantic import AliasChoices, BeforeValidator, Field, model_validator
-from pydantic.fields import FieldInfo
 from pydantic_core import PydanticCustomError
 
 from foundation_lab import quantities
@@ -179,7 +179,7 @@ class Derived(Section):
         return {
             name: make(value, services)
             for name, make in self.converters[of].items()
-            if (value := getattr(self, name)) != _default_of(type(self).model_fields[name])
+            if (value := getattr(self, name)) != _default_of(type(self), name)
         }
 
 
@@ -230,8 +230,9 @@ def one_of(**kinds: Any) -> Any:
     return by_kind(parts)
 
 
-def _default_of(field: FieldInfo) -> Any:
-    return field.get_default(call_default_factory=True, validated_data={})
+@cache  # pydantic parses the signature of a default factory in every call
+def _default_of(cls: type[Section], key: str) -> Any:
+    return cls.model_fields[key].get_default(call_default_factory=True, validated_data={})
 
 
 def _default(of: Callable[..., Any], argument: Parameter) -> Any:

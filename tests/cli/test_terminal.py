@@ -20,9 +20,9 @@ def text_of(sim: Simulation) -> str:
     return page.getvalue()
 
 
-def line_of(sim: Simulation, service: str) -> str:
+def line_of(text: str, service: str) -> str:
     """Return the line that starts with the name of a service."""
-    return next(line for line in text_of(sim).splitlines() if line.strip().startswith(service))
+    return next(line for line in text.splitlines() if line.strip().startswith(service))
 
 
 def test_crashed_service_is_shown_as_down() -> None:
@@ -31,8 +31,8 @@ def test_crashed_service_is_shown_as_down() -> None:
     Retry(sim, "again")
     sim.call_at(1.0, lambda: db.kill("crashed"))
     sim.run()
-    assert "down" in line_of(sim, "db")
-    assert "up" in line_of(sim, "again")
+    assert "down" in line_of(text_of(sim), "db")
+    assert "up" in line_of(text_of(sim), "again")
 
 
 def test_circuit_breaker_is_shown_in_its_final_state() -> None:
@@ -41,12 +41,12 @@ def test_circuit_breaker_is_shown_in_its_final_state() -> None:
     breaker.trip()
     sim.run()
     assert breaker.status == "half_open"
-    assert "half_open" in line_of(sim, "payments")
+    assert "half_open" in line_of(text_of(sim), "payments")
 
 
 @pytest.fixture(scope="module")
-def busy() -> Simulation:
-    """A run of one minute with one service of each kind that the summary describes."""
+def busy() -> str:
+    """The summary of a run of one minute with one service of each kind that the summary describes."""
     services: dict[str, Any] = {
         "alpha": {
             "kind": "backend",
@@ -86,7 +86,7 @@ def busy() -> Simulation:
     }
     sim = build(Scenario.model_validate_json(json.dumps(data)))
     sim.run(until=60)
-    return sim
+    return text_of(sim)
 
 
 @pytest.mark.parametrize(
@@ -108,7 +108,7 @@ def busy() -> Simulation:
     ],
 )
 def test_services_are_shown_with_their_main_events(
-    busy: Simulation, service: str, words: list[str]
+    busy: str, service: str, words: list[str]
 ) -> None:
     line = line_of(busy, service)
     assert [word for word in words if word not in line] == []
