@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import OrderedDict, deque
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 import simpy
@@ -28,16 +29,14 @@ _NOT_OF_THE_LOAD: Final = (simpy.Interrupt, DeadlinePassed)
 """Exceptions that cancel the loading caller, and are not failures of the load itself."""
 
 
+@dataclass(eq=False, slots=True)
 class Entry:
     """A cached value or error, with the times of its storage and expiry in seconds."""
 
-    __slots__ = ("error", "expires", "since", "value")
-
-    def __init__(self, value: Any, error: Exception | None, since: float, expires: float) -> None:
-        self.value = value
-        self.error = error
-        self.since = since
-        self.expires = expires
+    value: Any
+    error: Exception | None
+    since: float
+    expires: float
 
     def answer(self) -> Any:
         """Return the value, or raise the error."""
@@ -344,11 +343,7 @@ BECOME_LEADER: Final = (True, None)
 
 
 class Load:
-    """A load in progress, and the callers that wait for it.
-
-    Args:
-        leader: The process that loads.
-    """
+    """A load in progress: the process that loads, and the callers that wait for it."""
 
     def __init__(self, leader: Process) -> None:
         self.leader: Process | None = leader  # None until the next leader resumes

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.errors import DeadlinePassed
 from foundation_lab.services.policy import Classifier, classifier
-from foundation_lab.services.service import Service
+from foundation_lab.services.service import CountingService
 from foundation_lab.simulation.arguments import a_function
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.telemetry import events
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 _NOTHING: Any = object()
 
 
-class Fallback(Service):
+class Fallback(CountingService):
     """Returns an alternative answer when a call fails.
 
     Interrupts and the expiry of outer time limits are passed on, because the caller no longer waits
@@ -109,11 +109,3 @@ class Fallback(Service):
             self.in_flight -= 1
             if not used:
                 self._passes(self.name, self.sim.outcome_of(error))
-
-    def metrics(self) -> dict[str, float]:
-        """Return the metrics that a health check reports."""
-        return {"in_flight": self.in_flight}
-
-    def violations(self) -> list[str]:
-        """Return a message for each invariant that does not hold."""
-        return [f"{self.in_flight} calls in flight"] if self.in_flight < 0 else []

@@ -65,12 +65,7 @@ class HealthCheck(msgspec.Struct, frozen=True, eq=False):
     success_threshold: Whole = 1
 
     def __post_init__(self) -> None:
-        """Validate the values.
-
-        Raises:
-            ValueError: A number is out of range.
-            TypeError: `check` is not callable.
-        """
+        """Raise `TypeError` unless `check` is callable, `ValueError` for a number out of range."""
         convert_fields(self)
         if not callable(self.check):
             message = f"check={self.check!r}; give a function without arguments"

@@ -9,7 +9,7 @@ from foundation_lab.errors import Throttled
 from foundation_lab.quantities import Seconds, Whole, converts_arguments
 from foundation_lab.services.policy import Classifier, classifier
 from foundation_lab.services.retry.budget import RetryBudget, as_budget
-from foundation_lab.services.service import Service
+from foundation_lab.services.service import CountingService
 from foundation_lab.simulation.arguments import positive, whole
 from foundation_lab.simulation.invocation import delegated_call, error_name, ignore_failure
 from foundation_lab.simulation.process import ABANDONED
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.waiting import Wait
 
 
-class Hedge(Service):
+class Hedge(CountingService):
     """Sends another attempt when an answer is late or an attempt has failed.
 
     Each attempt runs in its own process, ``<hedge>.<attempt>``, with the context of the caller.
@@ -136,7 +136,7 @@ class Hedge(Service):
 
     def violations(self) -> list[str]:
         """Return a message for each invariant that does not hold."""
-        broken = [f"{self.in_flight} calls in flight"] if self.in_flight < 0 else []
+        broken = super().violations()
         if not 0 <= self.running <= self.in_flight * self.max_attempts:
             broken.append(f"{self.running} attempts run for {self.in_flight} calls")
         return broken

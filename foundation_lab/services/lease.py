@@ -111,21 +111,12 @@ def evict(owner: Owner, error: Exception, still_holds: Callable[[], bool]) -> No
     middle of something else. In a task, no error can be raised; the task notices the loss when it
     next uses the resource.
 
-    Args:
-        owner: The process or task that holds the resource.
-        error: The exception to raise.
-        still_holds: Returns whether the process still holds the resource; called just before
-            raising.
+    `still_holds` is called just before the error is raised.
     """
     if not isinstance(owner, Process):
         return
-    process = owner
-
-    def deliver(_event: Event) -> None:
-        process.deliver(error, still_holds)
-
-    signal = Event(process.env)
+    signal = Event(owner.env)
     signal._ok = True
     signal._value = None
-    signal.callbacks.append(deliver)
-    process.env.schedule(signal, URGENT)
+    signal.callbacks.append(lambda _event: owner.deliver(error, still_holds))
+    owner.env.schedule(signal, URGENT)

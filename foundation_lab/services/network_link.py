@@ -17,7 +17,7 @@ from foundation_lab.faults import (
     broken,
 )
 from foundation_lab.quantities import Duration, PositiveSeconds, Share, converts_arguments
-from foundation_lab.services.service import Service
+from foundation_lab.services.service import CountingService
 from foundation_lab.simulation.arguments import positive_or_none, share
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.telemetry import events
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 
-class NetworkLink(Service):
+class NetworkLink(CountingService):
     """Simulates the network between a caller and a service.
 
     Supported faults: `Latency` (once per call, on the way to the service), `LostRequest`,
@@ -81,9 +81,8 @@ class NetworkLink(Service):
         loss: Share = 0.0,
         detect_after: PositiveSeconds | None = None,
     ) -> None:
-        share("loss", loss)
+        self.loss = share("loss", loss)
         self.latency = as_distribution(latency, "latency")
-        self.loss = loss
         self.detect_after = positive_or_none("detect_after", detect_after)
         self.in_flight = 0
         self.impairments = Impairments(self.possible_faults)
@@ -128,14 +127,6 @@ class NetworkLink(Service):
 
     def fault_changed(self) -> None:
         """Do nothing: each message checks the active faults itself."""
-
-    def metrics(self) -> dict[str, float]:
-        """Return the metrics that a health check reports."""
-        return {"in_flight": self.in_flight}
-
-    def violations(self) -> list[str]:
-        """Return a message for each invariant that does not hold."""
-        return [] if self.in_flight >= 0 else [f"{self.in_flight} calls in flight"]
 
     # -- private -------------------------------------------------------------------------------
 

@@ -136,11 +136,7 @@ def classifier(
 
 
 def error_types(argument: str, wanted: Types) -> tuple[type[BaseException], ...]:
-    """Return one or several exception types as a tuple.
-
-    Raises:
-        TypeError: `wanted` contains something other than exception types.
-    """
+    """Return one or several exception types as a tuple; raise `TypeError` for anything else."""
     types = wanted if isinstance(wanted, tuple) else (wanted,)
     if not all(isinstance(each, type) and issubclass(each, BaseException) for each in types):
         message = f"{argument}={wanted!r}; {_REMEDY}"

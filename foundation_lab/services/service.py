@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.errors import ServiceDown
 from foundation_lab.quantities import PositiveSeconds, converts_arguments
-from foundation_lab.simulation.arguments import positive
+from foundation_lab.simulation.arguments import positive_or_none
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -88,8 +88,7 @@ class Service:
         if not name:
             message = f"a {self.kind} needs a name"
             raise ValueError(message)
-        if health_interval is not None:
-            positive("health_interval", health_interval)
+        positive_or_none("health_interval", health_interval)
         self.sim = sim
         self.name = name
         self.up = True
@@ -252,6 +251,12 @@ class Service:
             self._winding_down = None
             self._go_down(reason)
 
+    def _stop_after(self, wait: Generator[Any, Any, None]) -> Generator[Any, Any, None]:
+        """Wait for something, and then for `stop_time`: the work of some shutdowns."""
+        yield from wait
+        if self.stop_time:
+            yield self.stop_time
+
     def _end_process(self, process: Process | None) -> None:
         """Interrupt a process of the service; the running one at its next ``yield``."""
         if process is None or not process.is_alive:
@@ -267,6 +272,20 @@ class Service:
         for number in count(1):
             yield self.sim.at(began + number * interval)  # adding up intervals would drift
             self.check_health()
+
+
+class CountingService(Service):
+    """Base class of services that count their calls in progress, as `in_flight`."""
+
+    in_flight: int
+
+    def metrics(self) -> dict[str, float]:
+        """Return the metrics that a health check reports."""
+        return {"in_flight": self.in_flight}
+
+    def violations(self) -> list[str]:
+        """Return a message for each invariant that does not hold."""
+        return [f"{self.in_flight} calls in flight"] if self.in_flight < 0 else []
 
 
 # -- Outbox ----------------------------------------------------------------------------------------

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.errors import TimedOut
 from foundation_lab.quantities import PositiveSeconds, converts_arguments
-from foundation_lab.services.service import Service
-from foundation_lab.simulation.arguments import length, positive
+from foundation_lab.services.service import CountingService
+from foundation_lab.simulation.arguments import length, one_of, positive
 from foundation_lab.simulation.invocation import delegated_call, invoke
 from foundation_lab.simulation.process import ABANDONED
 from foundation_lab.telemetry import events
@@ -28,7 +28,7 @@ class Abandon(StrEnum):
     GHOST = "ghost"
 
 
-class Timeout(Service):
+class Timeout(CountingService):
     """Limits the duration of a call.
 
     The caller gets `TimedOut`. Services inside the timeout get `DeadlinePassed`, which is never
@@ -77,10 +77,7 @@ class Timeout(Service):
         abandon: Abandon | str = Abandon.INTERRUPT,
     ) -> None:
         self.seconds = positive("seconds", seconds)
-        if abandon not in set(Abandon):
-            message = f"abandon={abandon!r}; give {' or '.join(repr(a.value) for a in Abandon)}"
-            raise ValueError(message)
-        self.abandon = Abandon(abandon)
+        self.abandon = Abandon(one_of("abandon", abandon, tuple(map(str, Abandon))))
         self.in_flight = 0
         self._abandoned_work = AbandonedWork(sim)
         super().__init__(sim, name)
@@ -137,8 +134,7 @@ class Timeout(Service):
 
     def violations(self) -> list[str]:
         """Return a message for each invariant that does not hold."""
-        broken = [f"{self.in_flight} calls in flight"] if self.in_flight < 0 else []
-        return broken + self._abandoned_work.violations()
+        return super().violations() + self._abandoned_work.violations()
 
 
 # -- Abandoned work --------------------------------------------------------------------------------
@@ -149,9 +145,6 @@ class AbandonedWork:
 
     If abandoned work returns a slot, a connection or the like, this is released. A failure of
     abandoned work is ignored; any other error is a bug and ends the run.
-
-    Args:
-        sim: The simulation.
     """
 
     def __init__(self, sim: Simulation) -> None:
@@ -163,15 +156,7 @@ class AbandonedWork:
         return len(self._left)
 
     def wait_for(self, fn: Callable[[], Any], name: str) -> Generator[Any, Any, Any]:
-        """Start work in a new process, and wait for its result (``yield from``).
-
-        Args:
-            fn: Called by `invoke` in the new process.
-            name: Name of the process.
-
-        Returns:
-            The result of the work.
-        """
+        """Invoke `fn` in a new process with a name, and wait for its result (``yield from``)."""
         delegated = delegated_call(fn)
         process = self._sim.process(delegated, name=name)
         process.caller = self._sim.active_process

@@ -95,14 +95,13 @@ class Backend(QueueingResponder):
         abandoned: Literal["dropped", "served"] = "dropped",
         health_interval: PositiveSeconds | None = None,
     ) -> None:
-        one_of("abandoned", abandoned, ("dropped", "served"))
-        share("error_rate", error_rate)
+        self.abandoned = one_of("abandoned", abandoned, ("dropped", "served"))
+        self.error_rate = share("error_rate", error_rate)
         self.service_time = as_distribution(service_time, "service_time")
         if warm_up is not None:
             self.service_time = Warming(self.service_time, warm_up, sim)
         self.discipline = discipline
         self.queue_limit = whole_or_none("queue_limit", queue_limit, 0)
-        self.error_rate = error_rate
         self.impairments = Impairments(self.possible_faults)
         self._slots = Slots(
             sim,
@@ -116,7 +115,6 @@ class Backend(QueueingResponder):
         self._errors = sim.stream(f"backend.{name}.errors")
         self._serving: dict[Process, None] = {}
         self._abandoned_work = AbandonedWork(sim)
-        self.abandoned = abandoned
         if abandoned == "served":
             self.request = self._request_until_served  # type: ignore[method-assign]
         super().__init__(sim, name, health_interval=health_interval)

@@ -104,11 +104,10 @@ class EventLoop(Responder):
         error_rate: Share = 0.0,
         health_interval: PositiveSeconds | None = None,
     ) -> None:
-        share("error_rate", error_rate)
+        self.error_rate = share("error_rate", error_rate)
         self.steps = steps if callable(steps) else steps_of(steps)
         self.lag_threshold = positive("lag_threshold", lag_threshold)
         self.max_in_flight = whole_or_none("max_in_flight", max_in_flight)
-        self.error_rate = error_rate
         self.impairments = Impairments(self.possible_faults)
         self._slots = Slots(sim, whole("workers", workers), f"a worker of event loop {name!r}")
         self._draws = {what: sim.stream(f"event_loop.{name}.{what}") for what in ("cpu", "io")}
@@ -205,10 +204,6 @@ class EventLoop(Responder):
         """Fail all requests with `ServiceDown` when an outage begins."""
         if self.impairments.down:
             self._drop_work("is in an outage")
-
-    def on_exit(self, reason: str) -> None:
-        """Fail all requests with `ServiceDown`."""
-        self._drop_work(f"went down ({reason})")
 
     # -- private -------------------------------------------------------------------------------
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from dataclasses import dataclass, field
 from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
@@ -203,11 +204,10 @@ class ProcessorSharing(Backend):
 # All jobs progress at the same pace, so one counter is enough: the attained work, in seconds, of a
 # job that has run since the cores were last idle. A job is done when the counter has grown by the
 # job's own work, so the counter's final value is known when the job begins. A change of pace (a job
-# begins or ends, a slowdown) affects only the time at which the counter reaches that value. Source:
-# the virtual time of fair queueing, Parekh and Gallager, IEEE/ACM Transactions on Networking 1 (3),
-# 1993.
+# begins or ends, a slowdown) affects only the time at which the counter reaches that value.
 
 
+@dataclass(eq=False, slots=True)
 class Job:
     """The work of one request.
 
@@ -217,20 +217,13 @@ class Job:
         active: Whether the job is neither done nor cancelled.
     """
 
-    __slots__ = ("active", "ends", "whose")
-
-    def __init__(self, ends: float, whose: object) -> None:
-        self.ends = ends
-        self.whose = whose
-        self.active = True
+    ends: float
+    whose: object
+    active: bool = field(default=True, init=False)
 
 
 class SharedCores:
-    """Cores shared equally by all jobs; a job uses at most one core.
-
-    Args:
-        cores: Number of cores; may be a fraction.
-    """
+    """Cores shared equally by all jobs; a job uses at most one core."""
 
     def __init__(self, cores: float) -> None:
         self.cores = cores

@@ -63,6 +63,14 @@ class Responder(Service):
         """Return the metrics of a health check."""
         return {"serving": self.serving, "waiting": self.waiting}
 
+    def on_exit(self, reason: str) -> None:
+        """Fail all requests in service and in the queue with `ServiceDown`."""
+        self._drop_work(f"went down ({reason})")
+
+    @abstractmethod
+    def _drop_work(self, why: str) -> None:
+        """Fail all requests with `ServiceDown`."""
+
 
 class QueueingResponder(Responder):
     """Base class of responders whose requests queue for a slot and can outlive their callers."""
@@ -86,10 +94,6 @@ class QueueingResponder(Responder):
             broken.append(f"{len(self._holders())} requests run in {self.serving} slots")
         return broken + self._abandoned_work.violations()
 
-    def on_exit(self, reason: str) -> None:
-        """Fail all requests in service and in the queue with `ServiceDown`."""
-        self._drop_work(f"went down ({reason})")
-
     def _refusal(self) -> ServiceError | None:
         """Return the error for a request that arrives now, if it cannot even queue."""
         if not self.available:
@@ -102,7 +106,3 @@ class QueueingResponder(Responder):
     @abstractmethod
     def _holders(self) -> Collection[Process]:
         """Return the process of each request that holds a slot."""
-
-    @abstractmethod
-    def _drop_work(self, why: str) -> None:
-        """Fail all requests with `ServiceDown`."""

@@ -48,13 +48,7 @@ class WarmUp(msgspec.Struct, frozen=True):
 
 
 class Warming:
-    """A distribution of service times that are longer during the warm-up.
-
-    Args:
-        times: Service times after the warm-up.
-        warm_up: Duration and factor of the warm-up.
-        clock: The simulation.
-    """
+    """A distribution of service times that are longer than `times` during the warm-up."""
 
     def __init__(self, times: Distribution, warm_up: WarmUp, clock: Environment) -> None:
         self.times = times

@@ -28,7 +28,7 @@ from foundation_lab.services.circuit_breaker.state_machine import (
 )
 from foundation_lab.services.policy import Classifier, Types, classifier
 from foundation_lab.services.retry.jitter import as_jitter
-from foundation_lab.services.service import Health, Service
+from foundation_lab.services.service import CountingService, Health
 from foundation_lab.simulation.arguments import length, positive_or_none, whole
 from foundation_lab.simulation.component import Held
 from foundation_lab.simulation.invocation import error_name, invoke
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 
-class CircuitBreaker(Service):
+class CircuitBreaker(CountingService):
     """Rejects calls to a service that keeps failing.
 
     - The breaker counts a call when it ends, and then decides whether to open. Time alone never
@@ -287,7 +287,7 @@ class CircuitBreaker(Service):
 
     def metrics(self) -> dict[str, float]:
         """Return the metrics of a health check; they include the rates only if there are any."""
-        numbers: dict[str, float] = {"in_flight": self.in_flight}
+        numbers = super().metrics()
         rates = self._machine.rates()
         if rates != TOO_FEW:
             numbers |= {"failure_rate": rates.failed, "slow_call_rate": rates.slow}
@@ -300,8 +300,7 @@ class CircuitBreaker(Service):
 
     def violations(self) -> list[str]:
         """Return a message for each invariant that does not hold."""
-        broken = [] if self.in_flight >= 0 else [f"{self.in_flight} calls in flight"]
-        return broken + (self._machine.violations(self.in_flight) if self.up else [])
+        return super().violations() + (self._machine.violations(self.in_flight) if self.up else [])
 
     def on_exit(self, reason: str) -> None:  # noqa: ARG002  (the reason has no effect)
         """Stop the state machine: the state does not change while the breaker is down."""

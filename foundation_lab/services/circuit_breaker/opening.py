@@ -109,12 +109,6 @@ class Consecutive:
 class RateWindow(ABC):
     """Base class of sliding windows, which open the breaker if a rate is at or above its threshold.
 
-    Args:
-        failure_rate: Share of failed calls, above 0 and up to 1, that opens the breaker.
-        slow_rate: Share of slow calls, above 0 and up to 1, that opens the breaker; a call can be
-            both slow and failed.
-        minimum_calls: Minimum number of calls in the window for the breaker to open.
-
     Attributes:
         breaker: Name of the circuit breaker that uses the window.
     """
@@ -320,10 +314,7 @@ def break_duration(
 ) -> BreakDuration:
     """Return the break duration function for a `reset_timeout`.
 
-    Args:
-        wanted: Seconds, a backoff, or a function of the opening.
-        jitter: Jitter of the duration.
-        stream: Returns the random stream; called only if one is needed.
+    `stream` returns the random stream; it is called only if one is needed.
 
     Raises:
         ValueError: `wanted` is a number but not finite and above 0. The returned function also

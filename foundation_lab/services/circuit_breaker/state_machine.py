@@ -257,7 +257,6 @@ class HalfOpen:
         self.permitted = permitted
         self.taken = 0
         self.ended = 0
-        self._successes = 0
         self._window = window
 
     @property
@@ -280,10 +279,9 @@ class HalfOpen:
         """Count a completed probe; return the next state, or ``None`` if more probes are needed."""
         self.ended += 1
         if self._window is None:
-            self._successes += not failed
             if failed:
                 return State.OPEN
-            return State.CLOSED if self._successes >= self.permitted else None
+            return State.CLOSED if self.ended >= self.permitted else None
         if self._window.record(0.0, failed=failed, slow=slow):
             return State.OPEN
         return None if self.rates() == TOO_FEW else State.CLOSED
@@ -298,16 +296,11 @@ class HalfOpen:
             return self._window.why()
         if to is State.OPEN:
             return "a probe failed"
-        return f"{self._successes} of {self.permitted} probes succeeded"
+        return f"{self.ended} of {self.permitted} probes succeeded"
 
 
 def half_open(rule: str, permitted: int, counting: Counting) -> HalfOpen:
-    """Return a new half-open state.
-
-    Args:
-        rule: ``every`` or ``rate``.
-        permitted: Maximum number of probes.
-        counting: The breaker's counter of calls; ``rate`` uses the thresholds of this window.
+    """Return a new half-open state; the rule ``rate`` uses the thresholds of `counting`.
 
     Raises:
         ValueError: The rule is unknown, or the rule is ``rate`` and `counting` is not a window.

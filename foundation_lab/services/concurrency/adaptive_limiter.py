@@ -156,9 +156,7 @@ class AdaptiveLimiter(CallLimiter):
 
     def violations(self) -> list[str]:
         """Return a message for each invariant that does not hold."""
-        broken = self._slots.violations()
-        if not 0 <= self._running <= self.in_use:
-            broken.append(f"{self._running} calls run in {self.in_use} slots")
+        broken = super().violations()
         if self.limit != max(1, self._limit.limit):
             broken.append(f"{self.limit} slots, although the limit is {self._limit.limit}")
         return broken

@@ -24,16 +24,11 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.slots import Waiter
 
 
-class CallLimiter(Service, ABC):
-    """Base class of services whose calls need one of a limited number of slots.
+class SlotService(Service):
+    """Base class of services whose calls need one of the `_slots`, and count in `_running`."""
 
-    Subclasses set `_slots` and `max_wait`, the maximum wait for a slot in seconds.
-    """
-
-    refusal: ClassVar[type[Rejected]]
-    """The exception that a call raises if no slot became free in time."""
-    max_wait: float | None
     _slots: Slots
+    _running: int
 
     @property
     def in_use(self) -> int:
@@ -45,24 +40,40 @@ class CallLimiter(Service, ABC):
         """Number of calls that wait for a slot."""
         return self._slots.waiting
 
+    def metrics(self) -> dict[str, float]:
+        """Return the metrics for health checks."""
+        return {"in_use": self.in_use, "waiting": self.waiting}
+
+    def on_exit(self, reason: str) -> None:
+        """Fail waiting calls with `ServiceDown`; running calls continue and keep their slots."""
+        message = f"{self.kind.replace('_', ' ')} {self.name!r} went down ({reason})"
+        self._slots.fail_all(lambda: ServiceDown(message))
+
+    def violations(self) -> list[str]:
+        """Return a message for each invariant that does not hold."""
+        broken = self._slots.violations()
+        if not 0 <= self._running <= self.in_use:
+            broken.append(f"{self._running} calls run in {self.in_use} slots")
+        return broken
+
+
+class CallLimiter(SlotService, ABC):
+    """Base class of services whose calls wait for a slot for up to `max_wait` seconds."""
+
+    refusal: ClassVar[type[Rejected]]
+    """The exception that a call raises if no slot became free in time."""
+
+    max_wait: float | None
+
     def health(self) -> Health:
         """Return unhealthy if the service is down, degraded if all slots are in use."""
         if not self.up:
             return Health.UNHEALTHY
         return Health.DEGRADED if self._slots.free <= 0 else Health.HEALTHY
 
-    def metrics(self) -> dict[str, float]:
-        """Return the metrics for health checks."""
-        return {"in_use": self.in_use, "waiting": self.waiting}
-
     def held(self) -> list[Held]:
         """Return one entry per slot in use."""
         return [Held(self._slots.description, None)] * self.in_use
-
-    def on_exit(self, reason: str) -> None:
-        """Fail waiting calls with `ServiceDown`; running calls continue and keep their slots."""
-        message = f"{self.kind.replace('_', ' ')} {self.name!r} went down ({reason})"
-        self._slots.fail_all(lambda: ServiceDown(message))
 
     # -- private -------------------------------------------------------------------------------
 
@@ -152,13 +163,12 @@ class Bulkhead(CallLimiter):
         if not self.up:
             self._rejected("down", 0.0)
             self.require_up()
-        if self.max_wait == 0:
-            if not slots.try_acquire():
-                self._rejected("full", 0.0)
-                raise self._full()
-            waiter = None
-        else:
+        waiter = None
+        if self.max_wait != 0:
             waiter = slots.claim()
+        elif not slots.try_acquire():
+            self._rejected("full", 0.0)
+            raise self._full()
         wait = 0.0
         if waiter is not None:
             arrival = sim.now

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.errors import LoadShed, ServiceDown
 from foundation_lab.quantities import Whole, WholeOrZero, converts_arguments
-from foundation_lab.services.service import Health, Service
+from foundation_lab.services.concurrency.bulkhead import SlotService
+from foundation_lab.services.service import Health
 from foundation_lab.simulation.arguments import renamed, whole, whole_or_none
 from foundation_lab.simulation.invocation import invoke
 from foundation_lab.simulation.queue_disciplines import ticket_for
@@ -38,7 +39,7 @@ def refusal(
 
 
 @renamed(line="discipline")
-class LoadShedder(Service):
+class LoadShedder(SlotService):
     """Limits the number of concurrent calls, and sheds calls that cannot be served in time.
 
     Checks at arrival, in order, with the `reason` of the rejection:
@@ -146,16 +147,6 @@ class LoadShedder(Service):
         """Maximum number of concurrent calls."""
         return self._slots.capacity
 
-    @property
-    def in_use(self) -> int:
-        """Number of slots in use."""
-        return self._slots.used
-
-    @property
-    def waiting(self) -> int:
-        """Number of calls that wait for a slot."""
-        return self._slots.waiting
-
     @converts_arguments
     def resize(self, max_concurrent: int) -> None:
         """Change the maximum number of concurrent calls; calls in progress continue.
@@ -170,23 +161,12 @@ class LoadShedder(Service):
             return Health.UNHEALTHY
         return Health.DEGRADED if self.waiting else Health.HEALTHY
 
-    def metrics(self) -> dict[str, float]:
-        """Return the metrics for health checks."""
-        return {"in_use": self.in_use, "waiting": self.waiting}
-
     def violations(self) -> list[str]:
         """Return a message for each invariant that does not hold."""
-        broken = self._slots.violations()
-        if not 0 <= self._running <= self.in_use:
-            broken.append(f"{self._running} calls run in {self.in_use} slots")
+        broken = super().violations()
         if self.max_waiting is not None and self.waiting > self.max_waiting:
             broken.append(f"{self.waiting} calls wait, {self.max_waiting} allowed")
         return broken
-
-    def on_exit(self, reason: str) -> None:
-        """Fail waiting calls with `ServiceDown`; running calls continue and keep their slots."""
-        message = f"load shedder {self.name!r} went down ({reason})"
-        self._slots.fail_all(lambda: ServiceDown(message))
 
     # -- private -------------------------------------------------------------------------------
 

@@ -160,10 +160,6 @@ class Checkouts:
     Attributes:
         busy: Processes that are opening or checking a connection.
         failing: Whether the last attempt of a caller to open a connection failed.
-
-    Args:
-        pool: The pool.
-        connections: The open connections of the pool.
     """
 
     def __init__(self, pool: ConnectionPool, connections: OpenConnections) -> None:
@@ -177,14 +173,8 @@ class Checkouts:
     def obtain(self, waiter: Waiter | None, owner: Process) -> Generator[Any, Any, Link]:
         """Acquire a usable connection, opening or waiting for one if necessary (``yield from``).
 
-        Args:
-            waiter: The request in the queue, or ``None`` if the caller holds a slot already.
-            owner: The process that checks out the connection.
-
-        Raises:
-            CheckoutTimeout: No connection became available in time.
-            ConnectFailed: The connection could not be opened.
-            ServiceDown: The pool is draining or went down.
+        `waiter` is the request in the queue, or ``None`` if `owner` holds a slot already. Errors
+        are those of `ConnectionManager.checkout`.
         """
         pool, arrival = self._pool, self._sim.now
         try:

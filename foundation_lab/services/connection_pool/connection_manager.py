@@ -168,10 +168,8 @@ class ConnectionManager(ConnectionPool):
         keepalive_time: PositiveSeconds | None = None,
         leak_threshold: PositiveSeconds | None = None,
     ) -> None:
-        if checkout_timeout is not None:
-            positive("checkout_timeout", checkout_timeout, zero=True)
-        if alive_bypass is not None:
-            positive("alive_bypass", alive_bypass, zero=True)
+        positive_or_none("checkout_timeout", checkout_timeout, zero=True)
+        positive_or_none("alive_bypass", alive_bypass, zero=True)
         self.leak_threshold = positive_or_none("leak_threshold", leak_threshold)
         options = PoolOptions(
             max_overflow=max_overflow,

@@ -29,16 +29,7 @@ if TYPE_CHECKING:
 
 
 class ConnectionPool(Service):
-    """Base class of `ConnectionManager`: a pool without checkouts.
-
-    Args:
-        sim: The simulation.
-        name: The pool's name.
-        size: Number of connections to keep open.
-        checkout_timeout: Maximum wait for a connection in seconds; ``None`` sets no limit.
-        options: All other options.
-        health_interval: Seconds between health checks; ``None`` for no checks.
-    """
+    """A pool without checkouts; its subclass `ConnectionManager` describes the arguments."""
 
     kind: ClassVar[str] = "connection_manager"
     PoolCreated = events.connection.PoolCreated

@@ -6,6 +6,7 @@ too few are idle. Source: HikariCP 7, ``HikariPool.HouseKeeper``.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Final
@@ -32,52 +33,43 @@ def next_round(now: float, since: float, period: float) -> float:
 
 
 def idle_beyond(idle: Iterable[Link], number: int, now: float, idle_timeout: float) -> list[Link]:
-    """Return the connections to close because they were not used for too long.
+    """Return up to `number` connections that were not used for more than `idle_timeout` seconds.
 
-    Args:
-        idle: The idle connections, the least recently used first.
-        number: Maximum number of connections to return.
-        now: The virtual time in seconds.
-        idle_timeout: Seconds since the last use; after exactly this time a connection is kept.
+    `idle` begins with the least recently used connection.
     """
     return list(
         islice((link for link in idle if passed(link.used + idle_timeout, now)), max(number, 0))
     )
 
 
+@dataclass(eq=False)
 class HouseKeeper:
     """Runs housekeeping at fixed intervals, but only while there may be work to do.
 
     A permanent timer would prevent a simulation from ending when nothing else is left to run.
 
-    Args:
-        sim: The simulation.
+    Attributes:
         period: Seconds between two runs, counted from the creation of this object.
         due: Returns whether there may be work for the next run.
         work: Performs one run.
     """
 
-    def __init__(
-        self,
-        sim: Simulation,
-        period: float,
-        due: Callable[[], bool],
-        work: Callable[[], object],
-    ) -> None:
-        self._sim = sim
-        self._since = sim.now
-        self._period = period
-        self._due = due
-        self._work = work
+    sim: Simulation
+    period: float
+    due: Callable[[], bool]
+    work: Callable[[], object]
+
+    def __post_init__(self) -> None:
+        self._since = self.sim.now
         self._timer: Timer | None = None
 
     def look(self) -> None:
         """Schedule the next run if there may be work for it; otherwise cancel it."""
-        if not self._due():
+        if not self.due():
             self.stop()
         elif self._timer is None:
-            time = next_round(self._sim.now, self._since, self._period)
-            self._timer = self._sim.call_at(time, self._round)
+            time = next_round(self.sim.now, self._since, self.period)
+            self._timer = self.sim.call_at(time, self._round)
 
     def stop(self) -> None:
         """Cancel the next run."""
@@ -89,7 +81,7 @@ class HouseKeeper:
 
     def _round(self) -> None:
         self._timer = None
-        self._work()
+        self.work()
         self.look()
 
 
@@ -200,13 +192,7 @@ KEEPALIVE_VARIANCE: Final = 0.2
 
 
 class LinkAgeing:
-    """Retires connections at the end of their lifetime, and checks idle ones periodically.
-
-    Args:
-        sim: The simulation.
-        pool: The pool's name, part of the names of the random streams.
-        connections: The open connections of the pool.
-    """
+    """Retires connections at the end of their lifetime, and checks idle ones periodically."""
 
     def __init__(self, sim: Simulation, pool: str, connections: OpenConnections) -> None:
         self._sim = sim

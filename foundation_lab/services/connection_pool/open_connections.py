@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from bisect import insort
 from collections import deque
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from foundation_lab.services.connection_pool.connection import Link
@@ -38,13 +39,8 @@ class OpenConnections:
         is_simple: Whether every idle connection is usable as it is, so that a caller with a slot
             may `pick` one without checks.
 
-    Args:
-        sim: The simulation.
-        pool: The pool's name.
-        size: Number of connections to keep open.
-        options: The options of the pool.
-        new_name: Returns an id for a new connection.
-        holders: Returns the processes and tasks that have checked out connections.
+    `new_name` returns an id for a new connection, and `holders` the processes and tasks that have
+    checked out connections.
     """
 
     def __init__(
@@ -174,7 +170,7 @@ class OpenConnections:
         if reason is not None:
             self.drop(link)
             return reason
-        insort(self.idle, link, key=_last_use)
+        insort(self.idle, link, key=attrgetter("used"))
         self.slots.release()
         self._housekeeper.look()
         return None
@@ -339,9 +335,8 @@ class OpenConnections:
     def _work_is_due(self) -> bool:
         if self.draining or self.closed:
             return False
-        if self.options.idle_timeout is not None and self.min_idle < self.size:
-            return len(self.idle) > self.min_idle or self._lacks_idle()
-        return self._lacks_idle()
+        shrinks = self.options.idle_timeout is not None and self.min_idle < self.size
+        return (shrinks and len(self.idle) > self.min_idle) or self._lacks_idle()
 
     def _lacks_idle(self) -> bool:
         return self.background and len(self.links) < self.size and self.spare < self.min_idle
@@ -354,7 +349,3 @@ class OpenConnections:
                 if link in self.idle and self.spare > self.min_idle:  # handlers may change both
                     self.evict(link, "idle_timeout")
         self._fill()
-
-
-def _last_use(link: Link) -> float:
-    return link.used

@@ -15,6 +15,7 @@ from foundation_lab.simulation.arguments import (
     positive_or_none,
     share,
     whole,
+    whole_or_none,
 )
 
 if TYPE_CHECKING:
@@ -50,8 +51,7 @@ class PoolOptions(msgspec.Struct, frozen=True, kw_only=True):
     def __post_init__(self) -> None:
         """Validate each option and the combinations."""
         whole("max_overflow", self.max_overflow, 0)
-        if self.min_idle is not None:
-            whole("min_idle", self.min_idle, 0)
+        whole_or_none("min_idle", self.min_idle, 0)
         one_of("order", self.order, ("fifo", "lifo"))
         one_of("opened_by", self.opened_by, ("caller", "pool"))
         share("lifetime_variance", self.lifetime_variance)
@@ -98,12 +98,7 @@ class PoolOptions(msgspec.Struct, frozen=True, kw_only=True):
 class Connecting:
     """Duration and failures of attempts to open a connection.
 
-    Args:
-        sim: The simulation.
-        pool: The pool's name, part of the names of the random streams.
-        seconds: Duration of an attempt in seconds.
-        failure: Probability that an attempt fails; or a function that returns whether it fails,
-            called with the virtual time in seconds at which the attempt ends.
+    `seconds` and `failure` are `connect_time` and `connect_failure` of `ConnectionManager`.
     """
 
     def __init__(

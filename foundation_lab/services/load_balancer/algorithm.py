@@ -191,13 +191,25 @@ class Schedule:
         self._credit.clear()
 
 
-class SmoothWeighted(Algorithm):
-    """Picks hosts by weighted round robin, as in nginx; see `Schedule`."""
-
-    name = "weighted"
+class _Scheduled(Algorithm):
+    """Base class of algorithms with a `Schedule`."""
 
     def __init__(self) -> None:
         self._schedule = Schedule()
+
+    def forget(self, host: Host) -> None:
+        """Delete the state of a removed host."""
+        self._schedule.forget(host)
+
+    def forget_all(self) -> None:
+        """Delete the credit of all hosts."""
+        self._schedule.clear()
+
+
+class SmoothWeighted(_Scheduled):
+    """Picks hosts by weighted round robin, as in nginx; see `Schedule`."""
+
+    name = "weighted"
 
     def pick(
         self,
@@ -209,16 +221,8 @@ class SmoothWeighted(Algorithm):
         """Return the host for the next request."""
         return self._schedule.pick(hosts, (host.weight_at(now) for host in hosts))
 
-    def forget(self, host: Host) -> None:
-        """Delete the state of a removed host."""
-        self._schedule.forget(host)
 
-    def forget_all(self) -> None:
-        """Delete the credit of all hosts."""
-        self._schedule.clear()
-
-
-class LeastRequest(Algorithm):
+class LeastRequest(_Scheduled):
     """Base class of algorithms that compare the load of hosts.
 
     If all weights are equal, `least` picks the host. Otherwise a `Schedule` does, with the weight
@@ -229,8 +233,8 @@ class LeastRequest(Algorithm):
     """
 
     def __init__(self) -> None:
+        super().__init__()
         self._weights = Weights()
-        self._schedule = Schedule()
 
     def pick(
         self,
@@ -255,14 +259,6 @@ class LeastRequest(Algorithm):
     def loads(self, hosts: tuple[Host, ...], now: float) -> list[float]:  # noqa: ARG002
         """Return the load of each host: its active requests including the next one."""
         return [host.active + 1.0 for host in hosts]
-
-    def forget(self, host: Host) -> None:
-        """Delete the state of a removed host."""
-        self._schedule.forget(host)
-
-    def forget_all(self) -> None:
-        """Delete the credit of all hosts."""
-        self._schedule.clear()
 
 
 class LeastLoaded(LeastRequest):

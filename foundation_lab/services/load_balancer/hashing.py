@@ -88,11 +88,7 @@ def bound_of(active: int, hosts: int, factor: float) -> int:
 
 
 class Ring:
-    """The points of all hosts on the ring.
-
-    Args:
-        hosts: Pairs of a host and its number of hashes; each hash yields four points.
-    """
+    """The points of all hosts on the ring, from pairs of a host and its number of hashes."""
 
     def __init__(self, hosts: Iterable[tuple[Host, int]]) -> None:
         points = sorted(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -22,6 +23,7 @@ LEAST_SHARE: Final = 0.1
 """Minimum share of its weight that a host has during slow start; Envoy's default."""
 
 
+@dataclass(eq=False, slots=True)
 class Host:
     """A host of a load balancer.
 
@@ -38,32 +40,19 @@ class Host:
         on_empty: Called when the last active request of a removed host has ended.
     """
 
-    __slots__ = (
-        "active",
-        "ejected_at",
-        "name",
-        "on_empty",
-        "out",
-        "request",
-        "target",
-        "warming_since",
-        "weight",
-        "window",
-    )
+    name: str
+    target: Any
+    weight: float = 1.0
+    window: float | None = None
+    request: Callable[[], Any] = field(init=False)
+    warming_since: float | None = field(default=None, init=False)
+    active: int = field(default=0, init=False)
+    out: dict[str, None] = field(default_factory=dict, init=False)
+    ejected_at: float = field(default=0.0, init=False)
+    on_empty: Callable[[], object] | None = field(default=None, init=False)
 
-    def __init__(
-        self, name: str, target: Any, weight: float = 1.0, window: float | None = None
-    ) -> None:
-        self.name = name
-        self.target = target
-        self.request = _call_of(name, target)
-        self.weight = weight
-        self.window = window
-        self.warming_since: float | None = None
-        self.active = 0
-        self.out: dict[str, None] = {}
-        self.ejected_at = 0.0
-        self.on_empty: Callable[[], object] | None = None
+    def __post_init__(self) -> None:
+        self.request = _call_of(self.name, self.target)
 
     def weight_at(self, now: float) -> float:
         """Return the weight at the given virtual time, reduced during a slow start."""
@@ -135,11 +124,7 @@ def _call_of(name: str, target: Any) -> Callable[[], Any]:
 class HealthStreak:
     """Health of one host, based on consecutive checks. It is healthy at first, as in HAProxy.
 
-    Args:
-        unhealthy_threshold: Number of consecutive failed checks after which a healthy host is
-            unhealthy; HAProxy's ``fall``.
-        healthy_threshold: Number of consecutive successful checks after which an unhealthy host is
-            healthy; HAProxy's ``rise``.
+    The thresholds are those of `LoadBalancer`; HAProxy calls them ``fall`` and ``rise``.
 
     Examples:
         >>> streak = HealthStreak(unhealthy_threshold=2, healthy_threshold=1)
@@ -166,14 +151,7 @@ class HealthStreak:
 
 
 class HostEvents:
-    """Collects events about hosts, which are emitted after all changes are complete.
-
-    Args:
-        sim: The simulation.
-        balancer: The name of the balancer.
-        rotation: The hosts of the balancer.
-        outbox: The pending events.
-    """
+    """Collects events about hosts, which are emitted after all changes are complete."""
 
     def __init__(self, sim: Simulation, balancer: str, rotation: Rotation, outbox: Outbox) -> None:
         self._sim = sim
@@ -284,16 +262,9 @@ class Rotation:
                 host.on_empty()
 
     def mark(self, host: Host, reason: str, now: float, *, in_rotation: bool) -> bool:
-        """Clear or set one of the reasons why a host is out of rotation.
+        """Clear or set a reason, such as ``health``, why a host is out of rotation.
 
-        Args:
-            host: The host.
-            reason: The source of the verdict, such as ``health`` or ``outlier``.
-            now: The virtual time in seconds.
-            in_rotation: Whether to clear the reason. A host without any reason is in rotation.
-
-        Returns:
-            Whether the host has entered or left the rotation.
+        A host without any reason is in rotation. Returns whether the host has entered or left it.
         """
         was_in_rotation = not host.out
         if not in_rotation:
@@ -315,11 +286,7 @@ class Rotation:
         self.choice = every if too_few else self.in_rotation
 
     def violations(self, in_flight: int) -> list[str]:
-        """Return a message for each invariant that does not hold.
-
-        Args:
-            in_flight: Number of active requests according to the balancer.
-        """
+        """Return a message for each invariant that does not hold, given the balancer's count."""
         everywhere = (*self.hosts.values(), *self.leaving)
         broken = [
             f"{host.active} requests in {host.name!r}" for host in everywhere if host.active < 0

@@ -318,9 +318,6 @@ class OutlierDetector(Service):
 
 
 # -- Ejection rules --------------------------------------------------------------------------------
-#
-# Names and rules follow Envoy, "Outlier detection"
-# (https://www.envoyproxy.io/docs/envoy/latest/intro/arch_overview/upstream/outlier).
 
 
 class HostRecord:
@@ -357,12 +354,8 @@ def low_success_rates(
     The limit is the mean of the success rates minus `factor` times their population standard
     deviation.
 
-    Args:
-        counts: For each host in rotation, the number of calls completed in the interval and the
-            number of successful ones.
-        factor: Number of standard deviations between mean and limit.
-        minimum_hosts: Minimum number of hosts for a comparison; with fewer, the limit is -1.
-        request_volume: Minimum number of calls for a host to be included.
+    `counts` has the numbers of completed and of successful calls of each host. Only hosts with at
+    least `request_volume` calls count; if they are fewer than `minimum_hosts`, the limit is -1.
 
     Examples:
         >>> counts = {"a": (100, 50), "b": (100, 100), "c": (100, 100)}

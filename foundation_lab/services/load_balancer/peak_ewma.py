@@ -23,14 +23,11 @@ class PeakLatency:
     """Moving average of the latency of one host, sensitive to peaks.
 
     A latency above the average replaces the average. A lower one is averaged in with the weight
-    1 - exp(-Δt / τ), where Δt is the time since the last update. Each call of `at` is an update
-    with a latency of 0 s, so the average decays with time, not with the number of responses.
+    1 - exp(-Δt / τ), where Δt is the time since the last update and τ is `decay_time`. Each call
+    of `at` is an update with a latency of 0 s, so the average decays with time, not with the number
+    of responses.
 
     Source: Twitter's Finagle, com.twitter.finagle.loadbalancer.PeakEwma; Linkerd's is the same.
-
-    Args:
-        decay_time: The time constant τ in seconds.
-        now: The virtual time in seconds.
 
     Examples:
         >>> latency = PeakLatency(10.0, now=0.0)

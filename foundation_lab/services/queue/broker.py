@@ -92,7 +92,9 @@ class Broker(Service):
         """Stop all queues and wait until they are down."""
         for queue in self.queues.values():
             queue.stop()
-        return self._wait_until_down() if self._any_up() else super().wind_down()
+        what = f"the queues of broker {self.name} to stop"
+        stopped = self._changes.until(lambda: not self._any_up(), what)
+        return self._stop_after(stopped) if self._any_up() else super().wind_down()
 
     def on_exit(self, reason: str) -> None:
         """End all queues for the same reason."""
@@ -109,9 +111,3 @@ class Broker(Service):
 
     def _any_up(self) -> bool:
         return any(queue.up for queue in self.queues.values())
-
-    def _wait_until_down(self) -> Generator[Any, Any, None]:
-        what = f"the queues of broker {self.name} to stop"
-        yield from self._changes.until(lambda: not self._any_up(), what)
-        if self.stop_time:
-            yield self.stop_time

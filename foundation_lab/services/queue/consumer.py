@@ -150,7 +150,9 @@ class Consumer(Service):
         """Receive no more messages, return those not yet handled, and finish the others."""
         idle = [worker for worker in self._workers if worker not in self._handled]
         self._stop_workers(idle, give_back=True)
-        return self._finish() if self._handled else super().wind_down()
+        what = f"consumer {self.name} to finish its messages"
+        finished = self._changes.until(lambda: not self._handled, what)
+        return self._stop_after(finished) if self._handled else super().wind_down()
 
     def on_exit(self, reason: str) -> None:  # noqa: ARG002  (same for all reasons)
         """Stop handling messages.
@@ -240,12 +242,6 @@ class Consumer(Service):
         if worker in self._workers:
             del self._held[worker], self._handled[worker]
         self._changes.notify()
-
-    def _finish(self) -> Generator[Any, Any, None]:
-        what = f"consumer {self.name} to finish its messages"
-        yield from self._changes.until(lambda: not self._handled, what)
-        if self.stop_time:
-            yield self.stop_time
 
 
 class _LoopBackoff:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from dataclasses import KW_ONLY, dataclass
 from typing import TYPE_CHECKING, Any, Protocol
 
 from foundation_lab.instants import reached
@@ -35,57 +36,39 @@ class DeadLetterTarget(Protocol):
         """Accept a dead letter; the caller emits the events."""
 
 
+@dataclass(eq=False)
 class DeadLetterPolicy:
     """Redelivers, dead-letters or drops messages, and adds the events.
 
-    Args:
-        sim: The simulation.
-        name: The queue's name.
-        store: The queue's message store.
-        message_events: Collects the events.
-        dead_letters: The queue for dead letters; without one, they are dropped.
-        max_deliveries: Number of failed deliveries after which a message becomes a dead letter.
-        retry_delay: Seconds until a rejected message can be delivered again, or a backoff based on
-            the number of its deliveries.
+    `Queue` describes the options.
 
     Attributes:
         dead_lettered: Number of messages moved to the queue for dead letters.
         dropped: Number of messages dropped.
-
-    Raises:
-        ValueError: `retry_delay` is a number below 0.
     """
 
-    def __init__(
-        self,
-        sim: Simulation,
-        name: str,
-        store: MessageStore,
-        message_events: MessageEvents,
-        *,
-        dead_letters: DeadLetterTarget | None,
-        max_deliveries: int | None,
-        retry_delay: float | Backoff,
-    ) -> None:
-        if isinstance(retry_delay, int | float):
-            positive("retry_delay", retry_delay, zero=True)
+    sim: Simulation
+    name: str
+    store: MessageStore
+    message_events: MessageEvents
+    _: KW_ONLY
+    dead_letters: DeadLetterTarget | None
+    max_deliveries: int | None
+    retry_delay: float | Backoff
+
+    def __post_init__(self) -> None:
+        if isinstance(self.retry_delay, int | float):
+            positive("retry_delay", self.retry_delay, zero=True)
         self.dead_lettered = 0
         self.dropped = 0
-        self._sim = sim
-        self._name = name
-        self._store = store
-        self._events = message_events
-        self._dead_letters = dead_letters
-        self._max_deliveries = max_deliveries
-        self._retry_delay = retry_delay
-        self._delays = sim.stream(f"queue.{name}.retry_delay")
+        self._delays = self.sim.stream(f"queue.{self.name}.retry_delay")
 
     def delay(self, message: Message) -> float:
         """Return the seconds until a rejected message can be delivered again."""
-        if isinstance(self._retry_delay, int | float):
-            return self._retry_delay
+        if isinstance(self.retry_delay, int | float):
+            return self.retry_delay
         if message.delays is None:
-            message.delays = self._retry_delay.begin()
+            message.delays = self.retry_delay.begin()
         message.retry_delay = float(
             message.delays.delay(message.deliveries, message.retry_delay, self._delays)
         )
@@ -96,58 +79,60 @@ class DeadLetterPolicy:
 
         A message that has expired or reached `max_deliveries` becomes a dead letter instead.
         """
-        if self._max_deliveries is not None and message.deliveries >= self._max_deliveries:
+        if self.max_deliveries is not None and message.deliveries >= self.max_deliveries:
             self.dead_letter(message, "delivery_limit")
-        elif reached(message.expires_at, self._sim.now):
+        elif reached(message.expires_at, self.sim.now):
             self.expire(message)
         else:
-            self._store.requeue(message, delay)
+            self.store.requeue(message, delay)
             redelivered = events.queue.Redelivered
-            self._events.of_queue(
+            self.message_events.of_queue(
                 message,
-                redelivered(self._name, message.message_id, reason, message.deliveries, delay),
+                redelivered(self.name, message.message_id, reason, message.deliveries, delay),
             )
 
     def expire(self, message: Message) -> None:
         """Dead-letter a message whose time to live has ended."""
-        self._store.withdraw(message)
+        self.store.withdraw(message)
         expired = events.queue.Expired
         age = self._age(message)
-        self._events.of_queue(
-            message, expired(self._name, message.message_id, message.deliveries, age)
+        self.message_events.of_queue(
+            message, expired(self.name, message.message_id, message.deliveries, age)
         )
         self.dead_letter(message, "expired")
 
     def dead_letter(self, message: Message, reason: str) -> None:
         """Move a message to the queue for dead letters, or drop it if no queue accepts it."""
-        dead_letters = self._dead_letters
+        dead_letters = self.dead_letters
         if dead_letters is None or not dead_letters.takes_more:
             self.drop(message, reason)
             return
-        self._store.remove(message)
+        self.store.remove(message)
         self.dead_lettered += 1
         name, age = message.message_id, self._age(message)
         dead = events.queue.DeadLettered
-        history = (*message.history, (self._name, reason))
+        history = (*message.history, (self.name, reason))
         letter = Message("", 0, message.body, message.key, message.priority, history=history)
         letter.correlation_id = message.correlation_id
-        self._events.of_queue(
+        self.message_events.of_queue(
             message,
-            dead(self._name, name, reason, dead_letters.name, message.deliveries, age),
+            dead(self.name, name, reason, dead_letters.name, message.deliveries, age),
             letter,
         )
         dead_letters.take_letter(letter)
 
     def drop(self, message: Message, reason: str) -> None:
         """Remove a message without making it a dead letter."""
-        self._store.remove(message)
+        self.store.remove(message)
         self.dropped += 1
         name, age = message.message_id, self._age(message)
         dropped = events.queue.Dropped
-        self._events.of_queue(message, dropped(self._name, name, reason, message.deliveries, age))
+        self.message_events.of_queue(
+            message, dropped(self.name, name, reason, message.deliveries, age)
+        )
 
     def _age(self, message: Message) -> float:
-        return self._sim.now - message.published_at
+        return self.sim.now - message.published_at
 
 
 # -- Redrive ---------------------------------------------------------------------------------------

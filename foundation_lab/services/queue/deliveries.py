@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from foundation_lab.instants import reached
@@ -23,46 +24,37 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.process import Process
 
 
+@dataclass(eq=False)
 class Deliveries:
     """Delivers messages to receivers, and ends the deliveries.
 
-    Args:
-        queue: The queue; messages are delivered only while `Queue.delivers` is true.
-        store: The queue's message store.
-        policy: The dead-letter policy, for messages that were not acknowledged.
-        message_events: Collects the events.
-        answered: Called when a delivery ends.
+    Messages are delivered only while `Queue.delivers` is true. `answered` is called when a delivery
+    ends.
 
     Attributes:
         receivers: The processes that wait for a message.
         acknowledged: Number of messages acknowledged.
     """
 
-    def __init__(
-        self,
-        queue: Queue,
-        store: MessageStore,
-        policy: DeadLetterPolicy,
-        message_events: MessageEvents,
-        answered: Callable[[], object],
-    ) -> None:
+    queue: Queue
+    store: MessageStore
+    policy: DeadLetterPolicy
+    message_events: MessageEvents
+    answered: Callable[[], object]
+
+    def __post_init__(self) -> None:
         self.acknowledged = 0
-        self.receivers = Receivers(queue.sim, f"a message of queue {queue.name}")
-        self._queue = queue
-        self._sim = queue.sim
-        self._store = store
-        self._policy = policy
-        self._events = message_events
-        self._answered = answered
+        self._sim = self.queue.sim
+        self.receivers = Receivers(self._sim, f"a message of queue {self.queue.name}")
 
     def dispatch(self) -> None:
         """Deliver all messages that can be delivered; the caller emits the events."""
-        while self.receivers and self._queue.delivers:
-            message = self._store.take()
+        while self.receivers and self.queue.delivers:
+            message = self.store.take()
             if message is None:
                 return
             if reached(message.expires_at, self._sim.now):
-                self._policy.expire(message)
+                self.policy.expire(message)
             else:
                 self._deliver(message)
 
@@ -74,12 +66,12 @@ class Deliveries:
             return False
         message, now = delivery.message, self._sim.now
         self.end(delivery)
-        self._store.remove(message)
+        self.store.remove(message)
         self.acknowledged += 1
         since, age = now - delivery.since, now - message.published_at
-        acknowledged, name = events.queue.Acknowledged, self._queue.name
+        acknowledged, name = events.queue.Acknowledged, self.queue.name
         event = acknowledged(name, message.message_id, delivery.consumer, since, age)
-        self._events.by_caller(message, event)
+        self.message_events.by_caller(message, event)
         self._dispatch_and_emit()
         return True
 
@@ -97,13 +89,15 @@ class Deliveries:
         message, consumer = delivery.message, delivery.consumer
         self.end(delivery)
         rejected, since = events.queue.Rejected, self._sim.now - delivery.since
-        name, number = self._queue.name, message.message_id
-        self._events.by_caller(message, rejected(name, number, consumer, reason, requeue, since))
+        name, number = self.queue.name, message.message_id
+        self.message_events.by_caller(
+            message, rejected(name, number, consumer, reason, requeue, since)
+        )
         if requeue:
-            delay = self._policy.delay(message) if delay is None else delay
-            self._policy.requeue(message, "rejected", delay)
+            delay = self.policy.delay(message) if delay is None else delay
+            self.policy.requeue(message, "rejected", delay)
         else:
-            self._policy.dead_letter(message, "rejected")
+            self.policy.dead_letter(message, "rejected")
         self._dispatch_and_emit()
         return True
 
@@ -123,7 +117,7 @@ class Deliveries:
         if not delivery.is_current:
             return False
         self.end(delivery)
-        self._policy.requeue(delivery.message, reason, 0.0)
+        self.policy.requeue(delivery.message, reason, 0.0)
         self._dispatch_and_emit()
         return True
 
@@ -132,31 +126,31 @@ class Deliveries:
         message = delivery.message
         message.delivery = None
         message.state = "out"
-        self._store.in_flight -= 1
+        self.store.in_flight -= 1
         if delivery.timer is not None:
             delivery.timer.cancel()
-        self._answered()
+        self.answered()
 
     def violations(self) -> list[str]:
         """Return a message for each invariant that does not hold."""
-        if self.receivers and self._queue.delivers and self._store.ready.has_deliverable():
+        if self.receivers and self.queue.delivers and self.store.ready.has_deliverable():
             return ["consumers wait although messages can be delivered"]
         return []
 
     # -- private -------------------------------------------------------------------------------
 
     def _deliver(self, message: Message) -> None:
-        now, queue = self._sim.now, self._queue
+        now, queue = self._sim.now, self.queue
         pending = self.receivers.first()
         message.state = "in_flight"
         message.deliveries += 1
-        self._store.in_flight += 1
+        self.store.in_flight += 1
         delivery = Delivery(queue, message, pending.consumer, message.deliveries, now)
         message.delivery = delivery
         if queue.visibility_timeout is not None:
             self._limit(delivery, queue.visibility_timeout)
         pending.succeed(delivery)
-        self._events.delivered(
+        self.message_events.delivered(
             delivery,
             queue.name,
             message.message_id,
@@ -180,14 +174,16 @@ class Deliveries:
         if delivery.is_current:
             return True
         late, since = events.queue.Late, self._sim.now - delivery.since
-        message, name = delivery.message, self._queue.name
-        self._events.without_message(late(name, message.message_id, delivery.consumer, since))
-        self._events.flush()
+        message, name = delivery.message, self.queue.name
+        self.message_events.without_message(
+            late(name, message.message_id, delivery.consumer, since)
+        )
+        self.message_events.flush()
         return False
 
     def _dispatch_and_emit(self) -> None:
         self.dispatch()
-        self._events.flush()
+        self.message_events.flush()
 
 
 # -- Waiting receivers -----------------------------------------------------------------------------
@@ -208,9 +204,7 @@ class PendingReceive(Wait):
 class Receivers:
     """The processes that wait for a message, first in, first out.
 
-    Args:
-        sim: The simulation.
-        description: What the processes wait for, for deadlock messages.
+    `description` says what they wait for, in deadlock messages.
     """
 
     def __init__(self, sim: Simulation, description: str) -> None:

@@ -187,10 +187,6 @@ class MessageEvents:
     The cause of each event is the previous event about the same message. A queue shares the outbox
     of its dead-letter queue, so that the events of a dead letter follow those of the original
     message.
-
-    Args:
-        sim: The simulation.
-        dead_letters: The events of the dead-letter queue, if there is one.
     """
 
     def __init__(self, sim: Simulation, dead_letters: MessageEvents | None) -> None:
@@ -211,10 +207,7 @@ class MessageEvents:
     def of_queue(self, message: Message, event: Event, successor: Message | None = None) -> None:
         """Add an event about a message, with the correlation id of its publisher.
 
-        Args:
-            message: The message.
-            event: The event.
-            successor: The message that replaces it in another queue, if any.
+        `successor` is the message that replaces it in another queue, if any.
         """
         self._outbox.append(partial(self._emit_for_message, message, event, successor))
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from dataclasses import KW_ONLY, dataclass
 from heapq import heappop, heappush
 from itertools import count
 from typing import TYPE_CHECKING
@@ -17,18 +18,15 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 
+@dataclass(eq=False)
 class MessageStore:
     """Stores messages, and runs the timers for their delays and expiry.
 
-    Args:
-        sim: The simulation.
-        name: The queue's name.
+    Attributes:
         capacity: Maximum number of waiting and delayed messages; unlimited if ``None``.
         on_due: Called after the delay of a message has ended.
         on_expiry: Called with each message that expires while it is not in flight.
         on_removal: Called after a message was removed.
-
-    Attributes:
         ready: The waiting messages.
         room: One slot for each waiting or delayed message; ``None`` without a `capacity`.
         delayed: Number of delayed messages.
@@ -38,25 +36,21 @@ class MessageStore:
         ValueError: `capacity` is not a whole number from 1.
     """
 
-    def __init__(
-        self,
-        sim: Simulation,
-        name: str,
-        capacity: int | None,
-        *,
-        on_due: Callable[[], object],
-        on_expiry: Callable[[Message], object],
-        on_removal: Callable[[], object],
-    ) -> None:
-        self._sim = sim
-        self._on_due = on_due
-        self._on_expiry = on_expiry
-        self._on_removal = on_removal
+    sim: Simulation
+    name: str
+    capacity: int | None
+    _: KW_ONLY
+    on_due: Callable[[], object]
+    on_expiry: Callable[[Message], object]
+    on_removal: Callable[[], object]
+
+    def __post_init__(self) -> None:
         self._kept: dict[int, Message] = {}
         self.ready = ReadyMessages()
         self.room: Slots | None = None
-        if capacity is not None:
-            self.room = Slots(sim, whole("capacity", capacity), f"room in queue {name!r}")
+        if self.capacity is not None:
+            capacity = whole("capacity", self.capacity)
+            self.room = Slots(self.sim, capacity, f"room in queue {self.name!r}")
         self.delayed = 0
         self.in_flight = 0
 
@@ -104,7 +98,7 @@ class MessageStore:
         self.withdraw(message)
         self.ready.remove(message)
         del self._kept[message.number]
-        self._on_removal()
+        self.on_removal()
 
     def violations(self) -> list[str]:
         """Return a message for each invariant that does not hold."""
@@ -132,15 +126,15 @@ class MessageStore:
     # -- private -------------------------------------------------------------------------------
 
     def _enqueue(self, message: Message, delay: float) -> None:
-        now = self._sim.now
+        now = self.sim.now
         if message.expires_at < math.inf:
             left = max(0.0, message.expires_at - now)
-            message.expiry = self._sim.call_in(left, lambda: self._expire(message))
+            message.expiry = self.sim.call_in(left, lambda: self._expire(message))
         message.available_at = now + delay
         if delay > 0:
             message.state = "delayed"
             self.delayed += 1
-            message.timer = self._sim.call_in(delay, lambda: self._due(message))
+            message.timer = self.sim.call_in(delay, lambda: self._due(message))
         else:
             self.ready.put(message)
 
@@ -148,11 +142,11 @@ class MessageStore:
         self.delayed -= 1
         message.timer = None
         self.ready.put(message)
-        self._on_due()
+        self.on_due()
 
     def _expire(self, message: Message) -> None:
         message.expiry = None
-        self._on_expiry(message)
+        self.on_expiry(message)
 
     def _stop_waiting(self, message: Message) -> None:
         """Cancel the timers and release the slot of a waiting or delayed message."""

@@ -117,12 +117,10 @@ class Queue(QueueState):
         self.max_deliveries = whole_or_none("max_deliveries", max_deliveries)
         self.retry_delay = retry_delay
         self.ttl = positive_or_none("ttl", ttl)
-        remedy = "give the Queue that takes them, or None"
-        self.dead_letters = (
-            None
-            if dead_letters is None
-            else with_method("dead_letters", dead_letters, "take_letter", remedy)
-        )
+        if dead_letters is not None:
+            remedy = "give the Queue that takes them, or None"
+            with_method("dead_letters", dead_letters, "take_letter", remedy)
+        self.dead_letters = dead_letters
         self.durable = durable
         self.redriven = 0
         self.paused = False
@@ -315,7 +313,9 @@ class Queue(QueueState):
     def wind_down(self) -> Generator[Any, Any, object] | None:
         """Accept and deliver no more messages, and wait until none is in flight."""
         self._publisher_side.fail_waiting("is stopping")
-        return self._wait_for_answers() if self.in_flight else super().wind_down()
+        what = f"queue {self.name} to get its answers"
+        answered = self._changes.until(lambda: not self.in_flight, what)
+        return self._stop_after(answered) if self.in_flight else super().wind_down()
 
     def on_exit(self, reason: str) -> None:
         """Raise `ServiceDown` in waiting publishers and receivers, and keep durable messages.
@@ -354,9 +354,3 @@ class Queue(QueueState):
         if self.up:  # otherwise `on_restart` expires it
             self._policy.expire(message)
             self._dispatch_and_emit()
-
-    def _wait_for_answers(self) -> Generator[Any, Any, None]:
-        what = f"queue {self.name} to get its answers"
-        yield from self._changes.until(lambda: not self.in_flight, what)
-        if self.stop_time:
-            yield self.stop_time

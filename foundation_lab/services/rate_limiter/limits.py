@@ -117,7 +117,26 @@ class TokenBucket:
         return now if self._at is None else max(now, self._at)
 
 
-class FixedWindow:
+class _CountedWindows:
+    """Base class of limits that count the permits of fixed windows."""
+
+    @converts_arguments
+    def __init__(self, limit: Whole, window: PositiveSeconds) -> None:
+        self.limit = whole("limit", limit)
+        self.window = positive("window", window)
+        self._counts = WindowCounts()
+
+    @property
+    def largest(self) -> float:
+        """Maximum number of permits that can be granted at once."""
+        return self.limit
+
+    def take(self, now: float, amount: float) -> None:
+        """Take permits of the current window."""
+        self._counts.take(window_number(now, self.window), amount)
+
+
+class FixedWindow(_CountedWindows):
     """Fixed window: `limit` permits in each window ``[k * window, (k + 1) * window)``.
 
     The first window begins at virtual time 0. Around the boundary of two windows, up to
@@ -135,17 +154,6 @@ class FixedWindow:
         1
     """
 
-    @converts_arguments
-    def __init__(self, limit: Whole, window: PositiveSeconds) -> None:
-        self.limit = whole("limit", limit)
-        self.window = positive("window", window)
-        self._counts = WindowCounts()
-
-    @property
-    def largest(self) -> float:
-        """Maximum number of permits that can be granted at once."""
-        return self.limit
-
     def wait_for(self, now: float, amount: float) -> float:
         """Return the seconds until a window has `amount` permits left."""
         if covers(self.remaining(now), amount):
@@ -156,10 +164,6 @@ class FixedWindow:
         while number in taken and not covers(self.limit - taken[number], amount):
             number += 1  # it was used before the clock was set back
         return wait_until(now, number * self.window)
-
-    def take(self, now: float, amount: float) -> None:
-        """Take permits of the current window."""
-        self._counts.take(window_number(now, self.window), amount)
 
     def remaining(self, now: float) -> float:
         """Return the number of remaining permits in the current window."""
@@ -314,7 +318,7 @@ class LeakyBucket:
 # -- Sliding counter -------------------------------------------------------------------------------
 
 
-class SlidingCounter:
+class SlidingCounter(_CountedWindows):
     """Sliding window counter: about `limit` permits in any `window` seconds, based on two counters.
 
     Time is divided into fixed windows. The estimate for the sliding window is
@@ -337,17 +341,6 @@ class SlidingCounter:
         10.5
     """
 
-    @converts_arguments
-    def __init__(self, limit: Whole, window: PositiveSeconds) -> None:
-        self.limit = whole("limit", limit)
-        self.window = positive("window", window)
-        self._counts = WindowCounts()
-
-    @property
-    def largest(self) -> float:
-        """Maximum number of permits that can be granted at once."""
-        return self.limit
-
     def wait_for(self, now: float, amount: float) -> float:
         """Return the seconds until the estimate allows `amount` more permits."""
         if covers(self.remaining(now), amount):
@@ -359,10 +352,6 @@ class SlidingCounter:
         while (due := self._first_time(number, amount)) is None:
             number += 1
         return wait_until(now, due, lambda time: covers(self.remaining(time), amount))
-
-    def take(self, now: float, amount: float) -> None:
-        """Take permits of the current window."""
-        self._counts.take(window_number(now, self.window), amount)
 
     def remaining(self, now: float) -> float:
         """Return the limit minus the estimate; 0 if a clock set back makes the estimate larger."""

@@ -6,6 +6,8 @@ A `Limit` counts the permits of one key. The limiter queues the requests that wa
 from __future__ import annotations
 
 from collections import deque
+from dataclasses import dataclass
+from itertools import chain
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.errors import RateLimited, ServiceDown
@@ -29,13 +31,13 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.waiting import Wait
 
 
+@dataclass(eq=False)
 class _Request:
     """A request in the queue of one key."""
 
-    def __init__(self, amount: float) -> None:
-        self.amount = amount
-        self.waiter: Wait | None = None
-        self.error: ServiceError | None = None
+    amount: float
+    waiter: Wait | None = None
+    error: ServiceError | None = None
 
     def wake(self) -> None:
         """Wake the request, which then checks again whether it can continue."""
@@ -232,10 +234,7 @@ class RateLimiter(Service):
     def on_exit(self, reason: str) -> None:
         """Raise `ServiceDown` for all waiting requests."""
         queues, self._queues = self._queues, {}
-        for request in (
-            *(request for queue in queues.values() for request in queue),
-            *self._reserving,
-        ):
+        for request in chain(*queues.values(), self._reserving):
             request.error = ServiceDown(f"rate limiter {self.name!r} went down ({reason})")
             request.wake()
 
@@ -300,13 +299,7 @@ class RateLimiter(Service):
             raise request.error
 
     def _limit(self, key: str, amount: float, *, at_once: bool = True) -> Limit:
-        """Return the limit of a key, after checking that it can grant `amount`.
-
-        Args:
-            key: The key.
-            amount: Number of permits.
-            at_once: Whether all permits must be granted together, not over several cycles.
-        """
+        """Return the limit of a key; check that it can grant `amount`, `at_once` or over cycles."""
         limit = self._limits.get(key)
         if limit is None:
             limit = self._limits[key] = self._make()

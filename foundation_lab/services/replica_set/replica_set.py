@@ -7,7 +7,7 @@ how many to start or stop. The `Fleet` starts and stops them.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.quantities import (
@@ -332,9 +332,8 @@ class ReplicaSet(Service):
         deploy.done.succeed(reason == "complete")
 
 
-class _Deploy:
+class _Deploy(NamedTuple):
     """A rolling deploy in progress."""
 
-    def __init__(self, done: simpy.Event, began: float) -> None:
-        self.done = done
-        self.began = began
+    done: simpy.Event
+    began: float

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from dataclasses import KW_ONLY, dataclass, field
 from enum import StrEnum
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
@@ -34,6 +35,7 @@ class ReplicaState(StrEnum):
     """Stopped and removed from the replica set."""
 
 
+@dataclass(eq=False, slots=True)
 class Replica:
     """A replica: a backend and its state.
 
@@ -47,16 +49,13 @@ class Replica:
         timer: Ends the present state: after the start time or the grace period.
     """
 
-    __slots__ = ("backend", "generation", "name", "number", "started_at", "state", "timer")
-
-    def __init__(self, name: str, generation: int, number: int, started_at: float) -> None:
-        self.name = name
-        self.generation = generation
-        self.number = number
-        self.state = ReplicaState.PENDING
-        self.backend: Responder | None = None
-        self.started_at = started_at
-        self.timer: Timer | None = None
+    name: str
+    generation: int
+    number: int
+    started_at: float
+    state: ReplicaState = field(default=ReplicaState.PENDING, init=False)
+    backend: Responder | None = field(default=None, init=False)
+    timer: Timer | None = field(default=None, init=False)
 
     def __repr__(self) -> str:
         """Return one line: name, generation, state."""
@@ -64,11 +63,7 @@ class Replica:
 
 
 class Replicas:
-    """All replicas that are not stopped, in the order of their first start.
-
-    Args:
-        name: Prefix of the replicas' names.
-    """
+    """All replicas that are not stopped, in the order of their first start."""
 
     def __init__(self, name: str) -> None:
         self._name = name
@@ -104,14 +99,9 @@ class Replicas:
         return Counts(len(ready) - new.ready, len(pending) - new.pending), new
 
     def to_stop(self, count: int, generation: int, *, old: bool) -> list[Replica]:
-        """Return the `count` replicas to stop first.
+        """Return up to `count` replicas to stop first: of the current generation, or `old` ones.
 
         As in Kubernetes, replicas that are not ready come first, then the newest.
-
-        Args:
-            count: Maximum number of replicas to return.
-            generation: The current generation.
-            old: Whether to select from older generations instead of the current one.
         """
         candidates = [
             replica
@@ -216,58 +206,41 @@ def share_of(name: str, value: float, replicas: int, *, up: bool) -> int:
 PENDING, READY, DRAINING, STOPPED = ReplicaState
 
 
+@dataclass(eq=False)
 class Fleet:
-    """Starts and stops the replicas of a replica set.
+    """Starts and stops the replicas of a `ReplicaSet`, which describes the options.
 
-    Args:
-        sim: The simulation.
-        name: The set's name.
+    Attributes:
         replicas: The replicas that are not stopped; initially empty.
         balancer: The load balancer, whose hosts are the ready replicas.
-        make: Function that returns a new backend or event loop with the given name.
-        start_time: Distribution of the seconds from the start of a replica until it is ready.
-        grace_period: Seconds that a replica has to finish its requests before it is stopped.
         may_restart: Returns whether crashed replicas are restarted.
         changed: Called when a replica becomes ready or crashes, to take the next steps and emit the
             pending events.
-
-    Attributes:
-        make: The function for new backends; it may be replaced.
     """
 
-    def __init__(
-        self,
-        sim: Simulation,
-        name: str,
-        replicas: Replicas,
-        balancer: LoadBalancer,
-        make: Callable[[str], Responder],
-        *,
-        start_time: Distribution,
-        grace_period: float,
-        may_restart: Callable[[], bool],
-        changed: Callable[[], object],
-    ) -> None:
-        self.make = make
-        self._replicas = replicas
-        self._sim = sim
-        self._name = name
-        self._balancer = balancer
-        self._start_time = start_time
-        self._start_times = sim.stream(f"replica_set.{name}.start_time")
-        self._grace_period = grace_period
-        self._may_restart = may_restart
-        self._changed = changed
-        self._outbox = balancer.outbox  # shared, to keep the events of both in order
+    sim: Simulation
+    name: str
+    replicas: Replicas
+    balancer: LoadBalancer
+    make: Callable[[str], Responder]
+    _: KW_ONLY
+    start_time: Distribution
+    grace_period: float
+    may_restart: Callable[[], bool]
+    changed: Callable[[], object]
+
+    def __post_init__(self) -> None:
+        self._start_times = self.sim.stream(f"replica_set.{self.name}.start_time")
+        self._outbox = self.balancer.outbox  # shared, to keep the events of both in order
         self.flush = self._outbox.flush
 
     def note(self, event: Event) -> None:
         """Add an event, which `flush` emits at the end of the step."""
-        self._outbox.append(partial(self._sim.telemetry.emit, event))
+        self._outbox.append(partial(self.sim.telemetry.emit, event))
 
     def begin(self, number: int, generation: int) -> None:
         """Start the initial replicas, which are ready at once, and emit their events one by one."""
-        for replica in [self._replicas.new(generation, self._sim.now) for _ in range(number)]:
+        for replica in [self.replicas.new(generation, self.sim.now) for _ in range(number)]:
             self._note_start(replica, "begin")
             self.flush()
             self._finish_start(replica)
@@ -275,7 +248,7 @@ class Fleet:
 
     def start(self, generation: int, reason: str) -> None:
         """Start a replica, which is ready after its start time."""
-        replica = self._replicas.new(generation, self._sim.now)
+        replica = self.replicas.new(generation, self.sim.now)
         self._note_start(replica, reason)
         self._schedule_start(replica)
 
@@ -285,15 +258,15 @@ class Fleet:
             self.stop(replica, "never ready")
             return
         replica.state = DRAINING
-        active = self._balancer.active(replica.name)
-        empty = self._balancer.remove_deferred(replica.name)
+        active = self.balancer.active(replica.name)
+        empty = self.balancer.remove_deferred(replica.name)
         draining = events.replica.Draining
-        self.note(draining(self._name, replica.name, replica.generation, active))
+        self.note(draining(self.name, replica.name, replica.generation, active))
         empty.callbacks.append(lambda _: self._drained(replica, "drained"))
-        over = self._sim.now + self._grace_period
+        over = self.sim.now + self.grace_period
         # last: a request that ends at the same instant as the grace period still succeeds
         replica.timer = Timer(
-            self._sim, over, lambda: self._drained(replica, "grace period over"), last=True
+            self.sim, over, lambda: self._drained(replica, "grace period over"), last=True
         )
 
     def stop(self, replica: Replica, reason: str) -> None:
@@ -302,28 +275,28 @@ class Fleet:
             replica.timer.cancel()
             replica.timer = None
         if replica.state is READY:
-            self._balancer.remove_deferred(replica.name)
+            self.balancer.remove_deferred(replica.name)
         replica.state = STOPPED
-        self._replicas.forget(replica)
+        self.replicas.forget(replica)
         if replica.backend is not None:
             self._outbox.append(partial(replica.backend.stop, SHUTDOWN))
         stopped = events.replica.Stopped
-        self.note(stopped(self._name, replica.name, replica.generation, reason))
+        self.note(stopped(self.name, replica.name, replica.generation, reason))
 
     # -- private -------------------------------------------------------------------------------
 
     def _note_start(self, replica: Replica, reason: str) -> None:
         started = events.replica.Started
-        self.note(started(self._name, replica.name, replica.generation, reason))
+        self.note(started(self.name, replica.name, replica.generation, reason))
 
     def _schedule_start(self, replica: Replica) -> None:
-        delay = self._start_time.sample(self._start_times)
-        replica.timer = self._sim.call_in(delay, partial(self._start_time_over, replica))
+        delay = self.start_time.sample(self._start_times)
+        replica.timer = self.sim.call_in(delay, partial(self._start_time_over, replica))
 
     def _start_time_over(self, replica: Replica) -> None:
         replica.timer = None
         self._finish_start(replica)
-        self._changed()
+        self.changed()
 
     def _finish_start(self, replica: Replica) -> None:
         """Start the backend and add it to the load balancer.
@@ -342,14 +315,14 @@ class Fleet:
         if replica.state is not PENDING:
             backend.stop(SHUTDOWN)
             return
-        if not backend.up and self._may_restart():  # crashed during its start
+        if not backend.up and self.may_restart():  # crashed during its start
             self._schedule_start(replica)
             return
         replica.state = READY
-        self._balancer.add_deferred(replica.name, backend)
-        took = self._sim.now - replica.started_at
-        ready, count = events.replica.Ready, len(self._replicas.in_state(READY))
-        self.note(ready(self._name, replica.name, replica.generation, took, count))
+        self.balancer.add_deferred(replica.name, backend)
+        took = self.sim.now - replica.started_at
+        ready, count = events.replica.Ready, len(self.replicas.in_state(READY))
+        self.note(ready(self.name, replica.name, replica.generation, took, count))
 
     def _make_backend(self, name: str) -> Responder:
         backend = self.make(name)
@@ -362,12 +335,12 @@ class Fleet:
         if replica.state is DRAINING:
             self.stop(replica, "crashed")
             self.flush()
-        elif replica.state is READY and self._may_restart():
-            replica.state, replica.started_at = PENDING, self._sim.now
-            self._balancer.remove_deferred(replica.name)
+        elif replica.state is READY and self.may_restart():
+            replica.state, replica.started_at = PENDING, self.sim.now
+            self.balancer.remove_deferred(replica.name)
             self._note_start(replica, f"restart: {reason}")
             self._schedule_start(replica)
-            self._changed()
+            self.changed()
 
     def _drained(self, replica: Replica, reason: str) -> None:
         if replica.state is DRAINING:

@@ -116,11 +116,7 @@ class Verdict(NamedTuple):
 class ScalingHistory:
     """Records recommendations and changes, and applies the scaling rules to the next change.
 
-    Args:
-        least: Minimum number of replicas.
-        most: Maximum number of replicas.
-        up: Rules for scaling up.
-        down: Rules for scaling down.
+    The number of replicas stays between `least` and `most`.
     """
 
     def __init__(

@@ -271,11 +271,7 @@ class RetryQuota:
 
 
 def as_budget(budget: RetryBudget | None) -> RetryBudget | None:
-    """Return `budget` if it is a retry budget or ``None``.
-
-    Raises:
-        TypeError: `budget` has no method `withdraw`.
-    """
+    """Return `budget` if it is a retry budget or ``None``; otherwise raise `TypeError`."""
     remedy = "give a WindowBudget(), a RetryQuota(), or another retry budget"
     return None if budget is None else with_method("budget", budget, "withdraw", remedy)
 

@@ -110,9 +110,7 @@ def additive_jitter(extra: Seconds) -> AdditiveJitter:
 def as_jitter(jitter: str | Jitter, argument: str = "jitter") -> Jitter:
     """Return the jitter with a given name; a jitter is returned unchanged.
 
-    Args:
-        jitter: A name or a jitter.
-        argument: Name of the argument in error messages.
+    `argument` is the name of the argument in error messages.
 
     Raises:
         ValueError: The name is unknown.

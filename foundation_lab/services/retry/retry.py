@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 import simpy
@@ -14,7 +15,7 @@ from foundation_lab.services.policy import Classifier, Types, classifier, error_
 from foundation_lab.services.retry.backoff import exponential_backoff
 from foundation_lab.services.retry.budget import RetryBudget, as_budget
 from foundation_lab.services.retry.jitter import as_jitter
-from foundation_lab.services.service import Service
+from foundation_lab.services.service import CountingService
 from foundation_lab.simulation.arguments import positive, positive_or_none, whole, with_method
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.telemetry import events
@@ -33,7 +34,7 @@ UNWANTED_RESULT: Final = "UnwantedResult"
 """Error name in the events of an attempt that `retry_if_result` rejected."""
 
 
-class Retry(Service):
+class Retry(CountingService):
     """Repeats failed calls.
 
     After each attempt, the first step that applies decides, and emits its event:
@@ -119,11 +120,8 @@ class Retry(Service):
         budget: RetryBudget | None = None,
     ) -> None:
         self.max_attempts = whole("max_attempts", max_attempts)
-        self.backoff: Strategy = (
-            exponential_backoff(0.1, cap=10.0)
-            if backoff is None
-            else with_method("backoff", backoff, "begin", BACKOFFS)
-        )
+        backoff = exponential_backoff(0.1, cap=10.0) if backoff is None else backoff
+        self.backoff: Strategy = with_method("backoff", backoff, "begin", BACKOFFS)
         self.jitter = jitter
         self.max_delay = math.inf if max_delay is None else positive("max_delay", max_delay)
         self.use_retry_after = use_retry_after
@@ -160,14 +158,6 @@ class Retry(Service):
             Throttled: The budget did not allow a first attempt.
         """
         return self._attempts(fn, math.inf) if self.total_timeout is None else self._within(fn)
-
-    def metrics(self) -> dict[str, float]:
-        """Return the metrics of a health check."""
-        return {"in_flight": self.in_flight}
-
-    def violations(self) -> list[str]:
-        """Return a message for each invariant that does not hold."""
-        return [f"{self.in_flight} calls in flight"] if self.in_flight < 0 else []
 
     # -- private -------------------------------------------------------------------------------
 
@@ -232,11 +222,7 @@ class Retry(Service):
     def _after(
         self, progress: _Progress, attempt: int, duration: float, error: BaseException | None
     ) -> float | None:
-        """Emit the events of a failed attempt and decide whether to retry.
-
-        Returns:
-            Seconds to wait before the next attempt; ``None`` if there is none.
-        """
+        """Emit the events of a failed attempt; return the seconds until the next one, if any."""
         kind = UNWANTED_RESULT if error is None else error_name(error)
         retryable = error is None or self._is_retryable(error)
         if self.budget is not None and _is_answer(error):
@@ -249,7 +235,9 @@ class Retry(Service):
             self._emit(events.retry.Exhausted(self.name, attempt, kind))
             return None
         delay = self._pause(progress, attempt, error)
-        if not self._has_time(progress, attempt, delay, kind):
+        if reached(progress.until, self.sim.now + delay):
+            remaining = progress.until - self.sim.now
+            self._emit(events.retry.DeadlineExceeded(self.name, attempt, delay, remaining, kind))
             return None
         if not self._withdraw(progress, attempt, error, kind):
             return None
@@ -261,13 +249,6 @@ class Retry(Service):
         progress.delay = min(self._jitter.spread(plain, self._stream), self.max_delay)
         after = getattr(error, "retry_after", None) if self.use_retry_after else None
         return progress.delay if after is None else max(progress.delay, after)
-
-    def _has_time(self, progress: _Progress, attempt: int, delay: float, kind: str) -> bool:
-        remaining = progress.until - self.sim.now
-        if not reached(progress.until, self.sim.now + delay):
-            return True
-        self._emit(events.retry.DeadlineExceeded(self.name, attempt, delay, remaining, kind))
-        return False
 
     def _withdraw(
         self, progress: _Progress, attempt: int, error: BaseException | None, kind: str
@@ -283,16 +264,14 @@ class Retry(Service):
         return False
 
 
+@dataclass(slots=True)
 class _Progress:
     """State of a call, created at its first failure."""
 
-    __slots__ = ("backoff", "delay", "paid", "until")
-
-    def __init__(self, backoff: Strategy, until: float) -> None:
-        self.backoff = backoff
-        self.until = until
-        self.delay = 0.0
-        self.paid: float | None = None
+    backoff: Strategy
+    until: float
+    delay: float = 0.0
+    paid: float | None = None
 
 
 def _is_answer(error: BaseException | None) -> bool:

@@ -105,15 +105,13 @@ class Server(QueueingResponder):
         abandoned: Literal["dropped", "served"] = "dropped",
         health_interval: PositiveSeconds | None = None,
     ) -> None:
-        one_of("abandoned", abandoned, ("dropped", "served"))
-        share("error_rate", error_rate)
+        self.abandoned = one_of("abandoned", abandoned, ("dropped", "served"))
+        self.error_rate = share("error_rate", error_rate)
         self.workers = whole("workers", workers)
         self.asynchronous = asynchronous
         self.queue_limit = whole_or_none("queue_limit", queue_limit, 0)
         self.discipline = discipline
         self.warm_up = warm_up
-        self.error_rate = error_rate
-        self.abandoned = abandoned
         self.impairments = Impairments(self.possible_faults)
         self._slots = Slots(
             sim, self.workers, f"a worker of server {name!r}", self._holders, discipline

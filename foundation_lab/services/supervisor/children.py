@@ -53,18 +53,7 @@ class Supervised(Protocol):
 
 
 class Children:
-    """The children of a supervisor and their state.
-
-    Args:
-        name: Name of the supervisor, for error messages.
-        children: The original children; a plain service is a ``transient`` child, a plain
-            supervisor a ``permanent`` one.
-        strategy: As for `Supervisor`.
-        auto_shutdown: As for `Supervisor`.
-
-    Raises:
-        ValueError: The specification of a child is invalid.
-    """
+    """The children of a `Supervisor`, which describes the arguments, and their state."""
 
     def __init__(
         self, name: str, children: Iterable[Supervised | Child], strategy: str, auto_shutdown: str

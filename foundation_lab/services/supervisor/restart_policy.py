@@ -59,13 +59,9 @@ def affected(strategy: str, children: Sequence[T], child: T) -> list[T]:
 
 
 class RestartLog:
-    """Counts restarts within a sliding time window.
+    """Counts restarts within a sliding window of `period` seconds, and allows `intensity` of them.
 
     As in OTP, the window includes its boundary: two restarts exactly `period` apart are both in it.
-
-    Args:
-        intensity: Maximum number of restarts in the window.
-        period: Length of the window in seconds.
 
     Raises:
         ValueError: `intensity` is not a whole number from 0, or `period` is not above 0.

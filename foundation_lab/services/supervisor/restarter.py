@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 from collections import deque
+from dataclasses import KW_ONLY, dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
@@ -25,51 +26,37 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 
+@dataclass(eq=False)
 class Restarter:
     """Restarts the children of a supervisor.
 
-    Args:
-        sim: The simulation.
-        children: The children of the supervisor.
-        call_queue: Mailbox of the supervisor.
+    Attributes:
         termination: Stops the other children that are restarted with a child.
-        log: Counts restarts.
-        delay: Seconds between a crash and the restart, or a backoff over the consecutive restarts
-            of a child.
+        delay: The `restart_delay` of the supervisor.
         stable_time: Uptime in seconds after which the backoff of a child starts again.
         is_open: Returns whether the supervisor is up and not stopping.
         give_up: Called after too many restarts, with the event to emit.
     """
 
-    def __init__(
-        self,
-        sim: Simulation,
-        children: Children,
-        call_queue: CallQueue,
-        termination: Termination,
-        log: RestartLog,
-        *,
-        delay: float | Backoff,
-        stable_time: float,
-        is_open: Callable[[], bool],
-        give_up: Callable[[events.supervisor.GaveUp], object],
-    ) -> None:
-        self._sim = sim
-        self._emit = sim.telemetry.emit
-        self._name = children.name
-        self._children = children
-        self._call_queue = call_queue
-        self._termination = termination
-        self._log = log
-        self._restart_delay = delay
-        self._delays = sim.stream(f"supervisor.{children.name}.restart_delay")
-        self._stable_time = stable_time
-        self._is_open = is_open
-        self._give_up = give_up
+    sim: Simulation
+    children: Children
+    call_queue: CallQueue
+    termination: Termination
+    log: RestartLog
+    _: KW_ONLY
+    delay: float | Backoff
+    stable_time: float
+    is_open: Callable[[], bool]
+    give_up: Callable[[events.supervisor.GaveUp], object]
+
+    def __post_init__(self) -> None:
+        self._emit = self.sim.telemetry.emit
+        self._name = self.children.name
+        self._delays = self.sim.stream(f"supervisor.{self._name}.restart_delay")
 
     def restart(self, child: SupervisedChild, reason: str) -> None:
         """Restart a child that has exited, or give up after too many restarts."""
-        if reached(child.started + self._stable_time, self._sim.now):
+        if reached(child.started + self.stable_time, self.sim.now):
             child.attempts = 0
         self._count(child, reason)
 
@@ -81,25 +68,25 @@ class Restarter:
         """
         try:
             child.service.restart()
-        except self._sim.failures as error:
+        except self.sim.failures as error:
             self._emit(events.supervisor.StartFailed(self._name, child.name, error_name(error)))
             raise
-        child.started = self._sim.now
+        child.started = self.sim.now
         self._emit(events.supervisor.ChildStarted(self._name, child.name))
 
     # -- private -------------------------------------------------------------------------------
 
     def _count(self, child: SupervisedChild, reason: str) -> None:
         """Count a restart, and schedule it or give up."""
-        log = self._log
-        if not log.add(self._sim.now):
+        log = self.log
+        if not log.add(self.sim.now):
             gave_up = events.supervisor.GaveUp
-            self._give_up(gave_up(self._name, child.name, len(log), log.intensity, log.period))
+            self.give_up(gave_up(self._name, child.name, len(log), log.intensity, log.period))
             return
         child.cancel_restart()
         child.restarting = True
-        delay = self._delay(child)
-        scope = [w for w in self._children.affected(child) if w.spec.restart != "temporary"]
+        delay = self._next_delay(child)
+        scope = [w for w in self.children.affected(child) if w.spec.restart != "temporary"]
         child.cause = self._emit(
             events.supervisor.ChildRestarting(
                 self._name, child.name, reason, len(scope), len(log), delay
@@ -107,11 +94,11 @@ class Restarter:
         )
         self._stop_others(child, lambda: self._plan(child, delay))
 
-    def _delay(self, child: SupervisedChild) -> float:
-        if isinstance(self._restart_delay, int | float):
-            return self._restart_delay
+    def _next_delay(self, child: SupervisedChild) -> float:
+        if isinstance(self.delay, int | float):
+            return self.delay
         if child.attempts == 0:
-            child.delays, child.delay = self._restart_delay.begin(), 0.0
+            child.delays, child.delay = self.delay.begin(), 0.0
         child.attempts += 1
         child.delay = child.delays.delay(child.attempts, child.delay, self._delays)
         return child.delay
@@ -119,13 +106,13 @@ class Restarter:
     def _stop_others(self, child: SupervisedChild, then: Callable[[], object]) -> None:
         """Stop the other affected children, unless the restart was cancelled."""
         if child.restarting:
-            others = [w for w in reversed(self._children.affected(child)) if w is not child]
-            self._termination.begin(others, then)
+            others = [w for w in reversed(self.children.affected(child)) if w is not child]
+            self.termination.begin(others, then)
 
     def _plan(self, child: SupervisedChild, delay: float) -> None:
         if delay > 0:
             again = partial(self._stop_others, child, lambda: self._start_all(child))
-            child.timer = self._sim.call_in(delay, lambda: self._call_queue.put(again, child))
+            child.timer = self.sim.call_in(delay, lambda: self.call_queue.put(again, child))
         else:
             self._start_all(child)
 
@@ -133,18 +120,18 @@ class Restarter:
         """Start a child and the other affected children, unless the restart was cancelled."""
         if not child.restarting:
             return
-        with self._sim.telemetry.context(cause=child.cause):
-            for each in self._children.affected(child):
+        with self.sim.telemetry.context(cause=child.cause):
+            for each in self.children.affected(child):
                 each.cancel_restart()
                 if each.service.up:  # started by an event handler
                     continue
                 try:
                     self.start(each)
-                except self._sim.failures:
+                except self.sim.failures:
                     each.restarting = True
-                    self._call_queue.put(partial(self._try_again, each), each)
+                    self.call_queue.put(partial(self._try_again, each), each)
                     return
-                if not self._is_open():  # stopped by an event handler
+                if not self.is_open():  # stopped by an event handler
                     return
 
     def _try_again(self, child: SupervisedChild) -> None:
@@ -229,10 +216,7 @@ class Termination:
 
     A child that is down exactly at its time limit is not killed.
 
-    Args:
-        sim: The simulation.
-        call_queue: Mailbox of the supervisor, which is busy until all children are down.
-        report: Called for each child when it is down.
+    The supervisor's mailbox `call_queue` is busy until all children are down.
     """
 
     def __init__(self, sim: Simulation, call_queue: CallQueue, report: Report) -> None:
