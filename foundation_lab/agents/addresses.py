@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING, Any
 
 from foundation_lab.agents.message import unknown
 from foundation_lab.agents.participant import Participant
 from foundation_lab.agents.traffic import Traffic
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from foundation_lab.agents.message import Endpoint
-    from foundation_lab.agents.topology import Topology
     from foundation_lab.simulation.engine import Simulation
 
 
@@ -81,3 +79,41 @@ class Addresses(Traffic):
         for address in addresses:
             if address not in self._endpoints:
                 raise unknown("address", address, self._endpoints)
+
+
+class Topology:
+    """A copy of a graph, in which each node has become the address ``str(node)``.
+
+    Args:
+        graph: A graph of networkx, or a mapping from each node to the nodes that it can send to.
+
+    Attributes:
+        neighbours: For each address, those that it can send to, as the keys of a dictionary. They
+            are sorted, because the order in a graph that was made from sets varies between runs.
+
+    Raises:
+        TypeError: `graph` is neither.
+        ValueError: Two nodes have the same address.
+    """
+
+    def __init__(self, graph: Any) -> None:
+        adjacent = getattr(graph, "adj", graph)
+        if not isinstance(adjacent, Mapping) or any(
+            isinstance(each, str) or not isinstance(each, Iterable) for each in adjacent.values()
+        ):
+            message = f"graph={graph!r}; give a graph of networkx, or {{'a': ['b'], 'b': ['a']}}"
+            raise TypeError(message)
+        self.neighbours: dict[str, dict[str, None]] = {}
+        for node, others in adjacent.items():
+            address = str(node)
+            if address in self.neighbours:
+                message = f"two nodes of the graph have the address {address!r}; rename one"
+                raise ValueError(message)
+            self.neighbours[address] = dict.fromkeys(sorted(set(map(str, others)) - {address}))
+        for address in [other for others in self.neighbours.values() for other in others]:
+            self.neighbours.setdefault(address, {})
+
+    def separates(self, sender: str, to: str) -> bool:
+        """Return whether two addresses are different nodes of the graph without an edge."""
+        known = self.neighbours
+        return sender in known and to in known and to not in known[sender] and sender != to

@@ -8,7 +8,7 @@ from itertools import count, pairwise
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.services.service import Health
-from foundation_lab.simulation.arguments import positive
+from foundation_lab.simulation.arguments import positive_or_none
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import Context
 
@@ -49,9 +49,7 @@ class Life:
         self.sim = sim
         self.agent_id = agent_id
         self.node = node
-        self.health_interval = (
-            None if health_interval is None else positive("health_interval", health_interval)
-        )
+        self.health_interval = positive_or_none("health_interval", health_interval)
         self.probe = probe
         self.state = AgentState.REGISTERED
         self.health = Health.UNKNOWN
@@ -161,11 +159,7 @@ HELD = frozenset({_S.PAUSED, _S.SUSPENDED})
 
 
 def check_transition(agent_id: str, before: AgentState, after: AgentState) -> None:
-    """Raise an error if a state change is not allowed.
-
-    Raises:
-        ValueError: `TRANSITIONS` lacks the change; the message lists the allowed next states.
-    """
+    """Raise `ValueError`, with the allowed next states, if `TRANSITIONS` lacks a change."""
     legal = TRANSITIONS[before]
     if after not in legal:
         choice = ", ".join(state.value for state in legal) if legal else "nothing any more"
@@ -187,10 +181,7 @@ def chain_violations(
     A change is invalid if it is not allowed, does not start in the state in which the previous one
     ended, or, as the last one, does not end in the present state.
 
-    Args:
-        agent_id: The agent's id.
-        changes: Consecutive changes as ``(from, to)``, the oldest first.
-        present: The present state, if known.
+    `changes` are consecutive pairs ``(from, to)``, the oldest first.
 
     >>> chain_violations("a", [("registered", "starting"), ("starting", "idle")], "idle")
     []

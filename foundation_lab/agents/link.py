@@ -27,10 +27,7 @@ class Link:
     exchange one message or none. Generators are therefore made when they are first needed, and kept
     from the second message on.
 
-    Args:
-        stream: Returns a new generator for a purpose and two addresses, always in the same state.
-        sender: The address of the sender.
-        to: The address of the receiver.
+    `stream` returns a new generator for a purpose and two addresses, always in the same state.
 
     Attributes:
         last_arrival: The time at which the last message arrives.
@@ -102,11 +99,7 @@ class Link:
 class Delivery(Timer):
     """A timer that ends the transit of a message, with a description for exploration.
 
-    Args:
-        network: The network.
-        time: The time of the arrival.
-        message: The message.
-        endpoint: The receiver at the time of sending; ``None`` if it was disconnected.
+    `endpoint` is the receiver at the time of sending; ``None`` if it was disconnected.
     """
 
     def __init__(

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 import msgspec
 
-from foundation_lab.agents.addresses import Addresses
+from foundation_lab.agents.addresses import Addresses, Topology
 from foundation_lab.agents.link import Delivery, Link
 from foundation_lab.agents.mailbox import Mailbox
 from foundation_lab.agents.message import Message, copied, described, differ
 from foundation_lab.agents.network_faults import Direction, Disturbances, Impaired, probability
 from foundation_lab.agents.participant import refuse_ended
-from foundation_lab.agents.topology import Topology
+from foundation_lab.agents.traffic import route_of
 from foundation_lab.distributions.distribution import as_distribution
 from foundation_lab.quantities import Seconds, converts_arguments, plain
 from foundation_lab.telemetry.context import NO_CAUSE
@@ -336,8 +336,7 @@ class Network(Addresses):
         claim = copied(self._lies[message.sender](message))
         telemetry = self.sim.telemetry
         if differ(claim, truth):
-            route = message.session_id, message.message_id, message.sender, message.to, message.type
-            telemetry.emit(self.MessageFalsified(*route, described(truth)[1] or ""))
+            telemetry.emit(self.MessageFalsified(*route_of(message), described(truth)[1] or ""))
         cause = telemetry.sequence if telemetry.enabled else NO_CAUSE
         return msgspec.structs.replace(message, body=claim, cause=cause)
 

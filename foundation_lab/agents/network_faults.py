@@ -134,6 +134,11 @@ class Disturbance(Fault, frozen=True, kw_only=True):
 
     fault_id: str
 
+    @property
+    def parameters(self) -> dict[str, Any]:
+        """The parameters of the effect, for the event."""
+        return {name: value for name, value in super().parameters.items() if name != "fault_id"}
+
 
 class NetworkPartition(Disturbance, frozen=True, kw_only=True):
     """All links between addresses of different groups are cut."""
@@ -141,11 +146,6 @@ class NetworkPartition(Disturbance, frozen=True, kw_only=True):
     kind: ClassVar[str] = "partition"
 
     groups: tuple[tuple[str, ...], ...]
-
-    @property
-    def parameters(self) -> dict[str, Any]:
-        """The groups, for the event."""
-        return {"groups": self.groups}
 
 
 class MessageLoss(Disturbance, frozen=True, kw_only=True):
@@ -155,21 +155,13 @@ class MessageLoss(Disturbance, frozen=True, kw_only=True):
 
     rate: float
 
-    @property
-    def parameters(self) -> dict[str, Any]:
-        """The loss rate, for the event."""
-        return {"rate": self.rate}
-
 
 class Disturbances:
     """The active faults of one network: at most one partition and one changed loss rate.
 
     Each fault emits ``fault.injected`` when it starts and ``fault.cleared`` when it ends.
 
-    Args:
-        sim: The simulation.
-        network: The network's name.
-        loss: The probability, 0 to 1, that a message is lost without a fault.
+    `loss` is the probability that a message is lost without a fault.
     """
 
     def __init__(self, sim: Simulation, network: str, loss: float) -> None:
@@ -187,11 +179,7 @@ class Disturbances:
         return self._initial_loss if self._changed_loss is None else self._changed_loss.rate
 
     def lose(self, rate: float) -> None:
-        """Set the probability that a message is lost.
-
-        Raises:
-            ValueError: The probability is not from 0 to 1.
-        """
+        """Set the probability that a message is lost, after checking it with `probability`."""
         if probability("loss", rate) == self.loss:
             return
         before, self._changed_loss = self._changed_loss, None
@@ -212,17 +200,11 @@ class Disturbances:
     def part(self, groups: Iterable[Iterable[str]], addresses: Collection[str]) -> None:
         """Cut all links between addresses of different groups; replaces an active partition.
 
-        Args:
-            groups: The addresses of each group.
-            addresses: All addresses of the network.
-
-        Raises:
-            UnknownName: An address does not exist.
-            ValueError: An address is in two groups, or there are fewer than two groups.
+        `addresses` are all those of the network. Errors are those of `Network.partition`.
         """
         parts = tuple(tuple(dict.fromkeys(group)) for group in groups)
         self._group_of = _group_of(parts, addresses)
-        before, self._partition = self._partition, None
+        before = self._partition
         self._partition = NetworkPartition(groups=parts, **self._identity("partition"))
         self._emit_change(before, self._partition)
 
@@ -249,11 +231,7 @@ class Disturbances:
 
 
 def probability(name: str, value: float) -> float:
-    """Return `value` if it is a probability.
-
-    Raises:
-        ValueError: It is not from 0 to 1; the message names the argument.
-    """
+    """Return `value` if it is from 0 to 1; otherwise raise `ValueError` with its name."""
     if not (isinstance(value, int | float) and 0 <= value <= 1):
         message = f"{name}={value!r}; give a probability from 0 to 1"
         raise ValueError(message)

@@ -197,8 +197,7 @@ class Incarnation:
     def end(self, *, durable: bool = False) -> Incarnation:
         """End the incarnation; return the next one, with a copy of the disk as it is now.
 
-        Args:
-            durable: Whether `ram` survives as well.
+        If `durable`, `ram` survives as well.
         """
         self.over = True
         timers, self.timers = self.timers, {}
@@ -211,11 +210,7 @@ class Incarnation:
 
 
 def refuse_ended(sim: Simulation) -> None:
-    """Raise an error if the running code belongs to an incarnation that has ended.
-
-    Raises:
-        ServiceDown: It does; the message names the agent.
-    """
+    """Raise `ServiceDown` if the running code belongs to an incarnation that has ended."""
     owner = sim.telemetry.running.context.owner
     if owner is not None and owner.over:
         message = f"incarnation {owner.number} of agent {owner.name!r} has ended; it does nothing"

@@ -27,15 +27,7 @@ class Request:
         return request.result()
     ```
 
-    Args:
-        network: The network.
-        sender: The sender's address.
-        to: The receiver's address.
-        type: The message type.
-        body: The content.
-        timeout: Seconds until the request is repeated, or given up after the last try; ``None``
-            waits without limit. An answer at the very instant of the timeout is in time.
-        tries: The largest number of messages.
+    The arguments are those of `Agent.request`. An answer at the instant of the timeout is in time.
 
     Attributes:
         request_id: The id that all tries and the answer refer to.

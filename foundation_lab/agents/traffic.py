@@ -104,26 +104,11 @@ class Traffic:
             request = self.requests.get(message.request_id or message.reply_to)
             if request is not None:
                 request.lost = lost
-            self._emit_leaf(
-                self.MessageDropped(
-                    message.session_id,
-                    message.message_id,
-                    message.sender,
-                    message.to,
-                    message.type,
-                    reason,
-                ),
-                message.cause,
-            )
+            self._emit_leaf(self.MessageDropped(*route_of(message), reason), message.cause)
 
     def report_duplicated(self, message: Message) -> None:
         """Emit the event of a message that is delivered a second time."""
-        self._emit_leaf(
-            self.MessageDuplicated(
-                message.session_id, message.message_id, message.sender, message.to, message.type
-            ),
-            message.cause,
-        )
+        self._emit_leaf(self.MessageDuplicated(*route_of(message)), message.cause)
 
     def last_drop(self, address: str) -> str:
         """Return a sentence on the last dropped message to an address; empty if there is none."""
@@ -182,6 +167,11 @@ class Traffic:
         )
         if not is_kept:
             self.report_handled(message, self.moment())
+
+
+def route_of(message: Message) -> tuple[str, str, str, str, str]:
+    """Return the first five fields of the events about a message."""
+    return message.session_id, message.message_id, message.sender, message.to, message.type
 
 
 def conservation_violations(

@@ -171,7 +171,7 @@ def _own_schedule(fault: Fault, target: Any) -> When:
 
 def _targets(sim: Simulation, target: Any, fault: Fault) -> list[Any]:
     if isinstance(target, Node):
-        there = [each for each in sim.components.values() if _is_on(each, target)]
+        there = [c for c in sim.components.values() if getattr(c, "node", None) == target.name]
         found = [each for each in there if _misfit(fault, each) is None]
         if not found:
             message = (
@@ -197,10 +197,6 @@ def _named(target: Any) -> Any:
         message = f"target={target!r}; give the service itself, a workload, or a clock"
         raise TypeError(message)
     return target
-
-
-def _is_on(component: Any, node: Node) -> bool:
-    return getattr(component, "node", None) == node.name
 
 
 def _check(sim: Simulation, fault: Fault, target: Any, when: When, *, beside: bool) -> None:

@@ -39,7 +39,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.faults.fault import Wrong
     from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.telemetry.pattern import EventName
     from foundation_lab.telemetry.record import Record
 
 
@@ -89,7 +88,7 @@ class When(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def label(self) -> str:
         """The part of the fault's id that distinguishes it from others of its kind and service."""
-        raise NotImplementedError
+        return f"{self.earliest:.15g}"
 
     @property
     def earliest(self) -> float:
@@ -129,11 +128,6 @@ class Once(When, frozen=True, kw_only=True):
     at: Seconds
 
     @property
-    def label(self) -> str:
-        """The time of the beginning."""
-        return f"{self.at:.15g}"
-
-    @property
     def earliest(self) -> float:
         """The time of the beginning."""
         return self.at
@@ -166,11 +160,6 @@ class Window(When, frozen=True, kw_only=True):
     """
 
     start: Seconds
-
-    @property
-    def label(self) -> str:
-        """The time of the beginning."""
-        return f"{self.start:.15g}"
 
     @property
     def earliest(self) -> float:
@@ -257,11 +246,6 @@ class Periodic(Recurring, frozen=True, kw_only=True):
     first: Seconds | None = None
 
     @property
-    def label(self) -> str:
-        """The time of the first occurrence."""
-        return f"{self.earliest:.15g}"
-
-    @property
     def earliest(self) -> float:
         """The time of the first occurrence."""
         return self.every if self.first is None else self.first
@@ -345,8 +329,7 @@ class OnEvent(When, frozen=True, kw_only=True):
     @property
     def label(self) -> str:
         """The name of the event."""
-        name: EventName = self.event
-        return f"on {dotted(name).removeprefix('foundation.')}"
+        return f"on {dotted(self.event).removeprefix('foundation.')}"
 
     def wrong(self, now: float) -> Iterator[Wrong]:
         """Return the invalid parameters."""
@@ -363,8 +346,7 @@ class OnEvent(When, frozen=True, kw_only=True):
         def notice(record: Record) -> None:
             if next(rounds) == self.times:
                 sim.telemetry.detach(handler_id)
-            cause = record.sequence
-            Timer(sim, sim.now + self.delay, partial(strike, cause), first=True)
+            Timer(sim, sim.now + self.delay, partial(strike, record.sequence), first=True)
 
         def strike(cause: int) -> None:
             begin(drawn(self.duration, stream), cause)

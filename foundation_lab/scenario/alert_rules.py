@@ -227,9 +227,5 @@ def sample_interval(rules: Iterable[Any]) -> float:
 
 
 def check_names(specs: Iterable[AnyRule]) -> None:
-    """Check that only rules of Prometheus share a name, as they may there.
-
-    Raises:
-        ValueError: Two other rules have the same name.
-    """
+    """Raise `ValueError` if two rules share a name, unless both are rules of Prometheus."""
     unique(alert_rules(rules_of(each for each in specs if getattr(each, "file", None) is None)))

@@ -79,11 +79,7 @@ class FileArrivals(TimesSection):
         )
 
     def build(self) -> Arrivals:
-        """Raise an error: `read` must replace this section before the scenario is built.
-
-        Raises:
-            TypeError: Always.
-        """
+        """Raise `TypeError`: `read` must replace this section before the scenario is built."""
         raise self.unread("arrivals")
 
 

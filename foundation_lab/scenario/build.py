@@ -94,10 +94,7 @@ def build_services(
 ) -> Parts:
     """Return the scenario's services by name, each built after the services that it refers to.
 
-    Args:
-        sim: The simulation.
-        scenario: The scenario.
-        registry: The agents; needed if a supervisor refers to one.
+    `registry` is needed if a supervisor refers to an agent.
     """
     budgets = {name: budget.build(label=name) for name, budget in scenario.budgets.items()}
     services = Parts(with_endpoints(scenario.services), budgets, registry)

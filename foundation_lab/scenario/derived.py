@@ -12,7 +12,7 @@ from functools import cache
 from inspect import Parameter, cleandoc, get_annotations, signature
 from math import inf
 from types import GenericAlias, new_class
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self, cast
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self, cast, get_args
 
 from pydantic import AliasChoices, BeforeValidator, Field, model_validator
 from pydantic_core import PydanticCustomError
@@ -162,6 +162,12 @@ class Derived(Section):
         return converters
 
     @classmethod
+    def tag(cls) -> str:
+        """Return the `kind` of the section in a scenario file."""
+        (tag,) = get_args(cls.model_fields["kind"].annotation)
+        return str(tag)
+
+    @classmethod
     def texts(cls) -> dict[str, str]:
         """Return the descriptions of the constructor's arguments and of keys declared here."""
         texts: dict[str, str] = {}
@@ -207,11 +213,7 @@ class ValueSection(Derived):
         return self
 
     def build(self, **more: Any) -> Any:
-        """Return the object that the section describes.
-
-        Args:
-            **more: Arguments that the file does not contain.
-        """
+        """Return the object that the section describes; `more` are arguments without a key."""
         return self.origins[0](**self.arguments(), **more)
 
 

@@ -143,11 +143,7 @@ def can_exceed_zero(spec: Duration) -> bool:
 
 
 def refuse_zero_weights(weights: list[float]) -> None:
-    """Raise an error if all weights are 0.
-
-    Raises:
-        ValueError: All weights are 0.
-    """
+    """Raise `ValueError` if all weights are 0."""
     if not any(weights):
         message = "all weights are 0; give at least one above 0"
         raise ValueError(message)

@@ -75,11 +75,8 @@ def limit_triggers(sim: Simulation, scenario: Scenario) -> None:
 def limit_load(sim: Simulation, scenario: Scenario, step: LoadStepSpec, rate: float) -> None:
     """End the run with a `RuntimeError` if the occurrences of a load step make too much load.
 
-    Args:
-        sim: The simulation.
-        scenario: Its scenario.
-        step: The load step; nothing is checked unless events can trigger it several times.
-        rate: Mean number of requests per second of its workload without load steps.
+    Nothing is checked unless events can trigger the step several times. `rate` is the workload's
+    mean number of requests per second without load steps.
     """
     if not isinstance(step.when, OnEventSpec) or step.when.times == 1 or step.factor <= 1:
         return

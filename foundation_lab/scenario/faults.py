@@ -6,7 +6,7 @@ from abc import abstractmethod
 from collections.abc import Iterator
 from inspect import get_annotations
 from math import inf
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self, TypeAlias, get_args
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self, TypeAlias
 
 from pydantic import Field, ValidationInfo, field_validator, model_validator
 
@@ -86,11 +86,7 @@ else:
 
 
 def _classes(event: str) -> list[type[Event]]:
-    """Return the events that a pattern can match in a scenario.
-
-    Raises:
-        UnknownName: No event matches; the message lists the nearest names.
-    """
+    """Return the events that a pattern can match in a scenario; raise `UnknownName` for none."""
     matches = matcher(event)
     found = [cls for cls in catalogue.classes() if matches(cls.event_name)]
     if not found:
@@ -125,12 +121,6 @@ class FaultSection(Derived):
             cls.fault = of
             cls.__annotations__ = {"kind": Literal[of.kind], **get_annotations(cls)}
         super().__init_subclass__(of=of, without=("service", "start", "duration"), **options)
-
-    @classmethod
-    def tag(cls) -> str:
-        """Return the `kind` of the fault in a scenario file."""
-        (tag,) = get_args(cls.model_fields["kind"].annotation)
-        return str(tag)
 
     @model_validator(mode="after")
     def _is_consistent(self) -> Self:

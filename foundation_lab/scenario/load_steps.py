@@ -59,10 +59,7 @@ class Occurrences(NamedTuple):
 def load_factors(scenario: Scenario, workload: str, rate: float) -> list[tuple[float, float]]:
     """Return the seconds and the load factor of each period of the run.
 
-    Args:
-        scenario: The scenario.
-        workload: Name of the workload.
-        rate: Its mean number of requests per second without load steps.
+    `rate` is the workload's mean number of requests per second without load steps.
     """
     horizon = scenario.horizon
     timed, steps = [], []

@@ -59,11 +59,7 @@ def totals_of(text: str) -> tuple[float, dict[str, float]]:
 
 
 def requests_in(text: str) -> list[RecordedRequest]:
-    """Return the requests in JSON text.
-
-    Raises:
-        ValueError: The text is no list of requests.
-    """
+    """Return the requests in JSON text; raise `ValueError` for any other text."""
     try:
         form: Any = Annotated[list[RecordedRequest], msgspec.Meta(min_length=1)]
         return msgspec.json.decode(text, type=form)  # type: ignore[no-any-return]

@@ -60,11 +60,7 @@ class FileSection(Section):
         raise NotImplementedError
 
     def unread(self, what: str) -> TypeError:
-        """Return the error for a section that is built before its file has been read.
-
-        Args:
-            what: The content of the file, such as ``rows``.
-        """
+        """Return the error for a section that is built before its file of `what` has been read."""
         return TypeError(f"the {what} in {self.file!r} must be read before a scenario can be built")
 
 
@@ -85,8 +81,7 @@ class TableSection(FileSection):
     def refuse_beside_file(self, *names: str) -> Self:
         """Return the section if it has a file or none of the options for reading files.
 
-        Args:
-            *names: Further keys that are such options.
+        `names` are further keys that are such options.
 
         Raises:
             ValueError: An option is given without a file.
@@ -138,12 +133,7 @@ def tables_in(value: Any, path: DataPath = ()) -> Iterator[tuple[DataPath, FileS
 
 
 class InvalidTable(Exception):
-    """A section does not accept an inner section with the values of its table.
-
-    Args:
-        path: The path of the outer section.
-        error: The validation error.
-    """
+    """The section at `path` does not accept an inner section with the values of its table."""
 
     def __init__(self, path: DataPath, error: ValidationError) -> None:
         super().__init__(path)
@@ -152,14 +142,9 @@ class InvalidTable(Exception):
 
 
 def with_parts(value: Any, parts: Mapping[DataPath, Any], path: DataPath = ()) -> Any:
-    """Return a copy of a value in which the values at some paths are replaced.
+    """Return a copy of the value at `path`, in which `parts` replace the values at their paths.
 
     Sections that contain a replaced value are validated again.
-
-    Args:
-        value: A section, mapping, list or tuple.
-        parts: The new values by path.
-        path: The path of `value` itself.
 
     Raises:
         InvalidTable: A section does not accept a new value.

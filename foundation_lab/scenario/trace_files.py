@@ -104,17 +104,9 @@ def read_numbers(
 ) -> list[float]:
     """Return a column of durations in seconds, in the order of the file.
 
-    Args:
-        path: The file.
-        name: The column.
-        option: The key of the scenario that names the column, for error messages.
-        scale: Factor that converts the numbers to seconds. If ``None``, their unit is that in the
-            cells or the column heading, or else seconds.
-        parse_options: Options for parsing the values; by default they are detected.
-        note: Called with a summary of the table.
-
-    Raises:
-        InvalidFile: As for `read_counts`.
+    `option` is the key of the scenario that names the column, for error messages. `scale` converts
+    the numbers to seconds; without it, their unit is that in the cells or the column heading, or
+    else seconds. Other arguments and errors are those of `read_counts`.
     """
     table = read_table(path, [name], parse_options)
     stated = table.durations(name, option)
@@ -144,16 +136,7 @@ def read_times(
 ) -> list[float]:
     """Return a column of times, sorted, in seconds since the first one.
 
-    Args:
-        path: The file.
-        name: The column.
-        option: The key of the scenario that names the column, for error messages.
-        scale: Factor for all times.
-        parse_options: Options for parsing the values; by default they are detected.
-        note: Called with a summary of the table.
-
-    Raises:
-        InvalidFile: As for `read_counts`.
+    `scale` is a factor for all times. Other arguments and errors are those of `read_numbers`.
     """
     table = read_table(path, [name], parse_options)
     times = table.times(name, option, scale)
@@ -176,16 +159,8 @@ def read_trace(
 
     Times are in seconds since the earliest request. Keys are text, or ``None`` if there is none.
 
-    Args:
-        path: The file.
-        times: The column of times.
-        keys: The column of keys; ``None`` if there is none.
-        speed: Factor by which the replay will be faster; the returned times are not divided by it.
-        parse_options: Options for parsing the values; by default they are detected.
-        note: Called with a summary of the table.
-
-    Raises:
-        InvalidFile: As for `read_counts`.
+    `times` and `keys` name the columns. The replay will be faster by the factor `speed`; the
+    returned times are not divided by it. Other arguments and errors are those of `read_counts`.
     """
     table = read_table(path, [times] if keys is None else [times, keys], parse_options)
     found = table.times(times, "time_column", 1 / speed)

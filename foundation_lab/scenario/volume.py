@@ -226,9 +226,7 @@ def _number(arrivals: Arrivals, seconds: float) -> float:
             instants = ((k + 0.5) * length / SAMPLES for k in range(SAMPLES))
             number = sum(map(arrivals.rate, instants)) * length / SAMPLES
         case Switching():
-            stays = [stay.mean for stay in arrivals.stays]
-            states = zip(arrivals.rates, stays, strict=True)
-            number = sum(rate * stay for rate, stay in states) / sum(stays) * seconds
+            number = arrivals.mean_rate * seconds
         case Bootstrap():
             number = seconds * len(arrivals.gaps) / sum(arrivals.gaps)
         case Timestamps():

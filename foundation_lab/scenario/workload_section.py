@@ -107,13 +107,7 @@ class WorkloadSection(Derived):
 
     @abstractmethod
     def build(self, sim: Simulation, client: str, through: Through) -> Sender:
-        """Return the workload.
-
-        Args:
-            sim: The simulation.
-            client: Name of the workload: `client` in the events.
-            through: Returns the function that calls the named services.
-        """
+        """Return the workload named `client`."""
 
 
 class CallingSection(WorkloadSection):

@@ -213,7 +213,9 @@ class ClosedLoop(Sender):
                 user.owed = True
                 self._leaving += 1
         if before != len(self._users):
-            self._emit_users()
+            self.sim.telemetry.emit(
+                events.workload.UsersChanged(self.name, self.users, self.leaving)
+            )
 
     def _live(self, user: _User) -> Generator[Any, Any, None]:
         try:
@@ -255,10 +257,6 @@ class ClosedLoop(Sender):
         if self._ramp is not None:
             self._ramp.cancel()
             self._ramp = None
-
-    def _emit_users(self) -> None:
-        users, leaving = len(self._users), self._leaving
-        self.sim.telemetry.emit(events.workload.UsersChanged(self.name, users, leaving))
 
 
 def _ramps(

@@ -110,19 +110,10 @@ def over(
 ) -> Generator[Any, Any, Any]:
     """Make a call over one of several connections, first come, first served (``yield from``).
 
-    Args:
-        connections: The connections, as slots.
-        sim: The simulation.
-        call: Makes the call.
-        delays: Called with the seconds that the call had to wait, if it had to.
-
-    Returns:
-        The result of the call.
+    If the call had to wait, `delays` is called with the seconds.
     """
-    turn = connections.claim()
-    if turn is None:
-        delay = None
-    else:
+    turn, delay = connections.claim(), None
+    if turn is not None:
         arrival = sim.now
         yield from connections.wait(turn)
         delay = sim.now - arrival
@@ -200,11 +191,7 @@ class Sender:
 
 
 def load_factor(factor: float) -> float:
-    """Return a load factor if it is a finite number from 0.
-
-    Raises:
-        ValueError: It is not.
-    """
+    """Return a load factor if it is a finite number from 0; otherwise raise `ValueError`."""
     if not (math.isfinite(factor) and factor >= 0):
         message = f"factor={factor!r}; give a finite number, 0 (none) or more; 1 is the load itself"
         raise ValueError(message)

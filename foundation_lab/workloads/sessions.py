@@ -8,14 +8,13 @@ session and the page. Events of the session itself have its id as their correlat
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from itertools import accumulate
 from typing import TYPE_CHECKING, Any, Protocol
 
 import msgspec
 
 from foundation_lab.distributions.distribution import Distribution, as_distribution
 from foundation_lab.quantities import Duration, Seconds, Whole, convert_fields, converts_arguments
-from foundation_lab.simulation.arguments import a_function, whole
+from foundation_lab.simulation.arguments import a_function, whole_or_none
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
 from foundation_lab.workloads.workload import Workload
@@ -79,11 +78,9 @@ class Sessions(Workload):
         max_failures: Whole | None = 3,
         node: str | None = None,
     ) -> None:
-        if max_failures is not None:
-            whole("max_failures", max_failures)
+        self.max_failures = whole_or_none("max_failures", max_failures)
         self.journey = as_journey(steps)
         self.think_time = as_distribution(think_time, "think_time")
-        self.max_failures = max_failures
         self.sessions = 0
         self.active = 0
         self.completed = 0
@@ -113,15 +110,11 @@ class Sessions(Workload):
     def _arrive(self) -> None:
         session = self.sim.telemetry.new_id()
         steps = self.journey.steps(self._journeys)
-        thoughts = [self._thought(step) for step in steps]
+        plan = [(step, self._think_time_of(step).sample(self._thoughts)) for step in steps]
         self.sessions += 1
         self.active += 1
-        plan = list(zip(steps, thoughts, strict=True))
         process = self.sim.process(self._session(session, plan), name=self.name)
         process.context, process.cause = Context(self._node, session), NO_CAUSE
-
-    def _thought(self, step: Step) -> float:
-        return self._think_time_of(step).sample(self._thoughts)
 
     def _think_time_of(self, step: Step) -> Distribution:
         return self.think_time if step.think_time is None else as_distribution(step.think_time)
@@ -276,9 +269,6 @@ class PageGraph:
                 "let the chances of their links sum to less than 1"
             )
             raise ValueError(message)
-        self._choices = {
-            page: (list(row), list(accumulate(row.values()))) for page, row in self._links.items()
-        }
 
     def steps(self, stream: random.Random) -> Sequence[Step]:
         """Return the steps of one user, in order, from the first page on."""
@@ -292,8 +282,9 @@ class PageGraph:
     # -- private -------------------------------------------------------------------------------
 
     def _next(self, page: str, chance: float) -> str | None:
-        pages, bounds = self._choices[page]
-        for to, bound in zip(pages, bounds, strict=True):
+        bound = 0.0
+        for to, share in self._links[page].items():
+            bound += share
             if chance < bound:
                 return to
         return None

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import math
 from functools import partial
+from itertools import count, islice
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -17,7 +19,7 @@ from foundation_lab.quantities import (
     as_seconds,
     converts_arguments,
 )
-from foundation_lab.simulation.arguments import a_function, positive, whole
+from foundation_lab.simulation.arguments import a_function, positive, whole_or_none
 from foundation_lab.workloads.arrivals import Timestamps, timestamps
 from foundation_lab.workloads.resampling import Resampled
 from foundation_lab.workloads.workload import Workload
@@ -44,11 +46,9 @@ class Trace(msgspec.Struct, frozen=True):
 
     def times(self, stream: random.Random, start: float) -> Iterator[float]:  # noqa: ARG002
         """Yield the times of the trace."""
-        number = 0
-        while self.rounds is None or number < self.rounds:
+        for number in islice(count(), self.rounds):
             begin = start + number * self.period
             yield from (begin + second for second in self.seconds)
-            number += 1
 
 
 class TraceReplay(Workload):
@@ -109,7 +109,7 @@ class TraceReplay(Workload):
         bootstrap: PositiveSeconds | None = None,
     ) -> None:
         a_function("call", call, "give a function of a row")
-        timed = sorted(((_time_of(row, time), row) for row in _rows(rows)), key=_first)
+        timed = sorted(((_time_of(row, time), row) for row in _rows(rows)), key=itemgetter(0))
         begin = timed[0][0] if timed and origin is None else origin or 0.0
         seconds = [recorded - begin for recorded, _ in timed]
         if not seconds or seconds[0] < 0:
@@ -117,8 +117,7 @@ class TraceReplay(Workload):
             message = f"rows: {what}; give one row or more, from the origin on"
             raise ValueError(message)
         positive("speed", speed)
-        if repeat is not None:
-            whole("repeat", repeat)
+        whole_or_none("repeat", repeat)
         length = max(period or 0.0, seconds[-1]) if repeat == 1 else _period(seconds, period)
         trace = Trace(tuple(second / speed for second in seconds), length / speed, repeat)
         self._rows = [row for _, row in timed]
@@ -176,10 +175,6 @@ def from_recording(
 
 def _rows(rows: Any) -> Iterable[Any]:
     return rows.iter_rows(named=True) if hasattr(rows, "iter_rows") else rows  # type: ignore[no-any-return]
-
-
-def _first(pair: tuple[float, Any]) -> float:
-    return pair[0]
 
 
 def _time_of(row: Any, time: str | int | Callable[[Any], float]) -> float:

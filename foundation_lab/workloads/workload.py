@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab.instants import reached
 from foundation_lab.quantities import Many, converts_arguments
-from foundation_lab.simulation.arguments import a_function, many, whole, with_method
+from foundation_lab.simulation.arguments import a_function, many, whole_or_none, with_method
 from foundation_lab.simulation.slots import Slots
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
@@ -78,9 +78,7 @@ class Workload(Sender):
     ) -> None:
         with_method("arrivals", arrivals, "times", "give poisson(rate), constant_rate(rate), ...")
         a_function("call", call)
-        if max_in_flight is not None:
-            whole("max_in_flight", max_in_flight)
-            line = Slots(sim, max_in_flight, f"a connection of workload {name!r}")
+        whole_or_none("max_in_flight", max_in_flight)
         super().__init__(sim, name, node=node)
         self.call = call
         self._arrivals = arrivals
@@ -92,7 +90,7 @@ class Workload(Sender):
         self._time = 0.0
         self._connections: list[Slots] = []
         if max_in_flight is not None:
-            self._connections = [line]
+            self._connections = [Slots(sim, max_in_flight, f"a connection of workload {name!r}")]
             self._delays = partial(sim.telemetry.emitting(events.request.Delayed), name)
         self.process = sim.process(self._send(), name=f"{name}.arrivals", daemon=True)
 
@@ -216,8 +214,7 @@ class Workload(Sender):
 class Pace:
     """Converts between virtual and operational time, from the last change of pace on.
 
-    Args:
-        now: Virtual time at which both are equal.
+    Both times are equal at `now`, when the object is created.
     """
 
     def __init__(self, now: float) -> None:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 from foundation_lab.agents.model_server.answers import ModelError
 from foundation_lab.quantities import plain
-from foundation_lab.simulation.arguments import positive, share
+from foundation_lab.simulation.arguments import positive_or_none, share
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
@@ -23,12 +23,7 @@ TEMPORARY: Final = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.SERVICE_UNAVAILABLE
 class Failures:
     """Draws the failures of requests; each kind has a random stream of its own.
 
-    Args:
-        sim: The simulation.
-        name: The name of the model.
-        errors: See `ModelServer`.
-        retry_after: See `ModelServer`.
-        **rates: The probability of each other kind of failure.
+    `rates` has the probability of each kind other than `errors`; see `ModelServer`.
     """
 
     def __init__(
@@ -45,12 +40,10 @@ class Failures:
                 "such as {429: 0.1}"
             )
             raise ValueError(message)
-        if retry_after is not None:
-            positive("retry_after", retry_after, zero=True)
+        self._retry_after = positive_or_none("retry_after", retry_after, zero=True)
         self._sim = sim
         self._name = name
         self._errors = {int(status): errors[status] for status in sorted(errors)}
-        self._retry_after = retry_after
         self._rates = rates
         self._shares({key: rate for key, rate in self._errors.items() if not callable(rate)})
         for kind, rate in rates.items():

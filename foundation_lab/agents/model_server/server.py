@@ -26,7 +26,7 @@ from foundation_lab.quantities import (
     Whole,
     converts_arguments,
 )
-from foundation_lab.simulation.arguments import positive
+from foundation_lab.simulation.arguments import one_of, positive
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -187,9 +187,7 @@ class ModelServer:
             ValueError: The package is neither of the two.
             ModuleNotFoundError: The package is not installed.
         """
-        if package not in CLIENTS:
-            message = f"package={package!r}; give 'openai' or 'anthropic'"
-            raise ValueError(message)
+        one_of("package", package, tuple(CLIENTS))
         try:
             module = import_module(package)
         except ModuleNotFoundError as error:

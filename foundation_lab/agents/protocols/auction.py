@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Annotated, ClassVar, Final, Literal
 
 from foundation_lab.quantities import NotNegative, PositiveSeconds, converts_arguments
-from foundation_lab.simulation.arguments import positive
+from foundation_lab.simulation.arguments import one_of, positive
 from foundation_lab.telemetry import Event, Invariant, Label, Measurement
 
 if TYPE_CHECKING:
@@ -69,11 +69,8 @@ class Auction:
         reserve: NotNegative = 0.0,
         deadline: PositiveSeconds = 1.0,
     ) -> None:
-        if price not in {"first", "second"}:
-            message = f"price={price!r}; give 'first' or 'second'"
-            raise ValueError(message)
         self.bid = bid
-        self.price = price
+        self.price = one_of("price", price, ("first", "second"))
         self.reserve = positive("reserve", reserve, zero=True)
         self.deadline = positive("deadline", deadline)
 

@@ -108,11 +108,7 @@ def majority(electorate: int) -> int:
 
 
 def check_quorum(quorum: int, electorate: int) -> None:
-    """Raise an error if the quorum is not an absolute majority.
-
-    Raises:
-        ValueError: It is at most half of the electorate, or larger than the electorate.
-    """
+    """Raise `ValueError` unless the quorum is more than half of the electorate, and at most all."""
     if not majority(electorate) <= quorum <= electorate:
         message = (
             f"quorum={quorum!r} of an electorate of {electorate}; "

@@ -112,11 +112,7 @@ class Poll:
 
 
 def as_resend_interval(value: float | None) -> float | None:
-    """Return `value` if it is ``None`` or a positive number of seconds.
-
-    Raises:
-        ValueError: It is neither.
-    """
+    """Return `value` if it is ``None`` or seconds above 0; otherwise raise `ValueError`."""
     return None if value is None else positive("resend_interval", value)
 
 

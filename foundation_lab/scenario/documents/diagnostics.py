@@ -119,11 +119,7 @@ def shortened(value: object) -> str:
 
 
 def suggestion(word: str, known: Iterable[str]) -> str:
-    """Return a hint at the most similar known word, ignoring case.
-
-    Returns:
-        Text such as `did you mean 'concurrency'?`; empty if no known word is similar.
-    """
+    """Return a hint such as `did you mean 'size'?`, ignoring case; empty if no word is similar."""
     folded = {name.casefold(): name for name in known}
     near = nearest(word.casefold(), folded, most=1)
     return f"did you mean {folded[near[0]]!r}?" if near else ""

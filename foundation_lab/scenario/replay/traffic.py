@@ -4,12 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import lru_cache
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import msgspec
-
-if TYPE_CHECKING:
-    pass
 
 Length = Annotated[float, msgspec.Meta(ge=0)]
 Position = Annotated[int, msgspec.Meta(ge=0)]
@@ -53,11 +50,7 @@ class Traffic(msgspec.Struct):
 
 @lru_cache(maxsize=4)  # a scenario is validated, estimated and built from the same text
 def traffic_in(text: str) -> Traffic:
-    """Return the traffic in JSON text.
-
-    Raises:
-        ValueError: The text is something else.
-    """
+    """Return the traffic in JSON text; raise `ValueError` for any other text."""
     try:
         return msgspec.json.decode(text, type=Traffic)
     except (msgspec.DecodeError, RecursionError) as error:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Annotated, ClassVar, Self
 
 from pydantic import Field, model_validator
-from pydantic_core import PydanticCustomError
 
 from foundation_lab import services as classes
 from foundation_lab.errors import nearest
 from foundation_lab.scenario.derived import Derived
+from foundation_lab.scenario.documents.diagnostics import refuse
 from foundation_lab.scenario.section import Name
 from foundation_lab.scenario.services.service import Parts, Reference, ServiceSection
 
@@ -41,10 +41,7 @@ class HealthMonitorSpec(ServiceSection, of=classes.HealthMonitor):
 
     @model_validator(mode="after")
     def _targets_are_valid(self) -> Self:
-        problems = [*self._duplicates(), *self._unknown()]
-        if problems:
-            text = "; ".join(message for _, message in problems)
-            raise PydanticCustomError("watch", "{text}", {"text": text, "problems": problems})
+        refuse([*self._duplicates(), *self._unknown()])
         return self
 
     def build(self, sim: Simulation, name: str, services: Parts) -> classes.HealthMonitor:

@@ -6,7 +6,7 @@ from enum import Enum
 from functools import partial
 from inspect import get_annotations, signature
 from types import new_class
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, NamedTuple, get_args
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, NamedTuple
 
 from pydantic import Field
 
@@ -115,36 +115,20 @@ class ServiceSection(Derived):
                 )
         super().__init_subclass__(of=of, **options)
 
-    @classmethod
-    def tag(cls) -> str:
-        """Return the `kind` of the service."""
-        (tag,) = get_args(cls.model_fields["kind"].annotation)
-        return str(tag)
-
     def parts(self) -> Iterator[tuple[DataPath, str]]:
         """Yield the path and name of each service that this one refers to."""
         for key in self.references:
             yield from _names_in(getattr(self, key), (key,))
 
     def incompatibility(self, key: str, part: str, spec: ServiceSection) -> str | None:
-        """Return why this service may not refer to another one; ``None`` if it may.
-
-        Args:
-            key: The key that contains the name of the other service.
-            part: The name of the other service.
-            spec: The section of the other service.
-        """
+        """Return why `key` may not name the service `part`, which `spec` describes, or ``None``."""
         accepted, rule = self.references[key]
         if accepted in {None, spec.tag(), spec.call_position}:
             return None
         return f"{rule}, and {part!r} is a {spec.tag()}"
 
     def request_properties(self, specs: Mapping[str, ServiceSection]) -> tuple[str, ...]:
-        """Return the properties of a request to pass to this service.
-
-        Args:
-            specs: The sections of all services.
-        """
+        """Return the properties of a request to pass to this service; `specs` has all services."""
         return self.accepted_properties
 
     def call_method(self, service: Any) -> Callable[..., Any]:
@@ -152,13 +136,7 @@ class ServiceSection(Derived):
         return service.request if self.call_position is CallPosition.END else service.call  # type: ignore[no-any-return]
 
     def build(self, sim: Simulation, name: str, services: Parts) -> Service:
-        """Return the service.
-
-        Args:
-            sim: The simulation.
-            name: The name of the service.
-            services: The services built so far, including all that `parts` yields.
-        """
+        """Return the service; `services` already has all that `parts` yields."""
         service: Service = self.origins[0](sim, name, **self.arguments(services))
         return service
 

@@ -6,9 +6,9 @@ from math import inf
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self
 
 from pydantic import Field, model_validator
-from pydantic_core import PydanticCustomError
 
 from foundation_lab import services as classes
+from foundation_lab.scenario.documents.diagnostics import refuse
 from foundation_lab.scenario.section import (
     Name,
     Seconds,
@@ -51,14 +51,11 @@ class SupervisorSpec(ServiceSection, of=classes.Supervisor, without=("children",
 
     @model_validator(mode="after")
     def _significant_children_may_end(self) -> Self:
-        problems = [
+        refuse(
             (("children", number, "significant"), wrong)
             for number, child in enumerate(self.children)
             if isinstance(child, ChildSpec) and (wrong := self._insignificant(child))
-        ]
-        if problems:
-            text = "; ".join(message for _, message in problems)
-            raise PydanticCustomError("children", "{text}", {"text": text, "problems": problems})
+        )
         return self
 
     def _insignificant(self, child: ChildSpec) -> str | None:
