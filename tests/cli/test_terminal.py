@@ -46,7 +46,7 @@ def test_circuit_breaker_is_shown_in_its_final_state() -> None:
 
 @pytest.fixture(scope="module")
 def busy() -> str:
-    """The summary of a run of one minute with one service of each kind that the summary describes."""
+    """The summary of one minute with one service of each kind that a summary describes."""
     services: dict[str, Any] = {
         "alpha": {
             "kind": "backend",
