@@ -31,18 +31,18 @@ if TYPE_CHECKING:
 class Agent(MessageHandling):
     """An agent; created by `AgentRegistry.register`.
 
-    An agent handles messages one at a time, in order of arrival: messages of its current session as
-    the session's protocol defines, other messages with `behaviour`. It is busy during a session and
-    while a handler waits. An exception in `Simulation.failures` that a handler raises puts the
-    agent into the state ``failed``; any other exception is a bug and ends the run.
+    An agent handles messages one at a time, in order of arrival. The session's protocol handles
+    messages of the current session, and `behaviour` handles all others. The agent is busy during a
+    session and while a handler waits. If a handler raises an exception listed in
+    `Simulation.failures`, the agent enters the state ``failed``; any other exception is a bug and
+    ends the run.
 
     The processes, tasks and timers that an agent starts end when it crashes or stops.
 
     In a coroutine, write ``await sim.do(agent.request(...))`` and ``await sim.do(agent.think())``.
-    A `Pause` suspends all that the agent does, except a coroutine, which continues until it has
-    handled its message. After a crash, messages that were not handled are dropped with the reason
-    ``receiver_failed``. An agent that is unregistered has no successor: a later one of the same
-    name does not get its messages.
+    A `Pause` suspends the agent, but a running coroutine continues until it has handled its
+    message. After a crash, unhandled messages are dropped with the reason ``receiver_failed``. If
+    an agent is unregistered, a later agent of the same name does not get its messages.
 
     Args:
         sim: The simulation.

@@ -24,7 +24,8 @@ if TYPE_CHECKING:
 class Coordinator:
     """Runs coordination sessions; sessions without common agents can run concurrently.
 
-    Agents are busy during a session. When it ends, what they still do for it is interrupted.
+    Agents are busy during a session. When the session ends, their unfinished work for it is
+    interrupted.
 
     Args:
         sim: The simulation.

@@ -40,9 +40,9 @@ class Mailbox(Participant):
         network: The network.
         name: The address.
         node: The simulated node on which the agent runs.
-        main: The agent's code: called with the mailbox at every start, and run as a task. An
-            exception in `Simulation.failures` that it raises crashes the agent; any other ends the
-            run.
+        main: The agent's code: called with the mailbox at every start, and run as a task. If it
+            raises an exception listed in `Simulation.failures`, the agent crashes; any other
+            exception ends the run.
 
     Attributes:
         disk, ram, incarnation: See `Participant`.

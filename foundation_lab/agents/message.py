@@ -28,8 +28,8 @@ class Message(msgspec.Struct, frozen=True):
         cause: The sequence number of the message's last event, `message_sent` or
             `message_received`.
         incarnation: The incarnation of the sender; 0 if it has none.
-        request_id: The id of the request that the message makes, if the sender awaits an answer.
-            Repetitions have the same id, so that receivers can recognise them.
+        request_id: The id of the request, if the sender awaits an answer to this message. Retries
+            of a request have the same id, so that receivers can recognise them.
         reply_to: The id of the request that the message answers, if any.
     """
 
@@ -50,9 +50,9 @@ class Message(msgspec.Struct, frozen=True):
 class Endpoint(Protocol):
     """An object that can be connected to a network.
 
-    An endpoint that keeps messages has an attribute `waiting`, the number of messages that it has
-    not finished, and calls `Network.finish` or `Network.discard` for each. Without this attribute,
-    a message counts as handled when it is delivered.
+    An endpoint that queues messages counts the unfinished ones in its attribute `waiting`. It calls
+    `Network.finish` or `Network.discard` for each message. If an endpoint has no such attribute, a
+    message counts as handled when it is delivered.
     """
 
     @property

@@ -306,8 +306,8 @@ def query(
         prometheus: The major version of Prometheus whose results are calculated: 3 or 2.
 
     Returns:
-        time (s), one column for each label, and value; in order of time and labels. ``__name__`` is
-        a column only if a selector names no metric.
+        A frame with `time` (seconds), one column for each label, and `value`, sorted by time and
+        labels. ``__name__`` is a column only if a selector has no metric name.
 
     Raises:
         ValueError: The text is no supported PromQL, or there is no result at some time because

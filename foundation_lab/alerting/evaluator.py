@@ -195,9 +195,10 @@ Step = Transition | Delivery
 class Pager:
     """Evaluates rules and routes their alerts: each transition is followed by its deliveries.
 
-    Within an instant, deadlines of alerts come first, then reminders and escalations, then events.
-    So if an alert's `keep_firing_for` ends just as its escalation is due, the alert is not
-    escalated. If an event resolves the alert at that instant, it is escalated first.
+    Within an instant, the timers of alerts expire first, then reminders and escalations are sent,
+    then events are processed. So if an alert's `keep_firing_for` ends just as its escalation is
+    due, the alert is not escalated. If an event resolves the alert at that instant instead, the
+    alert is escalated and then resolved.
 
     The changes of an `AlertRule` come from `change`. The evaluation starts at the virtual time
     `start`; the other arguments are those of `Router`.

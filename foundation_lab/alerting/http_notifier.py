@@ -55,10 +55,11 @@ class HttpNotifier:
 
     Failures raise no exception; they are listed in `results`. `resend` sends them again.
 
-    Notifications are sent in order. One that fails with status 429 or 5xx or without a response is
-    sent again, after the time in the header ``Retry-After`` or after 0.5, 1, 2, ... seconds, until
-    the waits would exceed `patience`. A server may therefore receive it twice. After three
-    notifications in a row have failed in this way, the others are not tried.
+    Notifications are sent in order. A notification is retried if it gets status 429, status 5xx or
+    no response, so a server may receive it twice. The notifier waits as long as the header
+    ``Retry-After`` says, or else 0.5, 1, 2, ... seconds, and gives up when the total wait would
+    exceed `patience`. After it has given up on three notifications in a row, the remaining ones are
+    not tried.
 
     Args:
         url: An absolute http or https URL.

@@ -79,9 +79,9 @@ def watch(
 ) -> Watch:
     """Evaluate alert rules while a simulation runs, from now on.
 
-    A group is evaluated only when samples are taken. For a group with an interval of 10 s, call
-    ``sim.observe(every=10)`` first. The changes of state are in the recording as ``alert.pending``,
-    ``alert.firing`` and ``alert.resolved``.
+    A `RuleGroup` is evaluated only when metrics are sampled. For a group with an interval of 10 s,
+    call ``sim.observe(every=10)`` first. The state changes of alerts are recorded as
+    ``alert.pending``, ``alert.firing`` and ``alert.resolved``.
 
     Args:
         sim: The simulation.

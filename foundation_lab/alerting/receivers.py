@@ -254,8 +254,8 @@ def _escaped(text: str) -> str:
 class AlertmanagerWebhookNotifier(WebhookNotifier):
     """Posts notifications as Alertmanager posts them to a webhook, in version 4 of its format.
 
-    The notifier's name is the ``receiver``. Dates count from the start of the simulation or,
-    without one, from the beginning of 1970. The arguments are those of `WebhookNotifier`.
+    The notifier's name is sent as ``receiver``. Dates count from the simulation's start date, or
+    from the beginning of 1970 if it has none. The arguments are those of `WebhookNotifier`.
 
     Examples:
         >>> from foundation_lab.alerting import AlertmanagerWebhookNotifier, Notification

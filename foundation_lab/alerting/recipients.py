@@ -30,9 +30,9 @@ class Recipients:
             receive them.
         inhibit: Which alerts mute others.
         silences: Which alerts are muted for a time.
-        start: The date and time of virtual time 0, for time intervals and for the dates in
-            notifications; UTC unless it has a zone. By default the start of the simulation or
-            recording, and without one the beginning of 1970.
+        start: The date and time of virtual time 0, used for the time intervals of routes and for
+            dates in notifications; UTC unless it has a time zone. The default is the start date of
+            the simulation or recording, or the beginning of 1970 if that has no start date.
 
     Examples:
         >>> from foundation_lab import Simulation

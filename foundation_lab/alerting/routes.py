@@ -74,9 +74,9 @@ class Route:
     match applies in place of its parent; with `continue_`, later children are tried too. A route
     inherits unset settings from its parent, except for matchers and time intervals.
 
-    A route *groups* if it or a parent has one of the settings `group_by`, `group_wait`,
-    `group_interval` and `repeat_interval`. Its alerts are then notified together, as by
-    Alertmanager. Any other route sends a notification for each alert at once.
+    A route *groups* its alerts if it or a parent sets any of `group_by`, `group_wait`,
+    `group_interval` and `repeat_interval`. It then sends one notification per group, as
+    Alertmanager does. Any other route immediately sends one notification per alert.
 
     Groups behave as in Alertmanager 0.25. No notification is sent for an alert that is resolved
     before `group_wait` is over, or for the resolution of a muted alert. An empty `group_by` in a
@@ -88,9 +88,10 @@ class Route:
         notifiers: Names of the notifiers.
         severities: Severities that match; empty for all.
         rules: Names of rules that match, where ``*`` stands for any text; empty for all.
-        matchers: Matchers of labels that must all match, such as ``service_id=~"db-.*"``, or a
-            mapping of labels to values. An alert has the labels ``alertname`` (its rule),
-            ``severity``, and the fields in the rule's `by` or the labels of its series.
+        matchers: Label matchers such as ``service_id=~"db-.*"``, or a mapping of labels to values;
+            all must match. Every alert has the labels ``alertname`` (the rule's name) and
+            ``severity``. Its other labels are either the fields in the rule's `by` or the labels of
+            the alert's series.
         routes: More specific routes.
         continue_: Whether the following routes of the same parent are tried after a match.
         group_by: The labels whose values make a group; ``"..."`` for all labels. An empty list

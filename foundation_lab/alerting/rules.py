@@ -51,8 +51,8 @@ class Rule:
     Args:
         name: The rule's unique name.
         event: The events that the rule evaluates: an event class, name, prefix or pattern. Alert
-            events (``foundation.alert``) match only if named explicitly. If a rule evaluates alert
-            events, no rule sees the events of that rule's own alerts.
+            events (``foundation.alert``) match only if named explicitly. An alert that was itself
+            raised by a rule on alert events is hidden from all rules.
         where: A filter on the fields of these events, such as ``{"service_id": "db"}``; a value
             may also be a list, ``{"not": value}`` or ``{">": 1}``.
         by: Fields to group the events by; each group has its own alert.

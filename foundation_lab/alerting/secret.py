@@ -14,7 +14,8 @@ class Secret:
 
     `repr` and `str` name its origin. Notifiers accept a secret wherever they accept a text.
 
-    A secret appears in no message, result, recording or report; of a URL, only the host does.
+    A secret never appears in a message, result, recording or report. If the secret is a URL, only
+    its host is shown.
 
     Args:
         value: The text. Line ends after it are removed.

@@ -66,9 +66,10 @@ def slo(
 ) -> RuleGroup:
     """Return alert rules for a service level objective, one for each burn rate.
 
-    An alert fires if the budget burns too fast over both a long and a short window. By default, two
-    burn rates are ``critical``: 14.4 (windows of 1 h and 5 min) and 6 (6 h and 30 min). Two are a
-    ``warning``: 3 (1 d and 2 h) and 1 (3 d and 6 h).
+    An alert fires if the error budget burns too fast over both a long and a short window. By
+    default, an alert is ``critical`` at a burn rate of 14.4 (long window 1 h, short window 5 min)
+    or 6 (long 6 h, short 30 min). It is a ``warning`` at a burn rate of 3 (long 1 d, short 2 h) or
+    1 (long 3 d, short 6 h).
 
     Args:
         name: The name of the objective; the rules have it as the label ``slo``.
@@ -135,9 +136,10 @@ def error_budget(
         prometheus: As in `query`.
 
     Returns:
-        time (s), total and failed (events in the period, estimated from the samples), and left: the
-        share of the budget that is left, 1 if nothing failed and negative if the objective is
-        missed. There is no row before the first events.
+        A frame with the columns `time` (seconds), `total`, `failed` and `left`. `total` and
+        `failed` count the events in the period, estimated from the samples. `left` is the remaining
+        share of the budget: 1 if nothing failed, negative if the objective is missed. There is no
+        row before the first events.
 
     Raises:
         ValueError: `objective` is not between 0 and 1.

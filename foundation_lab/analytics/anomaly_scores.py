@@ -44,18 +44,18 @@ def anomaly_scores(
     A value with a score above 1 is an anomaly. The score is the larger of two ratios, divided by
     1.05:
 
-    - how unusual the recent pattern is: the last 24 values are compared with the 2 most similar
-      segments in the last 1000 values, and their mean distance is divided by the largest such
-      distance seen in the last 1200 values;
+    - how unusual the recent pattern is: the last 24 values form a segment, which is compared with
+      the 2 most similar segments in the last 1000 values. The mean distance to these two segments
+      is divided by the largest such distance seen in the last 1200 values;
     - how extreme the value is: its distance to the minimum or the maximum of all earlier values,
       whichever is farther, divided by the difference between that maximum and minimum.
 
-    The scores of the 24 values after an anomaly are divided by 1.5. A fault that lasts is thus an
-    anomaly where it begins, and a stronger one that follows is another.
+    The scores of the 24 values after an anomaly are divided by 1.5. A lasting fault is therefore
+    flagged only at its start, but a stronger fault that follows is still flagged.
 
     In a healthy series, about one in 1000 values is flagged as an anomaly, whatever the
-    distribution; the rate is slightly higher while the history is still short. A daily pattern is
-    not flagged from the second day on.
+    distribution; the rate is slightly higher while the history is still short. After the first day,
+    a daily pattern is no longer flagged.
 
     Source: Burnaev and Ishimtsev, "Conformalized density- and distance-based anomaly detection in
     time-series data" (2016), for distances to nearest neighbours, ranked among earlier ones.
@@ -68,8 +68,9 @@ def anomaly_scores(
         time: Time column: seconds, dates, durations, or dates as text.
 
     Returns:
-        The frame with the columns `score`, `expected`, and `low` and `high`, the band around it.
-        They are null where a row was left out or has fewer than 58 values before it.
+        The frame with the columns `score`, `expected`, `low` and `high`; the last two bound the
+        band around `expected`. All four are null where a row was left out or has fewer than 58
+        values before it.
 
     Raises:
         ValueError: A column is unknown, not numeric, or has the name of a result, or a time is

@@ -34,9 +34,9 @@ def baseline(
 ) -> Frame:
     """Return the frame with the band in which each value is to be expected at its time of the week.
 
-    A row is compared with the rows of the other weeks in the same window of the week, never with
-    those of its own week, so that an unusual day does not widen its own band. Dates with a time
-    zone or an offset count by their local clock: 9:00 stays 9:00 after a clock change.
+    A row is compared with the rows in the same time window of the other weeks. Its own week is
+    excluded, so that an unusual day does not widen its own band. Dates with a time zone or an
+    offset are compared in local time: 9:00 stays 9:00 after a clock change.
 
     Args:
         frame: Rows in any order; a frame of polars or pandas.
@@ -52,8 +52,8 @@ def baseline(
         They are null where no other week has a value.
 
     Raises:
-        ValueError: A column is unknown, not numeric, or has the name of a result, `window` or
-            `period` is not above 0, or `coverage` is not between 0 and 1.
+        ValueError: A column is unknown, is not numeric or has the name of a result column; `window`
+            or `period` is not above 0; or `coverage` is not between 0 and 1.
 
     Examples:
         >>> import polars as pl

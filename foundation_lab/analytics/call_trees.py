@@ -140,8 +140,8 @@ def critical_path(calls: Frame, correlation_id: str | None = None) -> Frame:
         correlation_id: The request; by default the slowest of `requests`.
 
     Returns:
-        One row per step in order of time: `start`, `time` (its end), `duration`, `kind`, `service`,
-        `outcome`, `sequence` and, if the calls have one, `operation` of the call.
+        One row per step in order of time: the step's `start`, `time` (its end) and `duration`, then
+        its call's `kind`, `service`, `outcome`, `sequence` and `operation` (if that column exists).
 
     Raises:
         ValueError: A column is missing, or there is no call with this correlation id.

@@ -53,14 +53,14 @@ def change_points(
 
     Spikes of fewer than `least` values are clipped before the search. A change is kept only if it
     is significant given the distribution and autocorrelation of the surrounding values, so that
-    skewed values, rare events and slow fluctuations give few false changes. If a series is too
-    short relative to its autocorrelation (`is_too_short` of `steady_state`), only sudden steps and
-    steady rises are reported, because other movements may be chance, as in a queue's length. Use
-    `trend` to find a drift.
+    skewed values, rare events and slow fluctuations give few false changes. A series may be too
+    short relative to its autocorrelation (see `is_too_short` in the result of `steady_state`). Then
+    only sudden steps and steady rises are reported, because other changes may be random, like the
+    fluctuations of a queue's length. Use `trend` to find a drift.
 
     Args:
-        frame: Rows in any order, such as the result of `tumbling`; of polars or pandas. Null and
-            NaN in `column` are ignored.
+        frame: A polars or pandas frame with rows in any order, such as the result of `tumbling`.
+            Null and NaN in `column` are ignored.
         column: Numeric column to examine.
         least: The smallest number of values between two changes.
         strictness: Larger values give fewer changes.

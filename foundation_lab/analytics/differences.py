@@ -32,8 +32,8 @@ class QuantileDifference:
         difference: `second` - `first`.
         low: Lower end of the confidence interval of the difference.
         high: Upper end of the interval.
-        superiority: Chance that one of the second values is larger than one of the first, equal
-            values counted half: 0.5 if neither tends to be larger.
+        superiority: Probability that a random value of the second frame is larger than a random
+            value of the first; a tie counts as half. It is 0.5 if neither tends to be larger.
     """
 
     first: float

@@ -30,9 +30,9 @@ def correlate(left: Frame, right: Any, suffix: str = "_right", how: How = "inner
             "semi" the rows of the left with a match, "anti" those without.
 
     Returns:
-        The left frame's columns, then (not for "semi" and "anti") the right frame's without
-        `correlation_id`. Rows have the order of the left frame; unmatched rows of the right frame
-        follow.
+        The left frame's columns, then the right frame's columns except `correlation_id`; "semi" and
+        "anti" return only the left frame's columns. Rows have the order of the left frame;
+        unmatched rows of the right frame follow.
 
     Raises:
         ValueError: A frame has no `correlation_id`, `how` is unknown, or `suffix` gives two columns

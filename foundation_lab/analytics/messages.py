@@ -199,8 +199,8 @@ def known_messages(recording: Recording, agent: str, sequence: int | str) -> pl.
         sequence: The `sequence` of the event, or the `message_id` of a message that the agent sent.
 
     Returns:
-        The rows of `messages` that the agent had received and begun to handle, in the order in
-        which it began them. They include the message that led to the event.
+        The rows of `messages` that the agent had received and begun to handle, sorted by when the
+        handling began. They include the message that led to the event.
 
     Raises:
         ValueError: No message has this id.

@@ -39,8 +39,8 @@ def moving_average(
     `window` - 1 rows before it, or fewer at the beginning. Null and NaN are ignored.
 
     Args:
-        frame: A polars or pandas frame with rows in any order. If the rows of a group are not in
-            time order, the rows are sorted by time.
+        frame: A polars or pandas frame with rows in any order. If any group is out of time order,
+            the whole frame is sorted by time.
         column: Numeric column to average.
         window: Length of the window in `unit`, or as text: ``"5m"``.
         by: Columns to group by; each group is averaged separately.
@@ -95,16 +95,16 @@ def ewma(
 
     The average at time t is sum(w x) / sum(w) over all rows up to t, with w = 2 ** -(age /
     half_life). Age is elapsed time, not a number of rows, so irregular intervals are weighted
-    correctly and rows at the same instant equally. A row with null, NaN or infinity repeats the
-    last average.
+    correctly, and rows at the same instant have equal weight. A row with null, NaN or infinity gets
+    the previous average.
 
     Source: Eckner, "Algorithms for Unevenly Spaced Time Series: Moving Averages and Other Rolling
     Operators" (2019), for decay by elapsed time. Dividing by the sum of the weights keeps the first
     value from having extra weight.
 
     Args:
-        frame: A polars or pandas frame with rows in any order. If the rows of a group are not in
-            time order, the rows are sorted by time.
+        frame: A polars or pandas frame with rows in any order. If any group is out of time order,
+            the whole frame is sorted by time.
         column: Numeric column to average.
         half_life: Seconds after which a weight has halved, or text: ``"5m"``.
         by: Columns to group by; each group is averaged separately.

@@ -143,8 +143,9 @@ def effective_sample_size(values: Sequence[float] | pl.Series | NDArray[np.float
         values: The series in time order, without null or NaN.
 
     Returns:
-        The number of values divided by 1 + 2 (r1 + r2 + ...), with the autocorrelation r at each
-        lag. It is above the number of values if neighbours lie on opposite sides of the mean.
+        The number of values divided by 1 + 2 (r1 + r2 + ...), where rk is the autocorrelation at
+        lag k. The result exceeds the number of values if neighbours lie on opposite sides of the
+        mean.
 
     Raises:
         ValueError: A value is null, NaN or infinite.
@@ -202,8 +203,8 @@ def warm_up(values: Sequence[float] | pl.Series | NDArray[np.floating], batch: i
     """Return how many values at the beginning of a run to leave out.
 
     A run that begins with empty queues is not yet in its steady state. The rule is MSER-5: split
-    the values into batches, and leave out as many initial batches as minimise the standard error of
-    the remaining mean. The batches are treated as independent.
+    the values into batches, and drop initial batches so that the mean of the rest has the smallest
+    standard error. The batches are treated as independent.
 
     Source: White, Cobb and Spratt, "A comparison of five steady-state truncation heuristics for
     simulation", Proceedings of the Winter Simulation Conference (2000).
@@ -285,11 +286,11 @@ def steady_state(
         time: Time column: seconds, dates, durations, or dates as text.
 
     Returns:
-        One row per group with values, in order of first appearance: the columns of `by`, `time`
+        One row per non-empty group, in order of first appearance: the columns of `by`, `time`
         (start of the steady state), `dropped` and `count` (number of values before and after that
-        time), `mean`, `low` and `high` (its confidence interval, null for fewer than 2 values),
-        `effective` (effective sample size), `needed` (values needed after the warm-up for the
-        wanted precision) and `is_too_short`. This flag means that the run is short compared with
+        time), `mean`, `low` and `high` (confidence interval of the mean, null for fewer than 2
+        values), `effective` (effective sample size) and `needed` (values needed after the warm-up
+        for the wanted precision). The flag `is_too_short` means that the run is short compared with
         its correlation time: the interval is less reliable, and `needed` may be far too low.
 
     Raises:

@@ -69,10 +69,11 @@ def tumbling(
         width: The older name of `window`.
 
     Returns:
-        One row per group and window, groups in order of first appearance, windows in time order:
-        the columns of `by`, `window` (Int64, k), `start` and `end` (as `time`), `count` (events,
-        Int64), `rate` (events per second), and with a `column` its `mean` and percentiles (`p50`,
-        ...), null for a window without values.
+        One row per group and window, with groups in order of first appearance and windows in time
+        order. The columns are those of `by`, `window` (the index k, Int64), `start` and `end` (same
+        type as `time`), `count` (events, Int64) and `rate` (events per second). If `column` is
+        given, its `mean` and percentiles (`p50`, ...) follow; they are null for a window without
+        values.
 
     Raises:
         ValueError: `window` is not above 0, `end` is not after `start`, a column is unknown or not

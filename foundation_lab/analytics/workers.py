@@ -34,9 +34,9 @@ def worker_pools(recording: Recording) -> pl.DataFrame:
     Returns:
         One row per server, sorted by descending `all_busy`: `service`; `workers`; `utilisation`
         over the whole recording; `all_busy`, the seconds without a free worker. `waits_for` is the
-        call that the workers waited for most. `own_work` and `waiting` are the shares of their time
-        spent on own work and on that call. Both cover the `all_busy` seconds, or all busy time if
-        `all_busy` is 0. `finding` says this in a sentence.
+        call that the workers waited for most. `own_work` is the share of their time spent working,
+        and `waiting` the share spent waiting for that call. Both shares refer to the `all_busy`
+        seconds, or to all busy time if `all_busy` is 0. `finding` summarises the row in a sentence.
 
     Raises:
         TypeError: `recording` is not a recording.

@@ -158,12 +158,13 @@ class Results:
     ) -> pl.DataFrame:
         """Return one row for each metric and setting, with intervals and paired differences.
 
-        Means have Student's t interval over the runs. Shares, whose names end in ``success`` or
-        ``share``, have a t interval on their log odds. Flags, and the share of runs that met all
-        objectives, have Wilson's interval; a failed run meets no objective. Percentiles come from
-        the merged sketches of all runs, accurate to 1.6 %, with Woodruff's interval widened for
-        skewness. Differences are paired by seed and use a t-test, or a jackknife for percentiles
-        and McNemar's test for flags. If a function returns ``None``, that is a missing value.
+        Means have Student's t interval over the runs. Shares (metrics whose names end in
+        ``success`` or ``share``) have a t interval on their log odds. Boolean metrics have Wilson's
+        interval. So does the share of runs that met all objectives; a failed run meets none.
+        Percentiles come from the merged quantile sketches of all runs, accurate to 1.6 %, and have
+        Woodruff's interval, widened for skewness. Differences are paired by seed. Their test is a
+        jackknife for percentiles, McNemar's test for Boolean metrics, and a t-test otherwise. If
+        the experiment's function returns ``None``, the value counts as missing.
 
         Args:
             *metrics: By default success, mean and p99 of requests, and all results of a function.
@@ -172,11 +173,11 @@ class Results:
 
         Returns:
             The columns are: the varied parameters and the metric; the estimate with its interval
-            (low, high); the number of runs in total, that failed, and that met all objectives; the
-            interval for the share that met them (met_low, met_high); the lowest and highest value
-            of any run; the difference from the baseline, with difference_low, difference_high and
-            p_value; and the flag significant, with Holm's correction over all rows. Intervals are
-            not corrected, and are null if there is only one run.
+            (low, high); the counts of all runs, failed runs and runs that met all objectives; the
+            interval for the share of runs that met them (met_low, met_high); the lowest and highest
+            value of any run; the difference from the baseline, with difference_low, difference_high
+            and p_value; and the flag `significant`. This flag uses Holm's correction over all rows;
+            the intervals do not. Intervals are null if there is only one run.
 
         Raises:
             UnknownName: There is no such metric.
@@ -251,9 +252,10 @@ class Results:
         """Return which change helped, with a row for each setting; `save` writes it as a page.
 
         Runs that kept events also show a time series and their success rate in the last tenth of
-        the run. Each value comes with its range over the seeds. "Better" and "worse" mark the
-        significant differences of `summary`. If more than a tenth of the faster setting's requests
-        failed, its latency says little, so the label is "lower" or "higher" instead.
+        the run. Each value comes with its range over the seeds. "Better" and "worse" mark
+        significant differences from the baseline, as in `summary`. A latency is labelled "lower" or
+        "higher" instead if the faster of the two settings failed more than a tenth of its requests,
+        because its latency then says little.
 
         Args:
             *metrics: By default success and p99, or the results of a function.

@@ -58,11 +58,11 @@ def sensitivity(
         **options: The arguments of `sweep` from `overrides` on.
 
     Returns:
-        The columns are metric; setting; effect (μ*), the mean absolute change of the metric, scaled
-        to the setting's whole range; low and high, the 95 % interval of effect; signed (μ), the
-        mean change; spread (sigma), the standard deviation of the changes, which is large if the
-        effect is not linear or depends on other settings; and steps, the number of changes for
-        which both runs have a value.
+        Each row is for one metric and one setting. The column effect (μ*) is the mean absolute
+        change of the metric, scaled to the setting's whole range; low and high are its 95 %
+        interval. The column signed (μ) is the mean change. The column spread (sigma) is the
+        standard deviation of the changes; it is large if the effect is not linear or depends on
+        other settings. The column steps counts the changes for which both runs have a value.
 
     Raises:
         MissingExtra: SALib is not installed.

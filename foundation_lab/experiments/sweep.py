@@ -82,8 +82,8 @@ def sweep(
         executor: Replaces the local workers: any executor, or a client of Dask. It stays open.
         out: A folder for ``runs.jsonl``, to which each run is appended when it ends, and for the
             table ``results.parquet``. A saved run is not repeated if the model and the package
-            versions are unchanged. The model includes a scenario's tables, or the parts of your
-            code and the variables that a function uses.
+            versions are unchanged. For a scenario, this check includes its tables. For a function,
+            it includes the code of yours and the variables that the function uses.
         retry_failed: Whether to repeat the failed runs in `out`.
         progress: Whether to show a bar in terminals and notebooks; or a function that is called
             after each run with the numbers of finished and planned runs. Runs loaded from the

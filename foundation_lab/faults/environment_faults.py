@@ -207,16 +207,16 @@ class QueueRedrive(Fault, frozen=True, kw_only=True):
 class Crash(Fault, frozen=True, kw_only=True):
     """Kills a service, and restarts it after `down_for` seconds.
 
-    A supervisor may restart the service earlier. While another crash keeps the service down, the
-    end of this one does not restart it.
+    A supervisor may restart the service earlier. If crash faults overlap, the service is not
+    restarted until the last of them ends.
 
     Requests that are in service, queued, paused or hanging end with `ServiceDown`.
 
-    With ``volatile`` state, a cache restarts empty, a rate limiter with all its permits, and a
-    breaker closed. With ``durable`` state, the downtime counts as elapsed time: a breaker whose
-    reset timeout has passed restarts half-open. The queue of a backend is always lost, because its
-    callers have lost their connections. A service of your own should check `keeps_state` in
-    `on_exit` and `on_restart`.
+    With ``volatile`` state, a cache restarts empty, a rate limiter restarts with all its permits,
+    and a breaker restarts closed. With ``durable`` state, the downtime counts as elapsed time: a
+    breaker whose reset timeout has passed restarts half-open. The queue of a backend is always
+    lost, because its callers have lost their connections. A service of your own should check
+    `keeps_state` in `on_exit` and `on_restart`.
 
     Attributes:
         down_for: Seconds until the restart; by default the duration of the fault. If both are

@@ -60,9 +60,9 @@ EVERY: Final[tuple[type[Fault], ...]] = (
 class Impairments:
     """The active faults of one service.
 
-    While `active` is true, a service calls `arrive` before a request takes a slot, `serve` instead
-    of waiting for the service time, `draws_error` after it, and `answer` when the slot is free
-    again.
+    While `active` is true, a service calls `arrive` before a request takes a slot, and calls
+    `serve` instead of waiting for the service time. It then calls `draws_error`, and finally
+    `answer` once the slot is free again.
 
     Args:
         takes: The supported faults; the injection of any other is refused. By default `BASIC`.
@@ -165,8 +165,8 @@ class Impairments:
         """Return the resets that hit this request, each with its time in seconds of service.
 
         Args:
-            seconds: The service time, or infinity if it is unknown. In that case, a reset that
-                would occur at a random point of the service time also gets the time infinity.
+            seconds: The service time, or infinity if it is unknown. If it is infinity, a reset at a
+                random point of the service time is returned with an infinite time.
         """
         return [
             (each.fault.instant(each.stream, seconds), each)  # type: ignore[attr-defined]

@@ -62,10 +62,11 @@ def inject(
     request's process.
 
     - Faults of the same instant begin and end in the order in which they were scheduled.
-    - When a request is sent to a backend, its losses and added latency are drawn at random. After
-      that latency, the backend accepts or refuses the request. Once the request has a slot, it
-      waits for pauses and hangs to end, and is then served, slowed by the faults active at that
-      time. Then errors are drawn, the slot is released, and the response may be lost.
+    - When a request is sent to a backend, random draws decide its added latency and whether it or
+      its response is lost. After that latency, the backend accepts or refuses the request. Once the
+      request has a slot, it waits until any pause or hang has ended, and is then served, slowed by
+      the faults active at that time. Then errors are drawn, the slot is released, and the response
+      may be lost.
     - An id is ``kind:target:when``, such as ``outage:db:poisson``. Further faults and occurrences
       with the same id get the suffixes ``#2``, ``#3`` and so on.
     - Random streams: ``fault.<id>`` for requests, ``fault.<id>.when`` for times and durations.

@@ -132,8 +132,8 @@ class Hang(RequestFault, frozen=True, kw_only=True):
 class Reset(RequestFault, frozen=True, kw_only=True):
     """Resets connections while requests are in service: the work is lost and the slot free.
 
-    The caller gets `ConnectionReset`. A request whose service ends before the reset is not
-    affected, nor is one whose reset would be at the end of the fault or later.
+    The caller gets `ConnectionReset`. A request is not affected if it finishes before its reset is
+    due, or if the fault has ended by the time the reset is due.
 
     It has the effect of Toxiproxy's toxic `reset_peer`.
 

@@ -60,8 +60,9 @@ def read(
     | `cancelled` | 499 | `CANCELLED` |
     | `error` | others from 400 on | others except `OK` |
 
-    If a span's status is unset, other client errors, such as 404 and `NOT_FOUND`, leave its outcome
-    `ok`. A load test's own verdict, such as JMeter's `success`, takes precedence over the status.
+    If a span's own status is unset, client errors that the table does not name, such as 404 and
+    `NOT_FOUND`, leave the outcome `ok`. A load test's own verdict, such as JMeter's `success`,
+    takes precedence over the status code.
 
     **Metrics** become events `metric.sample` with `metric`, `labels` and `value`; `alias` is the
     name in Prometheus (see `ImportedSeries`). Exponential and native histograms are left out.
@@ -162,8 +163,8 @@ def read_calls(
         correlation_id: The request or trace that the call belongs to. Unless `id` and `parent` are
             given, calls with the same correlation id are nested by their start and end times. The
             nesting allows for clock skew of up to 1 s between services if at least 10 requests show
-            the same skew; only requests with at most 12 calls are considered. The logged times are
-            not changed.
+            the same skew. Skew detection ignores requests with more than 12 calls. The logged times
+            are not changed.
         id: The id of the call.
         parent: The id of the call that made this one.
         unit: The unit of durations (``s``, ``ms``, ``us``, ``ns``), if neither the heading nor the

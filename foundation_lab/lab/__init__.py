@@ -96,8 +96,9 @@ def run(
             the run.
         notifiers: Receive the scenario's alerts. Without any, alerts are kept in memory. A
             notification to a name that is not among them counts as undelivered.
-        progress: By default, notebooks and terminals show a bar with the remaining time after one
-            second. ``False`` shows none; a function is called periodically with the virtual time.
+        progress: By default, notebooks and terminals show a progress bar with the remaining time
+            once the run has taken one second. Pass ``False`` for no bar, or a function to be called
+            periodically with the virtual time.
         live: Whether they also show rate, failures, latency and backlog of the requests so far.
         notify: Whether the notifiers of the scenario send notifications after the run.
         recipients: Replaces the scenario's routes, inhibitions and silences and, if it has

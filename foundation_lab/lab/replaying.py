@@ -67,8 +67,9 @@ class Reproduction(msgspec.Struct, frozen=True):
 def reproduce(recording: Recording) -> Reproduction:
     """Run the scenario of a recording again and compare the recordings.
 
-    In-memory notifiers with the same names replace the original ones, so a notification that was
-    refused in the original run is not refused again. `first_difference` states what is compared.
+    In-memory notifiers with the same names replace the original ones, so a notification that a
+    notifier refused in the original run is now accepted. See `first_difference` for what is
+    compared.
 
     Raises:
         InvalidRecording: The recording holds a scenario that this version cannot use, or holds none

@@ -51,30 +51,32 @@ class Model:
     What is learned, and from what:
 
     - Services and endpoints: from the outermost span of each visit to a service. Paths that differ
-      only in ids are merged. If a name had to change, a comment keeps the original. If a service
-      has more than 50 operations, rare words in their names also count as ids, and operations that
-      are still rare share one endpoint.
+      only in ids are merged. If a name had to change, a comment in the scenario file gives the
+      original. If a service has more than 50 operations, rare words in operation names are also
+      treated as ids. Operations that are still rare after merging share one endpoint.
     - Workers: inferred from requests that began just as another ended, counted per host and then
       summed. `queue_limit`: learned if rejections happen only when the queue is at its longest.
     - Order: two calls are parallel if they overlap in more than 5 % of the requests.
-    - Own work: the time between calls. `delay`: the duration of the client's span minus that of the
-      server's. If server spans exclude the time in the queue and clients have no spans, that time
-      also counts as the caller's work.
+    - Own work: the time between calls. `delay`: the duration of the client span minus that of the
+      server span. Queueing time also counts as the caller's own work if server spans exclude it and
+      there are no client spans.
     - Retries: from calls repeated after a failure. Time limits: from attempts that were all
       abandoned after the same duration. A simulated client with retries or time limits becomes a
       service in the model.
     - Errors: failures that no failed call explains; `ignore_errors` if the request succeeds anyway.
-    - `background`: messages, and calls that continue after their caller has ended or after they
-      have responded. A consumer whose spans have no parent gets a workload of its own.
+    - `background`: messages, calls that outlast their caller, and calls in which the callee keeps
+      working after it has responded. A consumer whose spans have no parent gets a workload of its
+      own.
     - `correlation`, in the readable form: how much a slow request is slow throughout.
-    - `stratify`, in the readable form: the number of requests in the recorded period. A run then
-      has the recorded mix of slow and rare cases, in another order.
+    - `stratify`, in the readable form: the number of requests in the recorded period. Random draws
+      are stratified over that many requests, so a run has the recorded mix of slow and rare cases,
+      in a different order.
     - `quantiles`, in the readable form: the recorded ones, scaled by up to 2.5 % to keep the mean.
 
     Flaws of traces:
 
-    - A client span without child spans counts as a call to the endpoint that other spans with the
-      same name reach. If there is no such endpoint, the span's `peer.service`, `db.system` or
+    - If a client span has no child spans, its endpoint is taken from other spans with the same
+      name. If none of them reaches an endpoint, the span's `peer.service`, `db.system` or
       `server.address` becomes a service.
     - If a request's parent span is missing, its caller is inferred from the start and end times of
       the spans in the same trace.
@@ -90,13 +92,13 @@ class Model:
     Attributes:
         name: The name of the scenario.
         form: ``exact`` or ``readable``.
-        services: One row per service. `workers` is the number in the model. `basis` says whether
-            that number is ``observed``, ``estimated`` with some doubt, or ``unknown``, with only
-            the lower bound `at_least`. `utilisation` assumes `at_least` workers and covers the
-            busiest tenth of the time. `work_share` is the service's share of all own work.
-            `decides` marks the services that determine a forecast: those that 50 % more load would
-            take above 80 % utilisation, those with at least a fifth of the work, and the one with
-            the most work.
+        services: One row per service. `workers` is the number of workers in the model. `basis` says
+            whether that number is ``observed``, ``estimated`` (uncertain) or ``unknown`` (only the
+            lower bound `at_least` is known). `utilisation` assumes `at_least` workers and covers
+            the busiest tenth of the time. `work_share` is the service's share of all own work.
+            `decides` marks the services that determine a forecast. A service is marked if it has
+            the most work, has at least a fifth of the work, or would exceed 80 % utilisation under
+            50 % more load.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation, Workload, lab, poisson

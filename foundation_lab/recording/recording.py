@@ -90,7 +90,7 @@ class Recording(Reader):
         - `error`: the type of the error
         - `attempt`: the number of an attempt of a retry or a hedge
         - `correlation_id`: the request
-        - `parent`: the `sequence` of the call in which this one was made, if that has ended. An
+        - `parent`: the `sequence` of the enclosing call, if the enclosing call has ended. An
           abandoned call can end after its parent.
 
         Most questions about latency concern one kind and one outcome:

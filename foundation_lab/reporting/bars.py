@@ -124,9 +124,9 @@ def metric(
 ) -> Chart:
     """Return a metric over time, with one line per series.
 
-    A counter is shown as its increase per second, a histogram by its median and its 99th
-    percentile, each for the time since the last point. Of more than 10 series, those with the
-    largest values are shown.
+    A counter is shown as its increase per second, and a histogram as its median and 99th
+    percentile. Each point covers the time since the previous one. If there are more than 10 series,
+    only those with the largest values are shown.
 
     Args:
         recording: The recording.

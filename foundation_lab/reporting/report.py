@@ -76,10 +76,10 @@ def write_report(
 
     Imported metrics get one chart each, at most 24; counters show their increase per second.
 
-    For simulations above 500,000 events, the report uses an even sample of requests, about 250,000
-    events in all, and says so. The sample gives the period of a change, its cause and the calls
-    between services. Counts, latencies and the slowest requests are exact. `analytics.investigate`
-    and the views of a notebook always use all calls.
+    For simulations above 500,000 events, the report uses a uniform sample of requests, about
+    250,000 events in all, and says so. The period of a change, its cause and the calls between
+    services are estimated from this sample. Counts, latencies and the slowest requests are exact.
+    `analytics.investigate` and the views of a notebook always use all calls.
 
     The file is replaced atomically. Only an earlier report is overwritten, no other file.
 

@@ -55,7 +55,8 @@ class Cache(Service):
 
     - An expired key is removed at its next use, and counts in ``len(cache)`` until then.
     - Hits and `put` count as uses of a key.
-    - Bugs, interrupts and outer time limits are never cached. ``None``, 0 and "" are cached.
+    - Unexpected exceptions (bugs), interrupts and timeouts from an outer time limit are never
+      cached. The values ``None``, 0 and "" are cached.
     - With `jitter`, a time to live is ``ttl * (1 - jitter * u)``; u is uniform in [0, 1), from the
       stream ``cache.<name>.jitter``.
 

@@ -33,8 +33,9 @@ class HealthCheck(msgspec.Struct, frozen=True, eq=False):
     Healthy and degraded are successes. Unhealthy, unknown, a simulated failure and a timeout are
     failures; a check that times out is interrupted. Any other exception is a bug and is raised.
 
-    The thresholds apply only to becoming unhealthy and to recovering: while a target is healthy or
-    degraded, each success sets its status. The defaults are those of a Kubernetes ``Probe``.
+    The thresholds apply only to becoming unhealthy and to recovering. While a target is healthy or
+    degraded, each successful check sets the target's status to the check's result at once. The
+    defaults are those of a Kubernetes ``Probe``.
 
     Attributes:
         check: Function without arguments that returns a `Health`, the name of one, or ``True`` for

@@ -129,8 +129,9 @@ class HealthMonitor(Service):
     def overall(self) -> Health:
         """Return the overall health of the targets.
 
-        This is the worst status of the critical targets, in the order healthy, degraded, unknown,
-        unhealthy. It is at best degraded if another target is not healthy.
+        This is the worst status of the critical targets; from best to worst, the statuses are
+        healthy, degraded, unknown and unhealthy. If a non-critical target is not healthy, the
+        result is at best degraded.
         """
         return overall(
             (t.standing.status for t in self._targets.values() if t.critical),

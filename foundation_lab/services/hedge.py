@@ -49,8 +49,9 @@ class Hedge(CountingService):
         non_fatal: Errors, including their subclasses, after which the next attempt is sent at once;
             any other error ends the call. By default, all simulated failures. In Python: exception
             types, or a predicate on the exception.
-        budget: Limits the attempts after the first, for all calls together; retries and hedges may
-            share one. When it is used up, a call continues with its running attempts.
+        budget: Limits the extra attempts (those after the first) of all calls together. Retries and
+            hedges may share a budget. When the budget is used up, a call continues with its running
+            attempts.
 
     Examples:
         >>> from foundation_lab import Hedge, Simulation

@@ -33,15 +33,16 @@ class NetworkLink(CountingService):
     """Simulates the network between a caller and a service.
 
     Supported faults: `Latency` (once per call, on the way to the service), `LostRequest`,
-    `LostResponse`, `Reset` and `Partition`. A `Reset` breaks the connection and cancels the work
-    once the service has worked for `after` seconds; without `after`, it breaks the connection when
-    the answer is sent.
+    `LostResponse`, `Reset` and `Partition`. A `Reset` with `after` set lets the service work for
+    that many seconds, then breaks the connection and cancels the work. Without `after`, it breaks
+    the connection when the answer is sent.
 
-    A call passes, in order: faults on the way there (`LostRequest`, `Partition`, `Latency`), the
-    latency and loss of the request, the work, faults on the way back (`LostResponse`, `Partition`),
-    the latency and loss of the response. Each message draws its latency, then whether it is lost,
-    from the streams ``network_link.<name>.latency`` and ``.loss``. `ConnectionLost` and
-    `DeadlinePassed` do not travel back, because no caller is left to receive them.
+    A call goes through five stages: (1) faults on the way to the service (`LostRequest`,
+    `Partition`, `Latency`); (2) latency and loss of the request; (3) the service's work; (4) faults
+    on the way back (`LostResponse`, `Partition`); (5) latency and loss of the response. For each
+    message, latency is drawn first and loss second, from the streams
+    ``network_link.<name>.latency`` and ``.loss``. `ConnectionLost` and `DeadlinePassed` do not
+    travel back, because no caller is left to receive them.
 
     Args:
         sim: The simulation.

@@ -48,9 +48,10 @@ class Timeout(CountingService):
         sim: The simulation.
         name: Name of the timeout, `service_id` in its events.
         seconds: Time limit in seconds. A call that would end exactly then has timed out.
-        abandon: What happens to the work when the caller stops waiting, because of this limit, an
-            outer one or an interrupt. ``interrupt`` ends it. ``ghost`` lets it continue in a
-            process of its own; a later failure is ignored, any other error ends the run.
+        abandon: What happens to the work when the caller stops waiting because of this limit, an
+            outer limit or an interrupt. ``interrupt`` ends the work. ``ghost`` lets it continue in
+            its own process, where a simulated failure is ignored and any other exception ends the
+            run.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation, Timeout, request

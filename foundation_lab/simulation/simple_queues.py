@@ -19,8 +19,9 @@ def waits_in_queue(
 ) -> list[float]:
     """Return how long each customer of a first-in, first-out G/G/c queue waits for a server.
 
-    The queue is empty at time 0, has no limit, and no customer leaves it early. Each customer gets
-    the server that is free first: the recursion of Kiefer and Wolfowitz, on absolute times.
+    The queue is empty at time 0 and has no limit, and no customer leaves it early. Each customer
+    gets the server that is free first. The waits are computed with the Kiefer-Wolfowitz recursion,
+    applied to absolute times.
 
     The waits are bit-for-bit equal to those of a simulation that uses a `Resource` and timeouts.
     This also holds for one that uses `Slots` and yields delays as plain numbers, unless two times

@@ -74,9 +74,9 @@ def changes(paths: Iterable[str | Path]) -> list[Change]:
     """Return the safe fixes of all files, without writing them.
 
     - An unreachable sleep is removed.
-    - ``time.sleep(0)``, and a ``time.sleep`` that is the last statement, are removed from a test
-      that is synchronous, starts nothing, and has no fixtures and no teardown. Automatic fixtures
-      in a ``conftest.py`` are not considered.
+    - ``time.sleep(0)`` and a final ``time.sleep`` are removed from a synchronous test that starts
+      no concurrent work and has no fixtures or teardown. Autouse fixtures in a ``conftest.py`` are
+      not detected, so they do not prevent the removal.
     - ``select.select([], [], [], t)`` and ``threading.Event().wait(t)`` become ``time.sleep(t)``.
 
     Raises:

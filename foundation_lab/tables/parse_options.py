@@ -17,18 +17,20 @@ class ParseOptions(msgspec.Struct, frozen=True):
     Scenario files have a key for each attribute, and `formats.read` has an argument.
 
     **Numbers** may be written as `1234.5`, `1,234.5`, `1.234,5`, `1 234,5`, `1'234.5` or
-    `1,02,300`, if one decimal mark fits all rows. Empty cells, `n/a` and `NaN` are refused. A last
-    value that equals the sum of the others is refused as a total; if the match may be chance, the
-    value is read with a note. If every value with a mark looks like `1.250`, the mark could
-    separate decimals or thousands, and the following evidence must support exactly one reading:
+    `1,02,300`, if one decimal mark fits all rows. Empty cells, `n/a` and `NaN` are refused. If the
+    last value is the sum of the others, it is refused as a totals row, or read with a note if that
+    could be a coincidence. In a value such as `1.250`, the mark could separate decimals or
+    thousands. If all values with a mark are ambiguous in this way, the following evidence must
+    support exactly one reading:
 
     - Another column fits only one decimal mark, as `12,5` does.
-    - Values without a mark that lie just below the others, such as `980` beside `1.250`, indicate a
-      thousands separator. `0` does not count as evidence, nor does a value that may be a timeout,
-      such as `120` beside `95.125`.
+    - Values without a mark that are slightly smaller than the others, such as `980` beside `1.250`,
+      indicate a thousands separator. `0` is not evidence. Nor is a value that could be a timeout of
+      whole minutes, such as `120` among durations like `95.125`.
     - In comma- or pipe-separated files, a point is read as the decimal mark. Dates such as
-      `02.03.2026` are evidence against this reading. If the column's heading indicates times, the
-      only evidence against it is a decimal comma in another column.
+      `02.03.2026` suggest a decimal-comma locale and count against this reading. However, if the
+      column's heading indicates times, only a decimal comma in another column counts against the
+      reading.
 
     **Durations** are numbers, or have units in all rows: `12,5ms`, `1h30m`, `1 day, 1:10:00`.
 
@@ -41,10 +43,10 @@ class ParseOptions(msgspec.Struct, frozen=True):
 
     **Numeric times** may be Unix timestamps in any unit from seconds to nanoseconds, dates written
     as digits (`202603`, `20260302090500` or any precision between), or years in a column `year`.
-    Other numbers are in the heading's unit (`elapsed_ms`, `Time [h]`), or else in seconds.
-    `1.77244E+12` has lost its last digits and is refused. If a scenario's `time_scale` or `speed`
+    Other numbers are in the heading's unit (`elapsed_ms`, `Time [h]`), or else in seconds. A
+    rounded timestamp such as `1.77244E+12` is refused. If a scenario's `time_scale` or `speed`
     already converts the unit to seconds, no automatic conversion is applied. Numbers from 25,569 to
-    73,050 could be seconds or spreadsheet day numbers, so they need evidence:
+    73,050 could be seconds or spreadsheet day numbers, so the table must show which is meant:
 
     - For days: a heading such as `date`; fractions that are whole hours, minutes or seconds.
     - For seconds: a heading such as `elapsed`; gaps between rows such as multiples of 60;

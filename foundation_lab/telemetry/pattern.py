@@ -50,8 +50,8 @@ def dotted(name: EventName) -> str:
 def resolve(name: EventName) -> str:
     """Return the full dotted name of an event.
 
-    A name outside of the catalogue denotes a user's own event, unless it is in the namespace
-    ``foundation`` or looks like a misspelt name from there.
+    A name that is not in the event catalogue denotes a user's own event, unless it is in the
+    namespace ``foundation`` or looks like a misspelling of a built-in event name.
 
     Raises:
         UnknownName: The event does not exist; the message lists the nearest names.

@@ -56,14 +56,14 @@ def assert_event(
     The functions `assert_telemetry_event`, `refute_telemetry_event` and so on are longer names of
     the same assertions.
 
-    - `block` may return a generator, which is started as a process, or a coroutine, which is
-      started as a task. What it has started continues after the assertion. In a process or
-      coroutine, `block` runs when the assertion is awaited.
+    - If `block` returns a generator, the generator is started as a process; a coroutine is started
+      as a task. Anything that `block` has started keeps running after the assertion. If you make
+      the assertion inside a process or coroutine, `block` runs when the assertion is awaited.
     - An exception in the block, or in its task during the wait, is raised and ends the assertion.
     - The columns of the event bus (``process``, ``node``, ``cause``, ...) count as fields.
-    - The fixture `sim` warns if an assertion is still awaited at the end of a passed test. It does
-      not warn of assertions in daemons, nor of refutations and upper limits that have
-      ``within=math.inf``.
+    - The fixture `sim` warns if an assertion is still waiting when a test has passed. Assertions in
+      daemons are exempt. So are `refute_event` and an `assert_count` with an upper limit, if they
+      have ``within=math.inf``.
 
     Args:
         sim: The simulation.
@@ -217,8 +217,8 @@ def assert_sequence(
         block: See `assert_event`.
 
     Returns:
-        The expectation; `records` are those of the steps, in the order of the steps, `record` is
-        the latest one, and `bound` maps names given by `bind` to values.
+        The expectation. Its `records` are the matched events in the order of the steps, `record` is
+        the latest of them, and `bound` maps the names given to `bind` to their values.
 
     Raises:
         AssertionError: A step is missing or out of order.

@@ -99,9 +99,9 @@ def mismatch(
     - a compiled regular expression that matches the whole text;
     - a predicate that returns a true value for the field's value; coroutine functions and
       generators are refused;
-    - ``bind("x")``: any value except ``None``, which gets the name ``x``; every other
-      ``bind("x")``, also in later steps of a sequence, requires an equal value. ``bind("x",
-      matcher)`` accepts only what fits the matcher.
+    - ``bind("x")``: matches any value except ``None`` and stores it as ``x``; every other
+      ``bind("x")``, including those in later steps of a sequence, requires an equal value.
+      ``bind("x", matcher)`` accepts only values that fit the matcher.
 
     No matcher fits a missing field. In a recording, if an event has no class, its fields that are
     ``None`` count as missing. A matcher that raises an exception fails the test, not the code that

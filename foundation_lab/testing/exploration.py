@@ -71,8 +71,8 @@ class Exploration(Simulation):
     """A simulation that varies the order of steps at each instant.
 
     - ``shuffle`` makes all orders equally likely.
-    - ``pct`` gives random priorities that change at two points, so one process may run far ahead
-      (probabilistic concurrency testing: Burckhardt et al., ASPLOS 2010).
+    - ``pct`` gives processes random priorities and changes them at two points in the run, so one
+      process may run far ahead (probabilistic concurrency testing: Burckhardt et al., ASPLOS 2010).
     - Time and priority are respected. Timers, deadlines, interrupts and ``call_soon`` are never
       overtaken.
     - The same arguments give the same choices; `schedule_digest` identifies them.

@@ -40,8 +40,9 @@ def check_leaks(sim: Simulation, level: Level = "forbid") -> None:
 
     Args:
         sim: The simulation.
-        level: ``lost``: no resource is lost. ``forbid``: no resource is in use, only daemons live,
-            and no handler is attached. ``allow``: no check.
+        level: What to check. ``lost`` requires that no resource is lost. ``forbid`` requires that
+            no resource is in use, only daemons are still running, and no event handler is attached.
+            ``allow`` checks nothing.
 
     Raises:
         LeakError: Something has leaked.

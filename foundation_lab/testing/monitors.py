@@ -240,9 +240,9 @@ def monitor(sim: Simulation, *properties: Property | Invariant, stop: bool = Fal
     Monitoring begins when the block is entered, and the code in the block must run the simulation.
     At the end of the block, every property must hold.
 
-    Without a block, call `attach`, then `check` or `verdicts`, then `detach`. A verdict has
-    `holds`, `hits` (how often the property was tested), `left_open` and `counterexample`. A monitor
-    that could not see events fails.
+    Without a ``with`` block, call `attach`, then `check` or `verdicts`, then `detach`. A verdict
+    has `holds`, `hits` (how often the property was tested), `left_open` (cases undecided at the
+    end) and `counterexample`. A monitor fails if it was not attached or telemetry was disabled.
 
     After a passed test, the fixture `sim` reports violations that the test has not read. Without
     the fixture, a monitor that was never checked emits a warning.

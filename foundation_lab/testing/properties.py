@@ -153,9 +153,10 @@ def never_after(first: Step, then: Step, /) -> Property:
 def leads_to(first: Step, then: Step, /, *, within: float = math.inf) -> Property:
     """Return the property that each event of one kind is followed by an event of another kind.
 
-    One `then` event satisfies all `first` events before it; an event does not follow itself. Values
-    bound by `first` apply to `then` too. A `first` event that is still unanswered at the end of the
-    run violates the property, unless a finite time limit is still running.
+    One `then` event satisfies all earlier `first` events; an event that matches both does not
+    satisfy itself. Values that `first` captures with `bind` must match in `then`. A `first` event
+    that is still unanswered at the end of the run violates the property, unless `within` is finite
+    and has not yet elapsed.
 
     Args:
         first: The event that requires a follower.

@@ -47,8 +47,9 @@ def wait_for(
 
     Args:
         sim: The simulation.
-        predicate: A cheap function without arguments or side effects. In the main program it is
-            called at once and after every step, elsewhere at the end of every instant.
+        predicate: A cheap function without arguments or side effects. A wait in the main program
+            calls it immediately and after every step. A wait in a process or coroutine calls it at
+            the end of every instant.
         within: Timeout in virtual seconds.
         what: Description of the condition for the failure message.
         since: A mark; the wait warns if nothing at all has happened since.

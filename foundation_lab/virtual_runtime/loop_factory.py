@@ -24,9 +24,9 @@ class LoopFactory:
       infinity never. A cancelled timer neither advances the clock nor keeps a run alive.
     - A process starts before anything else that is scheduled for the same instant; a task starts in
       the order of scheduling.
-    - Each task has a number that serves as its hash, and so has each future for an event or an
-      executor. This does not apply to plain futures, or to tasks from your own task factory.
-      Unnamed tasks are ``Task-1`` and so on in each loop.
+    - Tasks are numbered, and the number is their hash, so hashes are reproducible. The same holds
+      for futures that wait for an event or an executor, but not for plain futures or tasks from
+      your own task factory. Unnamed tasks are ``Task-1`` and so on in each loop.
     - `asyncio.as_completed` starts coroutines in the order of its arguments, unless you imported
       the function by name before the loop began to run.
     - Callbacks, and functions run by `asyncio.to_thread`, have the context of the task that
@@ -43,8 +43,9 @@ class LoopFactory:
       reported so far. If you set your own exception handler, it receives them instead.
     - A task that a finalizer starts cannot fail the run, and is not run when schedules are
       explored.
-    - Real threads may use ``call_soon_threadsafe``, at times that are not reproducible. The clock
-      waits only for the loop's executor, but a running thread prevents a `DeadlockError`.
+    - Real threads may use ``call_soon_threadsafe``, but the timing of those calls is not
+      reproducible. The clock waits only for threads of the loop's executor. While any other thread
+      is running, the clock still advances, but no `DeadlockError` is raised.
     - The loop detects a busy wait after 100,000 clock readings in one callback (option
       `reads_at_once`), or after a million callbacks at one instant (`callbacks_at_once`). The
       option `read_cost` makes each reading of ``loop.time()`` later than the last.

@@ -177,8 +177,8 @@ def bootstrap_arrivals(
         block: Number of neighbouring gaps that are drawn together; 1 draws each one separately.
 
     Raises:
-        ValueError: Not exactly one sample is given; it is empty, contains a negative gap or only
-            gaps of 0; or the block is longer than the sample.
+        ValueError: Both or neither of `gaps` and `times` are given; the sample is empty, has a
+            negative gap or has only gaps of 0; or the block is longer than the sample.
 
     Examples:
         >>> from foundation_lab import Simulation, bootstrap_arrivals

@@ -42,8 +42,8 @@ CLIENTS: Final = {"openai": "OpenAI", "anthropic": "Anthropic"}
 class ModelServer:
     """A language model on the in-memory network, for unmodified clients and frameworks.
 
-    A request is refused if it is invalid or a quota is used up. Otherwise its answer takes the time
-    until the first token, and `token_time` for each token. One token is 4 characters.
+    A request is refused if it is invalid or a quota is used up. Otherwise its latency is the time
+    to the first token plus `token_time` for each token of the answer. One token is 4 characters.
 
     The paths under ``/v1`` are ``chat/completions``, ``responses``, ``conversations``, ``messages``
     (Anthropic), ``embeddings`` and ``models``; Azure's paths work, too. The server supports
@@ -61,9 +61,10 @@ class ModelServer:
 
     Args:
         sim: The simulation.
-        answers: A function that returns the answer to a list of messages, or a transcript: the
-            answers in their order. An answer is a string, a `ModelAnswer` or a `ModelError`.
-            Messages have the form of chat completions, whatever the protocol of the request.
+        answers: Either a transcript (the answers in order) or a function that takes a list of
+            messages and returns the answer. An answer is a string, a `ModelAnswer` or a
+            `ModelError`. Messages are in the chat completions format, whatever the protocol of the
+            request.
         name: The host name.
         models: The names of the models that exist; by default every name is accepted.
         first_token: Seconds until the first token.

@@ -66,9 +66,9 @@ def investigate(
     became worse.
 
     A period stands out if its requests as a whole were worse than in the best 25 % of the
-    recording, or if unusual calls of one service cluster in it. Ruling out a change takes 300
-    requests to one service. If you give a period, it takes 30 requests inside that period and 30
-    outside.
+    recording, or if unusual calls of one service cluster in it. To rule out a change, `investigate`
+    needs at least 300 requests to one service. If you give a period, it needs at least 30 requests
+    inside the period and 30 outside instead.
 
     | observation | is charged to |
     |---|---|
@@ -78,9 +78,9 @@ def investigate(
     | an endpoint skips usual calls | its service; less to the last and the next callee |
     | an endpoint makes new calls, or many more | its service, with a low weight |
 
-    When an endpoint skips calls, its last callee may have passed on a wrong response, so the
-    services downstream of that callee are suspects too. A service's own errors exclude those that
-    it passes on. A pool is named as the cause only if no service downstream of it is worse.
+    An endpoint may skip calls because its last callee forwarded a wrong response, so the services
+    downstream of that callee are suspects too. A service's own errors exclude those that it only
+    propagates. A pool is named as the cause only if no service downstream of it became worse.
 
     Args:
         recording: A recording, simulated or imported.
@@ -93,8 +93,8 @@ def investigate(
         An `Investigation`. Its `start` is ``None`` if no period stands out.
 
     Raises:
-        ValueError: A time cannot be read or is outside the recording, `end` is not after `start`,
-            or `at` is given with one of them.
+        ValueError: A time cannot be parsed or is outside the recording, `end` is not after `start`,
+            or `at` is combined with `start` or `end`.
 
     Examples:
         >>> from foundation_lab import analytics, lab

@@ -52,13 +52,13 @@ class Investigation:
         service: The most probable cause, however weak the `evidence`.
         requests: Evidence over time: `time`, `count`, `rate`, `error_ratio`, `p50` and `p99` (of
             successful requests, in seconds), and `is_changed`.
-        services: Evidence by service, the most probable cause first: `self_time_before` and
-            `self_time` (mean seconds of a call in the service itself), `errors_before` and `errors`
-            (share of calls whose failure began in the service), `blame` (share of the change that
-            the service explains), `reason` (what changed, in words), and `time_per_request_before`
-            and `time_per_request` (mean self time plus transit time per request that reached the
-            service; null for fewer than 3 requests). For a pool, only checkouts that had to wait
-            count as calls.
+        services: Evidence by service, the most probable cause first. `self_time_before` and
+            `self_time` are the mean seconds that a call spent in the service itself.
+            `errors_before` and `errors` are the share of calls whose failure began there. `blame`
+            is the share of the change that the service explains, and `reason` describes what
+            changed. `time_per_request_before` and `time_per_request` are the mean self time plus
+            transit time per request that reached the service (null for fewer than 3 requests). For
+            a pool, only checkouts that had to wait count as calls.
         events: Faults, deployments, alerts, stops and restarts from shortly before the change to
             its end: `time`, `event`, `subject` and `detail`.
         periods: Up to ten periods in which requests were worse than usual, the worst first:

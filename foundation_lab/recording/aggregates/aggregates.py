@@ -42,9 +42,9 @@ class Aggregates:
     recording, or ``None``. Each group has
 
     - the number of events, and the times of the first and the last;
-    - for every measurement (a field with a unit) the number of values, sum, mean, standard
-      deviation, minimum and maximum, exact except for a single rounding, and quantiles with an
-      error of at most 0.8 %;
+    - for every measurement (a field with a unit): the number of values, sum, mean, standard
+      deviation, minimum and maximum (all exact except for a single rounding), and quantiles (with
+      an error of at most 0.8 %);
     - for every label (a text or a flag) the number of times each value occurred.
 
     A run has identical aggregates whether its events are kept or not, and however often the
@@ -107,10 +107,10 @@ class Aggregates:
         """Return the measurements, one row per event, service and field.
 
         Returns:
-            event, service, field, unit, count (of values), nulls (events without a value), and in
-            the field's unit sum, mean, std, min, p50, p90, p95, p99, p999 and max. `std` is the
-            sample standard deviation (divided by n - 1), null for fewer than two values. Without
-            values the sum is 0 and the others are null.
+            The columns are event, service, field, unit, count (of values), nulls (events without a
+            value), sum, mean, std, min, p50, p90, p95, p99, p999 and max. Those from sum to max are
+            in the field's unit. `std` is the sample standard deviation (divided by n - 1), null for
+            fewer than two values. Without values, the sum is 0 and the other statistics are null.
         """
         rows = [
             (name, each.service, field, event.units[field], *_numbers(each, measured))

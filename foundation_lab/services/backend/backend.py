@@ -44,8 +44,9 @@ class Backend(QueueingResponder):
     - Checks at arrival, in order: the backend is down or in an outage (`ServiceDown`), the queue is
       full (`QueueFull`), the discipline rejects the request (`LoadShed`).
     - However a request ends, the next one gets its slot at that instant.
-    - With ``abandoned="served"``, an abandoned request counts in `ghosts`, and in `waiting` or
-      `serving`. It emits ``backend.served`` with its correlation id; an error is discarded.
+    - With ``abandoned="served"``, an abandoned request is included in the counter `ghosts`, and
+      also in `waiting` or `serving`. It emits ``backend.served`` with its correlation id; if it
+      fails, its error is discarded.
     - Random streams: ``backend.<name>.service_time`` and ``backend.<name>.errors``.
 
     Args:

@@ -56,8 +56,8 @@ class EventLoop(Responder):
     - An `Io` step begins at once, and ends at once if its caller gives up.
     - Other requests may run between two `Cpu` steps, as with an ``await`` that yields.
     - A slow-down affects the `Cpu` and `Io` steps that begin during it.
-    - In a `ReplicaSet`, the utilisation is the share of computing threads, and the queue consists
-      of the ready steps.
+    - In a `ReplicaSet`, the utilisation is the share of threads that are busy, and the queue
+      consists of the computations that wait for a thread.
     - Random streams: ``event_loop.<name>.cpu``, ``.io``, ``.steps`` and ``.errors``.
 
     Args:

@@ -45,11 +45,12 @@ class CircuitBreaker(CountingService):
 
     - The breaker counts a call when it ends, and then decides whether to open. Time alone never
       opens it. A slow failure counts as both slow and failed.
-    - A call counts only if the breaker's state has not changed since the call was admitted.
-      Otherwise the call still emits its success or failure, but no ``slow_call``, and does not free
-      a slot for a half-open trial call (probe).
+    - A call does not count if the breaker's state has changed since the call was admitted. Such a
+      call still emits its success or failure. It emits no ``slow_call`` and frees no slot for a
+      half-open trial call (probe).
     - The breaker is half-open at exactly ``opened + reset_timeout``; a call at that instant is a
-      probe. Calls beyond the probes are rejected with ``retry_after=None``.
+      probe. Once the maximum number of probes is reached, further calls are rejected with
+      ``retry_after=None``.
     - The rule ``rate`` decides when ``min(minimum_calls, half_open_calls)`` probes have ended.
     - If `reset_timeout` is a backoff, it grows with consecutive openings, including those caused by
       `half_open_max_wait`. The backoff resets when the breaker closes or is set to a manual state.
@@ -74,9 +75,9 @@ class CircuitBreaker(CountingService):
         half_open_calls: Maximum number of probes while half-open.
         half_open_rule: ``every``: the breaker closes when all probes succeed and opens when one
             fails. ``rate``: the thresholds of the window apply to the probes.
-        half_open_max_wait: Maximum time in half-open in seconds; then the breaker opens again, even
-            without calls. With `automatic_half_open` this can repeat forever, so limit the time of
-            the run. By default there is no limit, and a probe that never ends keeps its permit.
+        half_open_max_wait: Maximum seconds that the breaker stays half-open; then it opens again,
+            even without calls. With `automatic_half_open` this can repeat forever, so give the run
+            an end time. By default there is no maximum, and a probe that never ends keeps its slot.
         failure_on: Errors that count as failures, including their subtypes; by default every
             simulated failure. Other errors and interrupts are not counted; if they end a probe,
             another call may take its place. In Python: exception types, or a predicate on the

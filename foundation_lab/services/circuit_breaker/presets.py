@@ -72,8 +72,8 @@ def polly() -> dict[str, Any]:
 def finagle() -> dict[str, Any]:
     """Return the defaults of Finagle's failure accrual for consecutive failures.
 
-    Five consecutive failures mark a node as dead; a single probe determines whether it is alive
-    again. Each failed probe doubles the break, from 5 s up to 300 s.
+    Five consecutive failures mark a node as dead; after a break of 5 s, a single probe determines
+    whether it is alive again. Each failed probe doubles the break, up to 300 s.
 
     Source: https://twitter.github.io/finagle/guide/Clients.html, "Failure Accrual", and the
     documentation of its ``Backoff.equalJittered``. Finagle differs in two ways. From the second

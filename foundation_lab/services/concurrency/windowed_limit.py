@@ -25,11 +25,10 @@ class WindowedLimit:
     """Combines the calls of a time window into one sample for another limit.
 
     The sample has the calls' mean latency (or a percentile) and the maximum number of calls in
-    flight. It is marked as dropped if any call was dropped. A window closes with the first call
-    that ends strictly after the window's planned end, and includes that call. The first window
-    closes with the first call. Each later window is planned to last twice the shortest latency in
-    the previous one, clamped between `least` and `most`. A window with fewer than `size` calls is
-    discarded.
+    flight. It is marked as dropped if any call was dropped. The initial window closes after one
+    call. Each later window has a planned length: twice the shortest latency in the previous window,
+    clamped between `least` and `most`. The first call that ends strictly after the planned end is
+    added to the window and closes it. A window with fewer than `size` calls is discarded.
 
     Behaviour and defaults are those of Netflix's ``WindowedLimit``, except that Netflix truncates
     the mean to whole nanoseconds.

@@ -40,8 +40,8 @@ class ConnectionManager(ConnectionPool):
 
     - Each checkout emits exactly one of ``connection_acquired`` and ``connection_failed``.
       Interrupts and outer time limits count as failures.
-    - A caller becomes the owner of a connection that it receives as the result of a hedge, of
-      another process or task, or of a timeout that lets abandoned calls (ghosts) continue.
+    - A caller becomes the owner of a connection that is returned to it by a hedge, by another
+      process or task, or by a timeout under which abandoned calls keep running (as ghosts).
     - A release takes no time, nor does a reset on return (a rollback).
 
     Opening, with ``opened_by="pool"``:
@@ -51,17 +51,17 @@ class ConnectionManager(ConnectionPool):
     - The pool needs another connection while the number of idle connections is below `min_idle` or
       below the number of waiting callers.
     - Each waiting caller asks the pool to open one connection. When a connection closes, and in
-      each housekeeping round, the pool is asked to open enough to reach `min_idle`. Requests beyond
-      `size` are dropped.
-    - Taking an idle connection does not open a new one, so those taken by the first checkouts are
-      replaced only by housekeeping. With ``min_idle=0``, closing the last connection on its return
-      opens none either: a waiting caller gets a new one only when another caller joins the queue.
-      HikariCP does the same.
+      each housekeeping round, the pool is asked to open enough to reach `min_idle`. At most `size`
+      such openings are queued; further ones are dropped.
+    - Checking out an idle connection does not make the pool open a new one, so only housekeeping
+      refills the idle connections after the first checkouts. With ``min_idle=0``, the pool also
+      opens no replacement if its last connection is closed on return. A waiting caller then gets a
+      connection only when another caller joins the queue. HikariCP does the same.
 
     Dead connections:
 
-    - A connection that dies in use raises `ConnectionLost`: in a process at that instant, in a task
-      at its next use.
+    - If a connection dies in use, a process that holds it gets `ConnectionLost` at once; an asyncio
+      task gets the error when it next uses the connection.
     - Without `validation`, the use of a dead connection fails with `ConnectionLost` before `fn` is
       called. The connection is closed on its return.
     - Validation closes a connection that it finds dead. If the pool is configured so that callers
@@ -85,10 +85,10 @@ class ConnectionManager(ConnectionPool):
     waiting for, opening or checking a connection get `ServiceDown`. No events are emitted for
     individual connections.
 
-    Invariants: the number of connections that are open or being opened never exceeds
-    ``size + max_overflow``. After the pool was made smaller it may, but only while no connection is
-    idle. No caller waits while an unreserved connection is idle. Each connection that is in use,
-    being opened or being checked occupies one slot of the pool's capacity.
+    Invariants: at most ``size + max_overflow`` connections are open or being opened. The exception
+    is a pool that has been made smaller, which may have more while no connection is idle. No caller
+    waits while an unreserved connection is idle. Each connection that is in use, being opened or
+    being checked occupies one slot of the pool's capacity.
 
     Args:
         sim: The simulation.
@@ -99,8 +99,8 @@ class ConnectionManager(ConnectionPool):
             connection that becomes available exactly at the timeout is still used.
         health_interval: Seconds between health checks; by default there are none.
         min_idle: Number of idle connections at the start. A pool that opens connections itself also
-            tries to maintain this number. The default is `size`, except when connections are opened
-            by callers and opening takes time or can fail; then it is 0.
+            tries to maintain this number. The default is `size`. If callers open the connections,
+            and if opening takes time or can fail, the default is 0.
         order: Which idle connection is used first: the one returned first (``fifo``) or last
             (``lifo``).
         opened_by: Whether the ``caller`` opens a connection when it needs one, or the ``pool``

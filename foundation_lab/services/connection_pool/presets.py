@@ -17,11 +17,14 @@ def hikaricp(maximum_pool_size: int = 10, minimum_idle: int | None = None) -> di
     """Return the defaults of HikariCP 7.
 
     - The pool opens ten connections in the background.
-    - A checkout waits up to 30 s, and checks a connection that was not used for more than 500 ms.
-    - Connections are closed after 30 minutes, shortened at random by up to a quarter.
+    - A checkout waits up to 30 s, and validates the connection if it has been idle for more than
+      500 ms.
+    - Connections are closed after a lifetime of 30 minutes, which is shortened at random by up to a
+      quarter.
     - Connections idle for more than 10 minutes are closed within 30 s, if more than `minimum_idle`
       are idle.
-    - Idle connections are checked every two minutes, shortened at random by up to a fifth.
+    - Idle connections are checked every two minutes; this interval is shortened at random by up to
+      a fifth.
 
     Source: ``HikariConfig.java``, ``HikariPool.java`` and ``CHANGES`` of HikariCP 7. Releases
     before 6.1 shorten lifetimes by up to a fortieth (``lifetime_variance`` 0.025), and releases

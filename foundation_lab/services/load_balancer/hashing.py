@@ -119,9 +119,9 @@ class ConsistentHash(Algorithm):
     new one.
 
     Args:
-        hashes: Number of hashes for a host of weight 1, with four points on the ring each; 40, as
-            in libketama, gives 160 points. The number is proportional to the weight, and at least
-            1.
+        hashes: Number of hashes for a host of weight 1. Each hash gives four points on the ring, so
+            40 hashes, as in libketama, give 160 points. A host's number of hashes is proportional
+            to its weight, and at least 1.
         bound: A factor above 1, such as 1.25. A host's active requests are limited to this factor
             times its weighted share of all active requests, rounded up. Further requests go to the
             next host on the ring. No limit by default.

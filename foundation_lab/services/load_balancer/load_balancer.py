@@ -279,7 +279,7 @@ class LoadBalancer(Service):
     # The names of earlier releases.
     take_in = add_deferred
     let_go = remove_deferred
-    untold = property(attrgetter("outbox"))
+    untold = property(attrgetter("outbox"), doc="An older name for `outbox`.")
 
     # -- a service -----------------------------------------------------------------------------
 

@@ -39,14 +39,14 @@ class OutlierDetector(Service):
 
     It draws no random numbers.
 
-    - The count of consecutive failures starts again after a success, an ejection and a return.
-      Calls to an ejected host are counted, but do not eject it again.
+    - The count of consecutive failures is reset after a success, and whenever the host is ejected
+      or readmitted. Calls to an ejected host are counted, but do not eject it again.
     - A success rate is too low if it is below the mean minus `stdev_factor` times the standard
       deviation of the population. `max_ejected` is rounded down to whole hosts.
     - An ejection lasts the base time multiplied by the host's ejection count, up to the maximum
       time. Each sweep lowers the count by 1 if the host was in rotation for the whole interval. The
-      count is capped at the first value that exceeds the maximum time (a count of 11 by default),
-      so from there one or two quiet intervals do not shorten the next ejection.
+      count stops growing once the product exceeds the maximum time (at 11 by default). A host at
+      this cap is still ejected for the maximum time after one or two full intervals in rotation.
     - Order of a sweep: ejected hosts that are due are readmitted; the success rates of all hosts in
       rotation are compared; the call counts are cleared; outliers are ejected in the order of
       `hosts`; ejection counts are lowered.

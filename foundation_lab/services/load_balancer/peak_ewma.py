@@ -77,10 +77,11 @@ class PeakEwma(PowerOfTwo):
     """Picks the cheaper of two random hosts, by latency * (active requests + 1).
 
     A latency above a host's estimate replaces the estimate at once. A lower one is averaged in with
-    the weight ``1 - exp(-t / decay_time)``, where t is the seconds since the last update. Comparing
-    the host with another also updates the estimate, with a latency of 0. A host that has not
-    responded yet has a cost of 0 while idle, and a penalty cost of 39 hours while it has active
-    requests. If the hosts' weights differ, such a host gets the mean latency of the others instead.
+    the weight ``1 - exp(-t / decay_time)``, where t is the seconds since the last update. Each
+    comparison of hosts also averages in a latency of 0, so estimates decay over time. A host that
+    has not responded yet has a cost of 0 while idle, and a penalty cost of 39 hours while it has
+    active requests. If the hosts' weights differ, a host that has not responded gets the mean
+    latency of the others instead.
 
     All requests count, including failed and interrupted ones, as in Finagle. A host that fails fast
     therefore seems fast; use an `OutlierDetector` to eject it.

@@ -50,8 +50,9 @@ class Consumer(Service):
       supervisor it has the child's `shutdown` time for that.
     - While its queue is down, the consumer waits.
     - A handler that takes its own consumer down ends at its next wait.
-    - A consumer that crashes while it fetches a message does not hold it yet. Only the visibility
-      timeout returns that message.
+    - If a consumer crashes while it fetches a message, the crash does not return the message to the
+      queue, because the consumer does not hold it yet. The message returns when its visibility
+      timeout expires.
 
     Args:
         sim: The simulation.

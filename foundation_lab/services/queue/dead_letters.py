@@ -147,8 +147,9 @@ class DeadLetterPolicy:
 class Redrive:
     """Moves the messages that a dead-letter queue holds at the start of the redrive.
 
-    The oldest message is moved first; message n (from 0) after ``n / rate`` seconds. A message in
-    flight at its turn is skipped. Paused queues can be redriven.
+    Messages are moved oldest first: message n, counting from 0, is moved after ``n / rate``
+    seconds. A message that is in flight when its turn comes is skipped. Paused queues can be
+    redriven.
 
     Without `to`, a message returns to the last queue in its `history`. It joins the end of that
     queue with a new id, time to live and delivery count, and keeps its body, key, priority, history

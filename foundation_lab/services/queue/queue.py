@@ -41,8 +41,8 @@ class Queue(QueueState):
     - After a crash, the deliveries that were in flight count for `max_deliveries`.
     - Each queue operation makes all its changes before it emits any event. If an event handler
       changes the queue, the resulting events are emitted after the operation's remaining events.
-    - An event about a message has the previous event about it as its cause, and the correlation id
-      of the publisher.
+    - Each event about a message carries the publisher's correlation id. The event's cause is the
+      previous event about the same message.
 
     Args:
         sim: The simulation.

@@ -74,8 +74,8 @@ class RateMeter:
     Time is divided into buckets. The first response in a new bucket updates the rate with the
     responses since the last update, including itself.
 
-    The new rate is ``smoothing * count / seconds + (1 - smoothing) * rate``, with the seconds since
-    the bucket of the last update.
+    The new rate is ``smoothing * count / seconds + (1 - smoothing) * rate``, where seconds is the
+    time from the start of the last update's bucket to the start of the current bucket.
 
     Args:
         start: Virtual time in seconds, rounded down to a whole second, at which measuring begins.

@@ -260,10 +260,10 @@ class LeakyBucket:
     """Leaky bucket: `limit` permits per `period`, evenly spaced, and up to `burst` at once.
 
     Each permit adds 1 to the bucket, which holds `burst` and leaks ``limit / period`` per second.
-    The state is the theoretical arrival time: the time at which the next request would arrive if
-    all were evenly spaced. A request for one permit conforms if it is early by at most
-    ``(burst - 1) * period / limit`` seconds. Source: ITU-T I.371 (2004), Annex A, virtual
-    scheduling.
+    The stored state is the theoretical arrival time: when the next request would arrive if requests
+    were evenly spaced. A request for one permit is granted if it arrives at most
+    ``(burst - 1) * period / limit`` seconds before that time. Source: ITU-T I.371 (2004), Annex A,
+    virtual scheduling.
 
     Args:
         limit: Permits per period.
@@ -323,10 +323,10 @@ class SlidingCounter(_CountedWindows):
 
     Time is divided into fixed windows. The estimate for the sliding window is
     ``before * (1 - elapsed / window) + present``, where `before` and `present` are the permits
-    taken in the previous and the current fixed window: those of the previous one count as if they
-    had been evenly spread. This needs a number per window, while `SlidingWindow` needs a log.
-    Source: Cloudflare, "How we built rate limiting capable of scaling to millions of domains"
-    (2017).
+    taken in the previous and the current fixed window. The formula assumes that the previous
+    window's permits were evenly spread. This algorithm stores one counter per window, while
+    `SlidingWindow` stores a log. Source: Cloudflare, "How we built rate limiting capable of scaling
+    to millions of domains" (2017).
 
     Args:
         limit: Maximum estimated number of permits in a window.

@@ -64,8 +64,8 @@ class RateLimiter(Service):
             ``lambda: TokenBucket(rate=10, capacity=5)``. The other limits are ``LeakyBucket``,
             ``FixedWindow``, ``SlidingWindow``, ``SlidingCounter`` and ``CycleLimit``.
         clock: Clock that the limiter reads; the exact virtual time by default. If the clock jumps
-            while a request waits, the request is not woken: it reads the clock when the wait
-            calculated before has passed.
+            while a request waits, the request is not woken: it finishes its planned wait and then
+            reads the clock again.
 
     Examples:
         >>> from foundation_lab import RateLimiter, Simulation, TokenBucket

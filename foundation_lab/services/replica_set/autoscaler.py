@@ -246,8 +246,8 @@ def desired_replicas(
     """Return ceil(ready * metric / target), or the present number if the metric is near the target.
 
     Replicas that are not ready yet have no metric. They are ignored when scaling down. When scaling
-    up, their metric counts as 0, so that replicas already started reduce the next step. If this
-    reverses the direction or brings the metric within the tolerance, the number does not change.
+    up, their metric counts as 0, which lowers the mean, so fewer replicas are added. If the lowered
+    mean is below the target or within the tolerance, the number does not change.
 
     Args:
         ready: Number of ready replicas.

@@ -63,8 +63,9 @@ class ReplicaSet(Service):
             distribution.
         grace_period: Seconds that a replica has to finish its requests before it is stopped; then
             the remaining requests fail with `ServiceDown`.
-        restart: Whether a crashed replica is restarted; the balancer does not use it until it is
-            ready. Otherwise it remains a host until the balancer's own checks exclude it.
+        restart: Whether a crashed replica is restarted. If true, the balancer does not use the
+            replica until it is ready again. If false, the replica remains a host until the
+            balancer's own checks exclude it.
 
     Examples:
         >>> from foundation_lab import Backend, ReplicaSet, Simulation
@@ -185,8 +186,9 @@ class ReplicaSet(Service):
                 ones: a whole number, or a float as a fraction, rounded up.
 
         Returns:
-            An event with the value true, triggered when no old replica is left and the new ones are
-            ready. The value is false if another deploy or an exit of the set ended this one.
+            An event that is triggered with the value true when no old replica is left and the new
+            ones are ready. Its value is false if this deploy ends early because another deploy
+            starts or the replica set goes down.
 
         Raises:
             ValueError: Both limits are 0, so that no replica could be replaced; or a limit is

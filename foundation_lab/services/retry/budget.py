@@ -289,12 +289,12 @@ def _thousandth(name: str, value: float) -> float:
 class AdaptiveThrottle:
     """Rejects attempts, including first ones, with a probability that grows with server rejections.
 
-    The probability is `rejection_probability` of two numbers from the last `window` seconds: all
-    attempts, including those rejected here, and the attempts that the server accepted. An attempt
-    was accepted if it succeeded or failed with an error that is not retryable. Attempts sent to the
-    server are counted when they end, so a burst of unanswered requests causes no rejections.
-    Source: Site Reliability Engineering, chapter 21, "Handling Overload: Client-Side Throttling",
-    which also gives the default values.
+    `rejection_probability` computes the probability from two counts over the last `window` seconds:
+    all attempts, including those that the throttle rejected, and the attempts that the server
+    accepted. An attempt counts as accepted if it succeeded, or if its error is not retryable.
+    Attempts sent to the server are counted when they end, so a burst of unanswered requests causes
+    no rejections. Source: Site Reliability Engineering, chapter 21, "Handling Overload: Client-Side
+    Throttling", which also gives the default values.
 
     The probability is ``max(0, (attempts - k * accepted) / (attempts + 1))``.
 

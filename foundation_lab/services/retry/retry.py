@@ -42,8 +42,8 @@ class Retry(CountingService):
     1. ``attempt_success``: the attempt returned a result. A result for which `retry_if_result` is
        true counts as a failure named ``UnwantedResult`` instead.
     2. ``ignored_error``: the error is not retryable, and is raised. Interrupts, bugs and
-       `DeadlinePassed` are not retried. A retryable failure instead emits ``attempt_failure`` and
-       continues with steps 3 to 6.
+       `DeadlinePassed` are not retryable. If the error is retryable, ``attempt_failure`` is emitted
+       instead, and steps 3 to 6 apply.
     3. ``exhausted``: this was the last attempt. Its error is raised unchanged, or its unwanted
        result is returned.
     4. ``deadline_exceeded``: the pause would not end before `total_timeout`; ends as in 3.

@@ -193,8 +193,9 @@ class Child(msgspec.Struct, frozen=True, eq=False):
             ``temporary``: never; the child is removed when it has ended.
         shutdown: Time limit in seconds (or infinity) for an orderly stop, after which the child is
             killed; ``"brutal_kill"`` kills it at once. 5 by default, infinity for a supervisor.
-        significant: Whether the end of the child may shut the supervisor down (`auto_shutdown`):
-            the orderly end of a transient child, any end of a temporary one.
+        significant: Whether the end of the child may shut the supervisor down (`auto_shutdown`).
+            For a transient child, only an orderly end counts; for a temporary child, any end
+            counts.
 
     Examples:
         >>> from foundation_lab import Child, Service, Simulation, Supervisor

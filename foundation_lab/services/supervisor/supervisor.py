@@ -44,9 +44,10 @@ class Supervisor(Service):
     1. The child's exit is handled at the same virtual time, after everything else that is due then.
     2. The restart is counted. `period` includes its boundary: with intensity 1 and period 5,
        crashes at 0 and 5 s are too many.
-    3. The affected children are stopped one at a time, in reverse order, and these exits are
-       ignored. Two crashes at the same instant therefore count as one restart with ``one_for_all``.
-       With ``rest_for_one``, they count as one only if the child listed first also crashed first.
+    3. The affected children are stopped one at a time, in reverse order. Their exits are ignored,
+       including crashes not yet handled. With ``one_for_all``, two crashes at the same instant
+       therefore count as one restart. With ``rest_for_one``, they count as one only if the child
+       that is earlier in the list crashed first.
     4. After `restart_delay`, the affected children start in their order. This includes transient
        children that had ended normally, but not temporary ones.
     5. If a child's `on_restart` raises a failure, this counts as another restart. Later children
@@ -63,15 +64,15 @@ class Supervisor(Service):
         sim: The simulation.
         name: Name of the supervisor.
         children: The supervised services and agents, in start order. By default, a service or agent
-            is a ``transient`` child, so that it can be stopped. A supervisor is by default a
-            ``permanent`` child: it exits with ``shutdown`` when it gives up, and a transient child
-            would then not be restarted.
+            is a ``transient`` child, so that it can be stopped. A nested supervisor is
+            ``permanent`` by default, so that it is restarted even when it gives up and exits with
+            ``shutdown``.
         strategy: Children that are restarted after a crash. ``one_for_one``: only the crashed
             child. ``one_for_all``: all children. ``rest_for_one``: the crashed child and all
             children after it.
-        restart_delay: Seconds between a crash and the restart, or a backoff over the consecutive
-            restarts of a child; 0 restarts at the same instant. Each child has at most one pending
-            restart.
+        restart_delay: Seconds between a crash and the restart, or a backoff that gives the delays
+            for a child's consecutive restarts. With 0, the child restarts at the same instant. Each
+            child has at most one pending restart.
         stable_time: Uptime in seconds after which the backoff of a child starts again; `period` by
             default.
         intensity: Maximum number of restarts within `period`. A restart of several children counts

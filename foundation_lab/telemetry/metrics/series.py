@@ -48,7 +48,8 @@ class Latest(NamedTuple):
 class SeriesSource(Protocol):
     """Anything that finds series by name: a live service, a recording, an imported file.
 
-    Selectors without the name of a metric also need the attribute ``names``, a list of all metrics.
+    To support selectors without a metric name, a source also needs the attribute ``names``, a list
+    of all metrics.
     """
 
     def select(self, name: str, start: float, end: float) -> Iterable[Series]:
