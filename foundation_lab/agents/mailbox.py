@@ -30,8 +30,8 @@ class Mailbox(Participant):
     """The mailbox of an asyncio agent; made by `Network.mailbox`.
 
     The agent consists of the task that sends or receives through this mailbox, and everything that
-    this task starts afterwards. A `crash` ends all these tasks. Each event that they emit has the
-    message they last received as its cause, and carries that message's correlation id.
+    this task starts afterwards. A `crash` ends all these tasks. Their events carry the correlation
+    id of the message that they last received, and their chain of causes leads back to that message.
 
     After a crash, cleanup code (``finally``) still runs, but it cannot wait or send, and its
     exceptions are ignored.

@@ -60,9 +60,9 @@ class Model:
     - Own work: the time between calls. `delay`: the duration of the client span minus that of the
       server span. Queueing time also counts as the caller's own work if server spans exclude it and
       there are no client spans.
-    - Retries: from calls repeated after a failure. Time limits: from attempts that were all
-      abandoned after the same duration. A simulated client with retries or time limits becomes a
-      service in the model.
+    - Retries: from calls repeated after a failure. Time limits: from at least three attempts that
+      were abandoned after nearly the same duration. A simulated client with retries or time limits
+      becomes a service in the model.
     - Errors: failures that no failed call explains; `ignore_errors` if the request succeeds anyway.
     - `background`: messages, calls that outlast their caller, and calls in which the callee keeps
       working after it has responded. A consumer whose spans have no parent gets a workload of its

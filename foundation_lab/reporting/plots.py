@@ -60,8 +60,9 @@ def plot(
             lines.
         series: The frame that was analysed, as background of `change_points`, `anomalies` and
             `trend`; only `trend` needs it.
-        column: The column that was analysed; needed if there are several numeric columns. For a
-            result with one row per window, it selects the column to draw.
+        column: The column that was analysed; needed if there are several numeric columns and none
+            is called `value` or `duration`. For a result with one row per window, it selects the
+            column to draw.
         by: The columns to group by; each group gets its own line. This applies to series, averages,
             scores and anomalies. The default is the frame's text column, if it has exactly one.
         time: The time column.

@@ -24,9 +24,9 @@ class ParseOptions(msgspec.Struct, frozen=True):
     support exactly one reading:
 
     - Another column fits only one decimal mark, as `12,5` does.
-    - Values without a mark that are slightly smaller than the others, such as `980` beside `1.250`,
-      indicate a thousands separator. `0` is not evidence. Nor is a value that could be a timeout of
-      whole minutes, such as `120` among durations like `95.125`.
+    - A value such as `980` beside `1.250` indicates a thousands separator: it is below 1000, but
+      over ten times 1.25. `0` is not evidence. Nor is a value that could be a timeout of whole
+      minutes, such as `120` among durations like `95.125`.
     - In comma- or pipe-separated files, a point is read as the decimal mark. Dates such as
       `02.03.2026` suggest a decimal-comma locale and count against this reading. However, if the
       column's heading indicates times, only a decimal comma in another column counts against the

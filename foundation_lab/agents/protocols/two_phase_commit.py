@@ -48,7 +48,7 @@ class TwoPhaseCommit:
     """The behaviour of coordinator and participants: ``on_start=it.start, behaviour=it.handle``.
 
     An agent's disk stores the outcome of each transaction. While the agent is in doubt (it has
-    voted yes but does not know the outcome), the disk stores the coordinator's id instead.
+    voted yes but does not know the outcome), the disk stores that fact and the coordinator's id.
 
     Args:
         participants: The ids of the participants; the coordinator may be one of them.

@@ -45,7 +45,7 @@ class LoadShedder(SlotService):
     Checks at arrival, in order, with the `reason` of the rejection:
 
     1. ``down``: the shedder is down, and the call gets `ServiceDown`. The checks below raise
-    `LoadShed` instead.
+       `LoadShed` instead.
     2. ``full``: no slot is free, and `max_waiting` calls wait.
     3. ``priority``: no slot is free, and the threshold of the call's priority is reached.
     4. ``deadline``: the discipline rejects the call.

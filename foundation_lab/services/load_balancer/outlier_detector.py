@@ -45,8 +45,9 @@ class OutlierDetector(Service):
       deviation of the population. `max_ejected` is rounded down to whole hosts.
     - An ejection lasts the base time multiplied by the host's ejection count, up to the maximum
       time. Each sweep lowers the count by 1 if the host was in rotation for the whole interval. The
-      count stops growing once the product exceeds the maximum time (at 11 by default). A host at
-      this cap is still ejected for the maximum time after one or two full intervals in rotation.
+      count stops growing once the product is one base time above the maximum (at 11 by default). A
+      host at this cap is still ejected for the maximum time after one or two full intervals in
+      rotation.
     - Order of a sweep: ejected hosts that are due are readmitted; the success rates of all hosts in
       rotation are compared; the call counts are cleared; outliers are ejected in the order of
       `hosts`; ejection counts are lowered.

@@ -54,8 +54,8 @@ class Supervisor(Service):
        wait until that child has started.
 
     While the supervisor waits for a child to stop, it handles no other exits. During a restart
-    delay it does handle exits: if a child earlier in the list crashes, that child's restart
-    replaces the pending restart.
+    delay it does handle exits. With ``rest_for_one``, if a child earlier in the list crashes, that
+    child's restart replaces the pending restart.
 
     A supervisor that gives up stops its children as `stop` does, and exits with ``shutdown``. If a
     child fails to start while the supervisor itself restarts, the supervisor stays down.
