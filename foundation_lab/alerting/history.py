@@ -98,11 +98,14 @@ class AlertHistory:
         (empty for a single alert), alerts (their number). For a group, rule and alert_id are those
         of its first firing alert.
         """
-        about = ("transition.rule", "transition.alert_id")
-        paths = ("time", *about, "notifier", "transition.state", "level", "reminder", "group")
-        steps = (step for step in self.steps if isinstance(step, Delivery))
-        rows = [(*attrgetter(*paths)(step), max(1, len(step.alerts))) for step in steps]
-        return _frame(rows, [*(path.removeprefix("transition.") for path in paths), "alerts"])
+        rows = []
+        for step in self.steps:
+            if isinstance(step, Delivery):
+                alert = step.transition
+                sent = (step.time, alert.rule, alert.alert_id, step.notifier, alert.state)
+                rows.append((*sent, step.level, step.reminder, step.group, len(step.alerts) or 1))
+        columns = ("time", "rule", "alert_id", "notifier", "state", "level", "reminder", "group")
+        return _frame(rows, (*columns, "alerts"))
 
     @cached_property
     def counts(self) -> pl.DataFrame:

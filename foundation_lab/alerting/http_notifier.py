@@ -58,8 +58,8 @@ class HttpNotifier:
     Notifications are sent in order. A notification is retried if it gets status 429, status 5xx or
     no response, so a server may receive it twice. The notifier waits as long as the header
     ``Retry-After`` says, or else 0.5, 1, 2, ... seconds, and gives up when the total wait would
-    exceed `patience`. After it has given up on three notifications in a row, the remaining ones are
-    not tried.
+    exceed `patience`. After a failure, later notifications get only one attempt until the server
+    works again. After three failures in a row, the remaining ones are not tried.
 
     Args:
         url: An absolute http or https URL.

@@ -207,8 +207,8 @@ class QueueRedrive(Fault, frozen=True, kw_only=True):
 class Crash(Fault, frozen=True, kw_only=True):
     """Kills a service, and restarts it after `down_for` seconds.
 
-    A supervisor may restart the service earlier. If crash faults overlap, the service is not
-    restarted until the last of them ends.
+    If crash faults overlap, only the last one to end restarts the service. A supervisor may restart
+    it earlier.
 
     Requests that are in service, queued, paused or hanging end with `ServiceDown`.
 

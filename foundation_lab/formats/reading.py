@@ -163,7 +163,7 @@ def read_calls(
         correlation_id: The request or trace that the call belongs to. Unless `id` and `parent` are
             given, calls with the same correlation id are nested by their start and end times. The
             nesting allows for clock skew of up to 1 s between services if at least 10 requests show
-            the same skew. Skew detection ignores requests with more than 12 calls. The logged times
+            the same skew. Requests with more than 12 calls get no such allowance. The logged times
             are not changed.
         id: The id of the call.
         parent: The id of the call that made this one.

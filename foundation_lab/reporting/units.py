@@ -36,7 +36,8 @@ def unit_of(longest: float) -> Unit:
     ['ms', 'ms', 's', 'min', 'min']
     """
     fitting = [unit for unit in UNITS if longest >= unit.seconds * (3 if unit.seconds > 1 else 1)]
-    return fitting[-1] if fitting else UNITS[2] if longest == 0 else UNITS[0]
+    smallest = UNITS[2] if longest == 0 else UNITS[0]
+    return fitting[-1] if fitting else smallest
 
 
 def duration_text(seconds: float | None) -> str:

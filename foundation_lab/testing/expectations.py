@@ -62,8 +62,8 @@ def assert_event(
     - An exception in the block, or in its task during the wait, is raised and ends the assertion.
     - The columns of the event bus (``process``, ``node``, ``cause``, ...) count as fields.
     - The fixture `sim` warns if an assertion is still waiting when a test has passed. Assertions in
-      daemons are exempt. So are `refute_event` and an `assert_count` with an upper limit, if they
-      have ``within=math.inf``.
+      daemons are exempt. With ``within=math.inf``, so are `refute_event` and an `assert_count` that
+      only its upper limit can still fail.
 
     Args:
         sim: The simulation.

@@ -50,9 +50,9 @@ class Consumer(Service):
       supervisor it has the child's `shutdown` time for that.
     - While its queue is down, the consumer waits.
     - A handler that takes its own consumer down ends at its next wait.
-    - If a consumer crashes while it fetches a message, the crash does not return the message to the
-      queue, because the consumer does not hold it yet. The message returns when its visibility
-      timeout expires.
+    - An event handler may crash the consumer just as it fetches a queued message. The message then
+      returns when its visibility timeout expires. Without such a timeout, it returns at once if
+      `connection_bound` is true.
 
     Args:
         sim: The simulation.
