@@ -44,6 +44,7 @@ _DENIAL = re.compile(
     r"^(check|verify|ensure|make sure|assert)( that)? no\b|(should|must|does|will|may)(n't| not)\b"
     r"|\b(never|nothing|still|unchanged)\b|^no \w+|\bno (more|further|new)\b|assert.not.called"
 )
+_SET_EMPTY = re.compile(r"([\w.]+) = (\[\]|\{\}|set\(\)|False|None|0)")
 _TEARDOWN = re.compile(r"_?(async)?(tear_?down|clean_?up|finali[sz]e|a?close|stop_)", re.IGNORECASE)
 _WAITING = re.compile(r"(^|_)(wait|pause|settle|poll|until|eventually|let)(_|$)", re.IGNORECASE)
 _HOLDING = re.compile(r"lock|acquire|time|fail_after|move_on|raises|span|limit|semaphore|measure")
@@ -201,6 +202,7 @@ def _of_neighbours(place: Place) -> Iterator[Clue]:
     if len(called) == 2 and called[0] and called[1] and called[0][1] == called[1][1]:
         yield Clue(Purpose.PACING, 4.5, f"{called[0][1]}() is called before and after it")
     claims = {re.sub(r"^([\w.]+) = ", r"assert \1 == ", line) for line in before}
+    claims |= {f"assert not {found[1]}" for found in map(_SET_EMPTY.fullmatch, before) if found}
     if after and "assert" in after[0]:
         if after[0] in claims or _DENIAL.search(after[0]):
             yield Clue(Purpose.NEGATIVE_WAIT, 4.5, "the test then asserts that nothing has changed")

@@ -402,3 +402,19 @@ def _dedented(code: str) -> str:
 
 def test_every_purpose_has_a_meaning() -> None:
     assert list(MEANINGS) == list(Purpose)
+
+
+@pytest.mark.parametrize(
+    ("value", "is_unchanged"), [("[]", True), ("set()", True), ("False", True), ("[1]", False)]
+)
+def test_asserting_that_a_value_is_still_empty_is_a_negative_wait(value, is_unchanged) -> None:
+    found = only(f"""
+        import time
+
+        def test_it(worker):
+            out = {value}
+            worker.start(out)
+            time.sleep(0.2)
+            assert not out
+        """)
+    assert (found.purpose is Purpose.NEGATIVE_WAIT) == is_unchanged
