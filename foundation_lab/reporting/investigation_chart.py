@@ -117,7 +117,7 @@ def _add_services(sheet: Sheet, services: pl.DataFrame) -> None:
                 name=name,
                 marker={"color": colour},
                 text=[
-                    f"{duration_text(length)}, {share_text(share)} own errors"
+                    f"{duration_text(length)}, own errors in {share_text(share)} of calls"
                     if length is not None
                     else ""
                     for length, share in zip(shown[column], errors, strict=True)

@@ -160,7 +160,8 @@ class Investigation:
             and not longest["blame"]
         ):
             usual = "" if before is None else f" instead of {duration_text(before)}"
-            lines.append(f"The longest self time is that of {name}: {duration_text(now)}{usual}.")
+            each = f"{duration_text(now)} per call{usual}"
+            lines.append(f"The longest self time is that of {name}: {each}.")
         return lines
 
 
