@@ -31,7 +31,8 @@ class Fallback(CountingService):
     Args:
         sim: The simulation.
         name: Name of the fallback, `service_id` in its events.
-        value: The alternative answer. Give exactly one of `value`, `function` and `call`.
+        value: The alternative answer, which may be ``None``. Give exactly one of `value`,
+            `function` and `call`.
         function: Takes the error, and returns the alternative answer: a plain value, a generator or
             an event.
         call: Makes an alternative call: returns a generator, an event or a plain value. Its error

@@ -25,6 +25,9 @@ class HealthMonitor(Service):
     When a target becomes unhealthy, and when it recovers, an event is emitted for each target that
     depends on it. The monitor's own `health` is the overall health of its targets; see `overall`.
 
+    Only direct dependents get such an event. If `web` depends on `api`, and `api` on `db`, a
+    failure of `db` emits an event for `api`, but not for `web`.
+
     Args:
         sim: The simulation.
         name: The monitor's name.

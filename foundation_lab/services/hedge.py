@@ -40,6 +40,9 @@ class Hedge(CountingService):
     - A success calls ``succeeded`` of the budget with the cost of its attempt.
     - A hedge that is down raises `ServiceDown`; calls in progress continue.
 
+    To measure the extra load, count the events ``hedge.started``: divide the number with
+    ``attempt > 1`` by the number with ``attempt == 1``.
+
     Args:
         sim: The simulation.
         name: Name of the hedge, `service_id` in its events.

@@ -56,6 +56,7 @@ class Service:
         health_interval: Seconds between health checks; by default there are none.
 
     Attributes:
+        up: Whether the service is up.
         supervisor: Name of the supervisor of the service, if any.
         keeps_state: Whether the state at the last stop or crash survives the restart.
         node: The node that the service runs on, from the telemetry context of its construction.

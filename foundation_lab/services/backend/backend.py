@@ -43,11 +43,15 @@ class Backend(QueueingResponder):
       deadlines may still reject it.
     - Checks at arrival, in order: the backend is down or in an outage (`ServiceDown`), the queue is
       full (`QueueFull`), the discipline rejects the request (`LoadShed`).
+    - A request that the discipline will reject at its turn counts in `waiting` until then.
     - However a request ends, the next one gets its slot at that instant.
     - With ``abandoned="served"``, an abandoned request is included in the counter `ghosts`, and
       also in `waiting` or `serving`. It emits ``backend.served`` with its correlation id; if it
       fails, its error is discarded.
     - Random streams: ``backend.<name>.service_time`` and ``backend.<name>.errors``.
+
+    With Poisson arrivals, exponential service times and no queue limit, a backend is the M/M/c
+    queue, where c is `concurrency`.
 
     Args:
         sim: The simulation.

@@ -45,6 +45,11 @@ class CircuitBreaker(CountingService):
 
     - The breaker counts a call when it ends, and then decides whether to open. Time alone never
       opens it. A slow failure counts as both slow and failed.
+    - Even a success can open the breaker: the call may be slow, or may bring the window up to
+      `minimum_calls`.
+    - By default, an exception that is not a simulated failure is not counted, because a bug in a
+      model must not open a breaker.
+    - In events, the `duration` of a call includes all waits and retries inside the breaker.
     - A call does not count if the breaker's state has changed since the call was admitted. Such a
       call still emits its success or failure. It emits no ``slow_call`` and frees no slot for a
       half-open trial call (probe).

@@ -212,6 +212,8 @@ class TimeWindow(RateWindow):
     """Opens the breaker if the failure or slow-call rate of the last `seconds` is too high.
 
     The window slides continuously: a call that ended at time t counts while now < t + `seconds`.
+    In contrast, resilience4j drops old calls in steps of one second, and Polly in steps of a
+    fraction of its window.
 
     The breaker opens when a rate is ``>=`` its threshold. Giving one window to two breakers raises
     a `ValueError`.

@@ -35,9 +35,11 @@ class AdaptiveLimiter(CallLimiter):
     - A successful call is a sample: its latency, and the number of calls in flight when it began,
       including itself. A timeout or a rejection is a sample marked as dropped.
     - Other failures, interrupts and calls that take no time give no sample.
+    - The limit grows only if at least half of its slots were in use when the sampled call began.
     - Algorithms keep the limit as a fraction; the limiter uses it rounded down, and at least 1.
     - If the limit falls below the number of calls in flight, these calls continue.
-    - When the limiter goes down, waiting calls get `ServiceDown`. Calls in progress continue.
+    - When the limiter goes down, waiting calls get `ServiceDown`. Calls in progress continue, but
+      give no samples.
 
     Args:
         sim: The simulation.

@@ -106,6 +106,9 @@ class Bulkhead(CallLimiter):
     `ServiceDown`; calls in progress continue and keep their slots, even after a restart. The
     bulkhead is degraded while all slots are in use. It draws no random numbers.
 
+    As in resilience4j's semaphore bulkhead, the default wait is 0, and waiting calls are served in
+    order of arrival.
+
     Args:
         sim: The simulation.
         name: Name of the bulkhead, `service_id` in its events.

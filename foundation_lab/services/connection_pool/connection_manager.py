@@ -108,6 +108,7 @@ class ConnectionManager(ConnectionPool):
         connect_time: Seconds to open a connection: a number or a distribution.
         connect_failure: Probability that opening a connection fails; or a function that returns
             whether it fails, called with the virtual time in seconds at which the attempt ends.
+            For example, ``lambda now: not db.available`` fails while the backend `db` is down.
         validation: Whether connections are checked before use.
         validation_time: Seconds that a check takes: a number or a distribution.
         validation_timeout: Seconds after which a check fails and the connection is closed.

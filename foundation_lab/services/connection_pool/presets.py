@@ -18,7 +18,8 @@ def hikaricp(maximum_pool_size: int = 10, minimum_idle: int | None = None) -> di
 
     - The pool opens ten connections in the background.
     - A checkout waits up to 30 s, and validates the connection if it has been idle for more than
-      500 ms.
+      500 ms. A validation fails after 5 s without a response.
+    - When a connection is found dead, only that connection is replaced.
     - Connections are closed after a lifetime of 30 minutes, which is shortened at random by up to a
       quarter.
     - Connections idle for more than 10 minutes are closed within 30 s, if more than `minimum_idle`
@@ -87,7 +88,7 @@ def sqlalchemy_queue_pool(
         max_overflow: Number of additional connections that may be opened while all are in use.
         recycle: Age in seconds after which a connection is replaced before its next use; ``None``
             for never.
-        pre_ping: Whether connections are checked before use.
+        pre_ping: Whether a connection is checked at each checkout except its first.
         use_lifo: Whether the connection returned last is used first.
 
     Examples:

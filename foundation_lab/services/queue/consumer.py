@@ -43,7 +43,8 @@ class Consumer(Service):
     advancing. So after 100 such failures of a message, the consumer pauses after each immediate
     failure. The pause equals the time since the failures began, but is at least 10 ms and at most
     1 s. Other consumers can take the message meanwhile. There are no pauses if the queue has a
-    `retry_delay`, or if `max_deliveries` is 1000 or less.
+    `retry_delay`, or if `max_deliveries` is 1000 or less. Handlers typically fail immediately
+    during an outage, or behind an open circuit breaker.
 
     - The visibility timeout also runs for prefetched messages.
     - An orderly stop finishes the messages being handled, and returns the others. Under a

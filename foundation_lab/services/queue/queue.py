@@ -38,7 +38,10 @@ class Queue(QueueState):
     - An answer at exactly the visibility timeout counts. A later one is ignored.
     - A message expires at exactly its `ttl`; one in flight expires when it is returned.
     - Dead letters are dropped while their queue is down or full.
-    - After a crash, the deliveries that were in flight count for `max_deliveries`.
+    - Every delivery that is not acknowledged counts for `max_deliveries`. This includes messages
+      that a stopping consumer returns unhandled, and those in flight when the queue crashes.
+    - At every event, published = acknowledged + dead-lettered + dropped + redriven + waiting +
+      delayed + in flight. ``sim.check_invariants()`` checks this equation.
     - Each queue operation makes all its changes before it emits any event. If an event handler
       changes the queue, the resulting events are emitted after the operation's remaining events.
     - Each event about a message carries the publisher's correlation id. The event's cause is the

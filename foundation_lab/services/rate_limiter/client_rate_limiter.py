@@ -37,6 +37,10 @@ class ClientRateLimiter(Service):
     attempt leaves the queue; a token granted to it at that instant goes to the next attempt. To
     change constants, pass ``rate=lambda now: ClientRate(now, cubic=CubicRate(now, beta=0.8))``.
 
+    In botocore, the limiter sees each response before the retry decides. To get the same order, put
+    the retry outside: ``pipeline(retry, limiter)``. To see how the rate adapts, plot the `rate` of
+    ``client_rate.permitted`` over time.
+
     Args:
         sim: The simulation.
         name: The limiter's name, `service_id` in its events.

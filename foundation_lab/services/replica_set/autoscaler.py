@@ -65,6 +65,8 @@ class Autoscaler(Service):
       first 300 s.
     - A set outside of `minimum` and `maximum` is corrected at once. A set at 0 is left alone.
 
+    The rules are those of "Horizontal Pod Autoscaling" in the documentation of Kubernetes.
+
     Args:
         sim: The simulation.
         name: The autoscaler's name, `service_id` in its events.
@@ -76,10 +78,12 @@ class Autoscaler(Service):
         minimum: Minimum number of replicas.
         maximum: Maximum number of replicas.
         sync_period: Seconds between scaling decisions, and before the first one.
-        samples: Number of measurements per sync period; decisions use their mean.
+        samples: Number of evenly spaced measurements per sync period; decisions use their mean.
         tolerance: Relative deviation from the target that causes no scaling; 0.1 means 10 %.
-        scale_up: Limits on how fast replicas are added; by default those of Kubernetes.
-        scale_down: Limits on how fast replicas are removed; by default those of Kubernetes.
+        scale_up: Limits on how fast replicas are added. By default, as in Kubernetes, their number
+            may double or grow by 4 within 15 s, whichever is more.
+        scale_down: Limits on how fast replicas are removed. By default, as in Kubernetes, any
+            number may be removed at once, after 300 s of stabilisation.
 
     Examples:
         >>> from foundation_lab import Autoscaler, Backend, ReplicaSet, Simulation, Workload
