@@ -56,6 +56,9 @@ class Model:
       treated as ids. Operations that are still rare after merging share one endpoint.
     - Workers: inferred from requests that began just as another ended, counted per host and then
       summed. `queue_limit`: learned if rejections happen only when the queue is at its longest.
+    - If the traces show no queue, the model gets about 1.5 times as many workers as the peak number
+      of concurrent requests. With a `sample_rate` below 1, workers are estimated from how latency
+      rises with the load. Without `sample_rate`, a model of sampled traces has too little load.
     - Order: two calls are parallel if they overlap in more than 5 % of the requests.
     - Own work: the time between calls. `delay`: the duration of the client span minus that of the
       server span. Queueing time also counts as the caller's own work if server spans exclude it and
@@ -88,6 +91,10 @@ class Model:
     - If a server span only wraps another span of the same service, as a sidecar's does, the two
       count as one request.
     - Of more than a million spans, those of the busiest period are used.
+
+    The exact form stores each recorded request without its wait for a worker. It keeps the requests
+    of one trace together, so a slow trace stays slow in every service. To add a retry or a time
+    limit to a call, edit the key `calls` of the calling endpoint.
 
     Attributes:
         name: The name of the scenario.

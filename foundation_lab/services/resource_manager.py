@@ -43,6 +43,10 @@ class ResourceManager(Service):
     manually inside its ``with`` block is not an error. Token names are never reused: ``licence-1``,
     ``licence-2``, …
 
+    When the manager goes down, waiting callers get `ServiceDown`. Callers that hold a token are not
+    interrupted. After a restart, all tokens are free, and releasing a token from before the restart
+    has no effect.
+
     Args:
         sim: The simulation.
         name: Name of the resource manager.
@@ -90,7 +94,7 @@ class ResourceManager(Service):
         Args:
             resource: Name of the resource.
             wait: Whether to wait if no token is free.
-            timeout: Maximum wait in seconds; unlimited by default.
+            timeout: Maximum wait in seconds, which may be 0; unlimited by default.
 
         Returns:
             The token; release it with ``token.release()`` or a ``with`` block.

@@ -44,6 +44,12 @@ class Timeout(CountingService):
       instant, the outer one emits it.
     - While the timeout is down, calls in progress continue with their limits.
 
+    A ghost (a call that continues without its caller) keeps its slots and connections until it
+    ends. To find the work that ghosts wasted, look for ``backend.served`` events that come after
+    the ``request.finished`` with the same correlation id.
+
+    To get the timeout rate, count the events: ``timed_out / (timed_out + finished)``.
+
     Args:
         sim: The simulation.
         name: Name of the timeout, `service_id` in its events.

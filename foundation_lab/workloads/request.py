@@ -43,6 +43,8 @@ def request(sim: Simulation, client: str, call: Callable[[], Any]) -> Generator[
     A failure of the simulated system is an outcome; a bug is raised. The request gets its own
     correlation id unless the running process already serves a request.
 
+    Like a workload, this function emits ``request.started`` and ``request.finished``.
+
     Args:
         sim: The simulation.
         client: Name of the client.

@@ -40,6 +40,10 @@ class Sessions(Workload):
     If `max_failures` is ``None`` and a user has had 100 failures, any think time below 1 % of the
     mean think time is drawn again, so that the retries do not stall virtual time.
 
+    Each session has its own correlation id, which ``session_started`` and ``session_finished``
+    carry. Each request of the session has another id, which ``session_step`` carries. A session
+    that is interrupted ends as ``cancelled``.
+
     Args:
         sim: The simulation.
         name: Name of the workload: `client` in the events.

@@ -127,7 +127,10 @@ class Workload(Sender):
         self._repace(factor=load_factor(factor))
 
     def stop(self) -> None:
-        """Pause the arrivals until `start`; requests in flight continue."""
+        """Pause the arrivals until `start`; requests in flight continue.
+
+        The load factor is kept, so `start` resumes at the rate that `change_load` last set.
+        """
         if self._pace is None or self._pace.running:
             self._repace(running=False)
 
@@ -265,6 +268,8 @@ class PacedUsers(Workload):
 
     A request whose connection is busy waits at the client, first come, first served. Its latency
     counts from the intended time; ``request.delayed`` has the delay until it was sent.
+
+    A load generator that measures from the actual send time would report ``duration - delay``.
 
     Args:
         sim: The simulation.

@@ -50,7 +50,10 @@ class ReplaySpec(WorkloadSection, of=TraceReplay, without=("rows", "origin", "pe
     until: Instant | None = None
     """End of the replayed period."""
     key: str | None = None
-    """Field or attribute of imported calls that holds the key, such as `operation` or `user.id`."""
+    """Field or attribute of imported calls that holds the key, such as `operation` or `user.id`.
+
+    A simulated recording supplies the keys that its caches, rate limiters and queues saw.
+    """
     service_times: bool | dict[Name, str] = True
     """Whether backends take the recorded times of their namesakes; or the source of each."""
     skip_unknown: bool = False

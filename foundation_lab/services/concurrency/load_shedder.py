@@ -50,7 +50,8 @@ class LoadShedder(SlotService):
     3. ``priority``: no slot is free, and the threshold of the call's priority is reached.
     4. ``deadline``: the discipline rejects the call.
 
-    The shedder draws no random numbers.
+    With ``max_waiting=0``, calls never wait. When the shedder goes down, calls in progress continue
+    and release their slots as usual. The shedder draws no random numbers.
 
     Args:
         sim: The simulation.

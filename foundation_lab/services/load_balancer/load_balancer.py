@@ -53,6 +53,9 @@ class LoadBalancer(Service):
     load, roughly to the square roots of the weights. Every host gets requests, however small its
     weight.
 
+    Health checks and the outlier detector eject hosts independently. A host that both have ejected
+    returns to rotation only when both have readmitted it.
+
     Args:
         sim: The simulation.
         name: The balancer's name, `service_id` in its events.
@@ -151,7 +154,8 @@ class LoadBalancer(Service):
         """Send one request to a host and wait for the response (``yield from``).
 
         Args:
-            key: Routing key; hashing algorithms send equal keys to the same host.
+            key: Routing key; hashing algorithms send equal keys to the same host. Other algorithms
+                ignore the key.
             facts: Keyword arguments for the host's `request`, such as `priority` and `deadline`.
 
         Returns:

@@ -22,6 +22,9 @@ class CycleLimit:
     its ``timeoutDuration`` is the `timeout` of `RateLimiter.acquire`. In resilience4j an
     interrupted request loses its permits; here they return to their cycles.
 
+    The permits that an interrupted request returns are free for new requests. Existing reservations
+    keep their cycles: they do not move to an earlier one.
+
     Args:
         limit: Permits per cycle.
         period: Length of a cycle in seconds.

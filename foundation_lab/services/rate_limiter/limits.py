@@ -265,6 +265,8 @@ class LeakyBucket:
     ``(burst - 1) * period / limit`` seconds before that time. Source: ITU-T I.371 (2004), Annex A,
     virtual scheduling.
 
+    The bucket grants at most ``burst + t * limit / period`` permits in any t seconds.
+
     Args:
         limit: Permits per period.
         period: Length of the period in seconds.

@@ -59,6 +59,9 @@ class Retry(CountingService):
     While the retry service is down, new calls raise `ServiceDown`; calls in progress continue. The
     service's random streams are ``retry.<name>`` and ``retry.<name>.budget``.
 
+    To measure the mean number of retries per call, count the ``attempt_start`` events. Divide the
+    number with ``attempt > 1`` by the number with ``attempt == 1``.
+
     Args:
         sim: The simulation.
         name: Name of the retry; `service_id` in its events.

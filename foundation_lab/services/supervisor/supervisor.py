@@ -60,6 +60,9 @@ class Supervisor(Service):
     A supervisor that gives up stops its children as `stop` does, and exits with ``shutdown``. If a
     child fails to start while the supervisor itself restarts, the supervisor stays down.
 
+    If a nested supervisor gives up and its parent restarts it, that restart counts towards the
+    parent's `intensity`. `kill` kills all children at once, without an orderly stop.
+
     Args:
         sim: The simulation.
         name: Name of the supervisor.
