@@ -208,7 +208,7 @@ class Crash(Fault, frozen=True, kw_only=True):
     """Kills a service, and restarts it after `down_for` seconds.
 
     If crash faults overlap, only the last one to end restarts the service. A supervisor may restart
-    it earlier.
+    it earlier; the fault then skips its own restart.
 
     Requests that are in service, queued, paused or hanging end with `ServiceDown`.
 
@@ -220,7 +220,7 @@ class Crash(Fault, frozen=True, kw_only=True):
 
     Attributes:
         down_for: Seconds until the restart; by default the duration of the fault. If both are
-            unlimited, the restart is left to a supervisor.
+            unlimited, the fault ends at once and leaves the restart to a supervisor.
         state: Whether state, such as cache entries, is lost (``volatile``) or back after the
             restart (``durable``).
 

@@ -67,9 +67,12 @@ def inject(
       request has a slot, it waits until any pause or hang has ended, and is then served, slowed by
       the faults active at that time. Then errors are drawn, the slot is released, and the response
       may be lost.
-    - An id is ``kind:target:when``, such as ``outage:db:poisson``. Further faults and occurrences
-      with the same id get the suffixes ``#2``, ``#3`` and so on.
+    - An id is ``kind:target:when``, such as ``latency:db:60``, ``outage:db:poisson`` or
+      ``pause:db:on circuit_breaker.state_change``. Further faults and occurrences with the same id
+      get the suffixes ``#2``, ``#3`` and so on.
     - Random streams: ``fault.<id>`` for requests, ``fault.<id>.when`` for times and durations.
+      So the times of a fault do not depend on how many requests it affects.
+    - A time of day in a schedule uses the UTC offset of the simulation's `start` for the whole run.
     - ``Outage(service="db", start=5, duration=2)`` without `when` is an older spelling of
       ``Outage()`` with ``when=Window(start=5, duration=2)``.
 

@@ -221,6 +221,9 @@ class LostResponse(Loss, frozen=True, kw_only=True):
 class Partition(Loss, frozen=True, kw_only=True):
     """Loses all requests, and the answers to earlier ones. The end of the fault recovers none.
 
+    A request is lost if it is sent during the fault. A response is lost if it is returned during
+    the fault.
+
     Examples:
         >>> from foundation_lab import Backend, Partition, Simulation, Window, inject, request
         >>> sim = Simulation(seed=1)

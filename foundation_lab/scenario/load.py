@@ -50,7 +50,8 @@ def load_scenario(
     Args:
         path: The YAML file, or the name of a scenario, which `scenario_file` finds.
         variant: The variant to apply; by default none.
-        overrides: Further changes, such as ``services.db.concurrency=8``.
+        overrides: Further changes, such as ``services.db.concurrency=8``. The text after the first
+            ``=`` is read as YAML. A change to ``faults[0]`` creates the list if the file has none.
         seed: Seed that replaces that of the file.
         until: Horizon in virtual seconds that replaces that of the file.
         keep: Data to keep of the run, in place of the file's `keep`.

@@ -52,11 +52,14 @@ class Scenario(Section):
     seed: Annotated[int, Field(ge=-(2**63), le=2**63 - 1)]
     """Seed of all random streams."""
     horizon: PositiveSeconds
-    """Length of the run in virtual seconds."""
+    """Length of the run in virtual seconds. The option `--until` replaces it; `run` then prints no
+    warnings about the file."""
     start: str | None = None
-    """Wall-clock time at virtual time 0, in ISO 8601: 2026-01-31T12:00:00Z."""
+    """Wall-clock time at virtual time 0, in ISO 8601: 2026-01-31T12:00:00Z. Times of day, such as
+    `02:00` or `02:00:30`, use its UTC offset for the whole run."""
     keep: Literal["events", "aggregates"] = "events"
-    """Data to keep of a run: all `events`, or only `aggregates`, which need bounded memory."""
+    """Data to keep of a run: all `events`, or only `aggregates`, which need bounded memory. Alert
+    rules are evaluated during the run in both cases."""
     max_requests: Positive = 1e9
     """Maximum number of requests per workload up to the horizon; `run` refuses a scenario that is
     estimated to exceed it."""
@@ -88,7 +91,8 @@ class Scenario(Section):
     objectives: list[Annotated[ObjectiveSpec, Deferred()]] = Field(default_factory=list)
     """Limits that the results of the run must meet."""
     variants: dict[Name, list[str]] = Field(default_factory=dict)
-    """Variants to compare by name, each a list of changes such as services.db.concurrency=8."""
+    """Variants to compare by name, each a list of changes such as services.db.concurrency=8.
+    `compare` gives all variants the same seed."""
     sweep: SweepSpec | None = None
     """Settings and seeds for `foundation-lab sweep`."""
 

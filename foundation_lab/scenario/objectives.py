@@ -23,16 +23,17 @@ class ObjectiveSpec(Section):
     client: Name
     """Name of the workload."""
     metric: Literal["success", "throughput", "goodput", "mean", "p50", "p95", "p99", "max"]
-    """`success` is the share of ok requests, `throughput` and `goodput` are finished and successful
-    requests per second, and all others are latencies of successful requests."""
+    """`success` is the share of finished requests with the outcome `ok`, from 0 to 1. `throughput`
+    is the number of finished requests per second, whatever their outcome. `goodput` counts only the
+    successful ones. All other metrics are latencies of successful requests."""
     at_least: Seconds | None = None
-    """Minimum, in the unit of the metric."""
+    """Minimum, in the unit of the metric. An objective needs `at_least`, `at_most` or both."""
     at_most: Seconds | None = None
     """Maximum, in the unit of the metric."""
     from_: Seconds | None = Field(default=None, alias="from")
-    """Virtual time from which finished requests count; by default the start of the run."""
+    """Only requests that finish at or after this time count; by default the start of the run."""
     until: PositiveSeconds | None = None
-    """Virtual time from which they no longer count; by default the end of the run."""
+    """Only requests that finish before this time count; by default the end of the run."""
 
     @field_validator("at_least", "at_most", mode="before")
     @classmethod
