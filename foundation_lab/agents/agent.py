@@ -43,6 +43,7 @@ class Agent(MessageHandling):
     A `Pause` suspends the agent, but a running coroutine continues until it has handled its
     message. After a crash, unhandled messages are dropped with the reason ``receiver_failed``. If
     an agent is unregistered, a later agent of the same name does not get its messages.
+    If a pause begins during a ``yield 2.0``, the agent waits the remaining time after the pause.
 
     Args:
         sim: The simulation.

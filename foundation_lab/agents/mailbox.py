@@ -134,7 +134,11 @@ class Mailbox(Participant):
         timeout: float | None = None,
         tries: int = 1,
     ) -> Coroutine[Any, Any, Message]:
-        """Send a message and wait for the answer, which `reply` sends; see `Agent.request`."""
+        """Send a message and wait for the answer, which `reply` sends; see `Agent.request`.
+
+        Without a `timeout`, a lost message leaves the request waiting forever. ``sim.run_async``
+        reports this as a `DeadlockError`, but ``sim.run(until=60)`` does not.
+        """
         request = Request(self.network, self.name, to, type, body, timeout=timeout, tries=tries)
         return self._request(self._adopt(), request)
 

@@ -278,6 +278,7 @@ class Network(Addresses):
             address: The agent.
             falsify: Gets each message that the agent sends, and returns the body to send instead.
                 ``None`` makes the agent honest again.
+                With ``message.to``, the function can send each receiver a different body.
 
         Raises:
             UnknownName: The address was never connected.

@@ -66,6 +66,9 @@ class CoroutineMethods:
         a connection, a message) is released; if that is impossible, the result is returned, and the
         task is cancelled at its next wait.
 
+        If the interrupted process fails with another exception, the task gets that exception
+        instead of `asyncio.CancelledError`. The generator sees the task's context variables.
+
         Args:
             generator: The generator, such as ``breaker.call(fetch)``.
             name: Name of the process; by default that of the task.
@@ -81,7 +84,8 @@ class CoroutineMethods:
         """Wait for a coroutine, a task or a future in a process (``yield from``).
 
         When the process is interrupted, the task is cancelled, and the interrupt propagates once
-        the task has ended.
+        the task has ended. If the cancelled task fails with another exception, the process gets
+        that exception instead of the interrupt.
 
         Args:
             awaitable: The coroutine, task or future.

@@ -44,6 +44,7 @@ class Finding(msgspec.Struct, frozen=True):
         seconds: Seconds of one sleep; ``None`` if unknown.
         at_least: Lower bound of `seconds`.
         times: Number of repetitions by loops and test parameters; ``None`` if unknown.
+            A loop that may end early is assumed to run at least once.
         total: Total seconds; ``None`` if unknown. 0 in a wrapper, whose calls count its seconds.
         total_at_least: Lower bound of `total`.
         purpose: What the sleep waits for.
@@ -175,6 +176,17 @@ class Purpose(StrEnum):
     (``polling``) or an ``external_system``. It may also ``yield`` to other tasks, stand for
     ``simulated_work``, wait to show that an event does not happen (``negative_wait``), or separate
     the steps of the test (``pacing``). Otherwise its purpose is ``unknown``.
+
+    With simulated services, these calls replace a sleep:
+
+    - ``process_restart``: `wait_for_process_restart`.
+    - ``pool`` and ``cleanup``: `wait_for_connection_pool_ready` and `wait_for_resource_cleanup`.
+    - ``async_task``, ``breaker``, ``publish`` and ``retry``: `assert_event` with the event
+      ``async.completed``, ``circuit_breaker.state_change``, ``signal.processed`` or
+      ``retry.backoff``, respectively.
+    - ``timer`` and ``expiry``: `Clock.advance`, up to the instant at which the time runs out.
+    - ``polling``: `wait_for`.
+    - ``negative_wait``: `refute_event`.
     """
 
     PROCESS_RESTART = "process_restart"

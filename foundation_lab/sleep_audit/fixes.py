@@ -79,6 +79,9 @@ def changes(paths: Iterable[str | Path]) -> list[Change]:
       not detected, so they do not prevent the removal.
     - ``select.select([], [], [], t)`` and ``threading.Event().wait(t)`` become ``time.sleep(t)``.
 
+    The fixes keep the formatting, and the comments above removed code. ``asyncio.sleep(0.1)`` is
+    not rewritten, because it may either wait for a task or simulate work.
+
     Raises:
         FileNotFoundError: A path does not exist.
         MissingExtra: libcst is not installed.

@@ -338,7 +338,9 @@ def capture_events(
         since: A mark or a sequence number; events since then are captured too.
 
     Returns:
-        A context manager with `records`, `events` and `pop`.
+        A context manager with `records`, `events`, `pop` and `clear`. ``pop()`` removes and returns
+        the first record, and ``pop(name, **fields)`` the first match. ``clear()`` removes all
+        records, which also satisfies `consume`.
 
     Raises:
         AssertionError: With `consume`, some events were not popped.

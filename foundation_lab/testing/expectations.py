@@ -60,6 +60,10 @@ def assert_event(
       as a task. Anything that `block` has started keeps running after the assertion. If you make
       the assertion inside a process or coroutine, `block` runs when the assertion is awaited.
     - An exception in the block, or in its task during the wait, is raised and ends the assertion.
+    - An event inside the block always counts, however long the block takes. In a process, `within`
+      counts from the start of the wait.
+    - The simulation finishes the step that emitted the event, and runs no later step. Other steps
+      of the same instant may still be pending.
     - The columns of the event bus (``process``, ``node``, ``cause``, ...) count as fields.
     - The fixture `sim` warns if an assertion is still waiting when a test has passed. Assertions in
       daemons are exempt. With ``within=math.inf``, so are `refute_event` and an `assert_count` that
@@ -117,6 +121,7 @@ def refute_event(
     instant included, or until no events are scheduled.
 
     If no events are left, the clock does not advance; `Clock.advance` does that.
+    The assertion fails even if telemetry was disabled for only a part of the time.
 
     Raises:
         AssertionError: A matching event was emitted, the run was stopped early, or telemetry was

@@ -73,9 +73,12 @@ class Exploration(Simulation):
     - ``shuffle`` makes all orders equally likely.
     - ``pct`` gives processes random priorities and changes them at two points in the run, so one
       process may run far ahead (probabilistic concurrency testing: Burckhardt et al., ASPLOS 2010).
+      Unlike the published algorithm, ``pct`` does not know the length of the run. A change is
+      equally likely in each order of magnitude, up to the 10,000th choice.
     - Time and priority are respected. Timers, deadlines, interrupts and ``call_soon`` are never
       overtaken.
     - The same arguments give the same choices; `schedule_digest` identifies them.
+    - In pytest, the report of a failed test shows this digest and the first `deviations`.
 
     Args:
         seed: The seed of all random streams, including schedule and jitter.

@@ -36,7 +36,8 @@ def check_leaks(sim: Simulation, level: Level = "forbid") -> None:
     """Check that nothing has leaked.
 
     A slot, permit, connection, token or span is *lost* if its holder has ended. A slot whose
-    request was passed on belongs to its new owner.
+    request was passed on belongs to its new owner. The slots of SimPy's own resources are checked,
+    too.
 
     Args:
         sim: The simulation.

@@ -246,6 +246,7 @@ def monitor(sim: Simulation, *properties: Property | Invariant, stop: bool = Fal
 
     After a passed test, the fixture `sim` reports violations that the test has not read. Without
     the fixture, a monitor that was never checked emits a warning.
+    The fixture also checks detached monitors. After a failed test, it checks no monitor.
 
     Args:
         sim: The simulation.

@@ -131,7 +131,8 @@ def never_after(first: Step, then: Step, /) -> Property:
     """Return the property that no event of one kind follows an event of another kind.
 
     Values bound by `first` apply to `then` too: with ``bind("id")`` in both, only events with the
-    same id are compared.
+    same id are compared. An event that matches both `first` and `then` does not follow itself.
+    Both arguments are written like the steps of `assert_sequence`.
 
     Raises:
         UnknownName: There is no such event or field.

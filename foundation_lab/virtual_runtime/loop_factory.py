@@ -50,7 +50,9 @@ class LoopFactory:
     - The loop detects a busy wait after 100,000 clock readings in one callback (option
       `reads_at_once`), or after a million callbacks at one instant (`callbacks_at_once`). The
       option `read_cost` makes each reading of ``loop.time()`` later than the last.
-    - Debug mode does not report slow callbacks.
+    - Outside `virtual_time`, `random` and `uuid.uuid4` depend on the seed only while the loop runs.
+      Afterwards, `random` continues from its earlier state.
+    - Debug mode does not report slow callbacks, because it would measure them in real time.
 
     Args:
         seed: The seed of each simulation.

@@ -53,11 +53,19 @@ class ModelServer:
     texts share words. Options that steer the content, such as ``temperature``, ``tool_choice`` and
     ``response_format``, have no effect. There are no ``logprobs``, built-in tools, WebSockets or
     background responses.
+    A request with several choices takes as long as the longest choice. Embeddings are unit vectors.
 
     Quotas are token buckets that start full; a request that exceeds a quota gets HTTP 429 with
     ``retry-after``. Errors with a status below 500 are returned at once; other errors are returned
     when the first token would have been sent. A call that gets an HTTP error costs nothing. If the
     script in `answers` fails, the run ends.
+
+    The telemetry of CrewAI and of the Agents SDK draws from `random`, which can change the jitter
+    of retries from run to run. The simulation prevents this for modules that were imported before
+    it runs. If you import CrewAI later, set ``CREWAI_DISABLE_TELEMETRY=true``.
+
+    In the event ``model.call``, `attempt` counts the retries of all layers together. If a graph
+    node and its client each try three times, `attempt` reaches 9.
 
     Args:
         sim: The simulation.
@@ -67,6 +75,7 @@ class ModelServer:
             request.
         name: The host name.
         models: The names of the models that exist; by default every name is accepted.
+            If names are given, a request for any other name gets HTTP 404.
         first_token: Seconds until the first token.
         token_time: Seconds for each token of an answer.
         requests_per_minute: Quota of requests; refused requests do not count.

@@ -87,6 +87,10 @@ class Inline:
 class Workers:
     """Runs functions in real threads, while the clock is stopped.
 
+    The clock advances again when each function has ended or waits for the event loop, as in
+    ``run_coroutine_threadsafe(...).result()``. A timeout therefore never expires during a
+    computation.
+
     Args:
         max_workers: Maximum number of threads; see `ThreadPoolExecutor`.
 
