@@ -89,7 +89,7 @@ class Assessment:
             again within the grace period after they were resolved); pages_a_week (notifications
             about firing alerts, or the alerts themselves if there was no notifier; null for runs
             shorter than 3 days); false_alarms (alerts that were not useful). A share or mean over
-            zero items is null.
+            zero items is null. A notification to several notifiers counts as one page.
         incidents: One row for each set and incident: rules, incident, start, end, alerts,
             time_to_detect (null if it was not found), time_to_resolve (null if an alert was never
             resolved).

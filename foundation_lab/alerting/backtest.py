@@ -76,7 +76,8 @@ def backtest(
         first: The sequence number of the first event to evaluate; `Watch.first` for the history of
             a watch.
         every: For rules over series: the seconds between two samples, and between two evaluations
-            of rules that are in no group.
+            of rules that are in no group. For a group with an interval of 10 s, pass ``every=10``;
+            otherwise the group reads older samples.
         inhibit: Which alerts mute others.
         silences: Which alerts are muted for a time.
         recipients: Notifiers, routes, inhibitions and silences as one object, instead of the

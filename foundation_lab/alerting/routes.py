@@ -76,7 +76,8 @@ class Route:
 
     A route *groups* its alerts if it or a parent sets any of `group_by`, `group_wait`,
     `group_interval` and `repeat_interval`. It then sends one notification per group, as
-    Alertmanager does. Any other route immediately sends one notification per alert.
+    Alertmanager does. Any other route immediately sends one notification per alert. It sends
+    reminders only if the alert's rule has a `repeat_interval`; an `AlertRule` has none.
 
     Groups behave as in Alertmanager 0.25. No notification is sent for an alert that is resolved
     before `group_wait` is over, or for the resolution of a muted alert. An empty `group_by` in a
@@ -91,7 +92,7 @@ class Route:
         matchers: Label matchers such as ``service_id=~"db-.*"``, or a mapping of labels to values;
             all must match. Every alert has the labels ``alertname`` (the rule's name) and
             ``severity``. Its other labels are either the fields in the rule's `by` or the labels of
-            the alert's series.
+            the alert's series. The operators are ``=``, ``!=``, ``=~`` and ``!~``.
         routes: More specific routes.
         continue_: Whether the following routes of the same parent are tried after a match.
         group_by: The labels whose values make a group; ``"..."`` for all labels. An empty list

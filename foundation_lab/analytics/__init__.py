@@ -1,4 +1,7 @@
-"""Analyses of a recording: pure functions that take a data frame and return a frame or figures."""
+"""Analyses of a recording: pure functions that take a data frame and return a frame or figures.
+
+An analysis never changes its input. The frame that it returns can be passed to another analysis.
+"""
 
 from foundation_lab.analytics.anomalies import anomalies
 from foundation_lab.analytics.anomaly_scores import anomaly_scores

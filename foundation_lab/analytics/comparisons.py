@@ -56,6 +56,9 @@ def compare(
     If the frames have a time column, the confidence intervals account for autocorrelation:
     consecutive values may be similar, as latencies are while a queue is long.
 
+    If the slowest requests of a run all waited in a few long queues, the interval of p99 is wide.
+    Only a longer run makes it narrower.
+
     Args:
         first: Rows of the first run, in any order; a frame of polars or pandas.
         second: Rows of the second run. Without it, the last `window` of `first` is compared with

@@ -94,7 +94,13 @@ def run(
         typer.Option("--notify", help="Send the alerts to the scenario's notifiers after the run."),
     ] = False,
 ) -> None:
-    """Run a scenario, save its recording and report, and print a summary."""
+    """Run a scenario, save its recording and report, and print a summary.
+
+    The hash in the default folder name includes the changes made with --set.
+
+    If you press Ctrl-C while the recording is being saved, the command finishes saving first.
+    A second Ctrl-C abandons the save.
+    """
     # A run needs no linear algebra, and each thread that numpy starts for it spins for a while.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     from foundation_lab.output.ownership import AGGREGATES, RECORDING, REPORT, REPORT_NAME

@@ -114,6 +114,12 @@ def find(
         confidence: The confidence that the limits hold with the answer, which has 20 runs or more.
         **options: The arguments of `sweep` from `overrides` on.
 
+    Returns:
+        An object that is true if there is an answer. `value` is the answer, or ``None``.
+        `too_close` lists earlier values that may also meet the limits; raise `max_runs` to decide
+        them. `steps` is a frame with the estimate, interval and verdict for each tried value and
+        limit. `results` holds all runs as `Results`.
+
     Raises:
         ValueError: There is no limit, or an argument is out of range; see also `sweep`.
 

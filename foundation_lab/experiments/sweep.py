@@ -57,7 +57,8 @@ def sweep(
     Args:
         model: A scenario as for `lab.run`, or a function ``(seed, **setting)``. The function
             returns a simulation, a recording, aggregates, a number, a list of numbers, or a dict
-            whose values are numbers, booleans, strings or lists of numbers.
+            whose values are numbers, booleans, strings or lists of numbers. For a list named
+            ``wait``, the metric ``wait`` is its mean, and ``wait.p99`` is its 99th percentile.
         vary: The values to try for each scenario path or function argument, in all combinations; or
             a list of settings. The first setting is the baseline.
         variants: Variants of the scenario to run beside the baseline; ``True`` for all.
@@ -65,7 +66,7 @@ def sweep(
             scenario, or from 0 for a function.
         precision: Adds seeds until the half-width of each 95 % interval is at most this fraction of
             its estimate, such as 0.05. The intervals are first checked at 20 seeds, and each step
-            adds 50 % more seeds.
+            adds 50 % more seeds. Checking more often could end the sweep too early.
         max_seeds: The number of seeds at which `precision` stops adding.
         metrics: The metrics for `precision`, and the default of summaries and plots.
         at_most: Upper limits that a run must meet beside the objectives: ``{"p99": "200ms"}``.
@@ -80,6 +81,8 @@ def sweep(
             none for a very short sweep. With `executor`, this is the maximum number of runs
             submitted at a time, by default 1,024.
         executor: Replaces the local workers: any executor, or a client of Dask. It stays open.
+            Workers receive a scenario together with its tables and recorded traffic. The calling
+            process writes all results.
         out: A folder for ``runs.jsonl``, to which each run is appended when it ends, and for the
             table ``results.parquet``. A saved run is not repeated if the model and the package
             versions are unchanged. For a scenario, this check includes its tables. For a function,

@@ -59,8 +59,8 @@ def write_otlp(recording: Recording, path: str | Path, *, force: bool = False) -
 def write_chrome(recording: Recording, path: str | Path, *, force: bool = False) -> Path:
     """Write the calls of a recording as a Chrome trace, for Perfetto and ``chrome://tracing``.
 
-    Each client is a process whose tracks hold one request at a time. Arguments, result and errors
-    are those of `write_otlp`.
+    Open the file at <https://ui.perfetto.dev>. Each client is a process whose tracks hold one
+    request at a time. Arguments, result and errors are those of `write_otlp`.
 
     Examples:
         >>> from tempfile import TemporaryDirectory

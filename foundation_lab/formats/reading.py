@@ -66,10 +66,12 @@ def read(
 
     **Metrics** become events `metric.sample` with `metric`, `labels` and `value`; `alias` is the
     name in Prometheus (see `ImportedSeries`). Exponential and native histograms are left out.
+    To analyse each series separately, pass ``by=["metric", "labels"]`` to an analysis.
 
     Returns:
         A recording that begins with the first event; `facts.start` is its wall-clock time, and
-        `describe` says what was understood and what was left out.
+        `describe` says what was understood and what was left out. `facts.unread` gives the file,
+        position and reason for lines, spans and values that could not be read.
 
     Raises:
         InvalidFile: A file has another format or nothing that can be read, or a value of a table is
@@ -154,7 +156,7 @@ def read_calls(
         duration: How long it took.
         service: The service that was called; by default the name of the file.
         kind: The kind of service; by default ``client``, as for requests of a workload.
-        client: Whose request it was.
+        client: Whose request it was; by default the service of the request's outermost call.
         operation: What was called, such as a path.
         outcome: An HTTP status, or a word such as ``ok``, ``failed`` or ``timeout``. Without
             outcomes and errors, all calls are ``ok``.

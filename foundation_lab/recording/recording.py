@@ -78,6 +78,9 @@ class Recording(Reader):
     def calls(self) -> pl.DataFrame:
         """One row for each call that has ended, of a client or through a service.
 
+        Faults, alerts and health checks are not calls. Nor is the time for which a connection is
+        held.
+
         Columns:
 
         - `sequence`: the event that ended the call
@@ -195,6 +198,8 @@ class Recording(Reader):
         """Write the recording to a folder: ``manifest.json``, ``spine.parquet``, ``events/*``.
 
         The write is atomic: the folder is written under another name and then renamed.
+        A killed process may leave the hidden folder ``.NAME.foundation-lab`` behind. The next
+        save removes it.
 
         Args:
             folder: The path of the folder; ``~`` is the home folder.

@@ -68,6 +68,8 @@ class ParseOptions(msgspec.Struct, frozen=True):
         time_unit: The unit of numeric times: ``s``, ``ms``, ``us``, ``ns``, or the ``days`` of
             spreadsheets.
         time_zone: The zone of date-times without one, such as ``Europe/Berlin``; by default UTC.
+            It also applies to spreadsheet days and to dates written as digits, but not to Unix
+            timestamps.
     """
 
     encoding: str | None = None

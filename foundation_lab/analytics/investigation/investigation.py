@@ -82,6 +82,9 @@ def investigate(
     downstream of that callee are suspects too. A service's own errors exclude those that it only
     propagates. A pool is named as the cause only if no service downstream of it became worse.
 
+    A callee that is down writes no span. So if a client's span fails and the callee is unknown, the
+    failure is only weak evidence against the caller.
+
     Args:
         recording: A recording, simulated or imported.
         at: Explain the change at this time instead of the worst one: seconds, ``"5m"``, or with a

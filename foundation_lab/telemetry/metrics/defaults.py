@@ -33,6 +33,10 @@ ITEMS: Final = ("key", "pid", "token")
 def default_metrics(event: str, fields: Sequence[Field] | None = None) -> Iterator[Metric]:
     """Yield the default metrics of an event: a counter, and two for each measurement.
 
+    A metric's name begins with the event's name, with underscores for dots; `foundation-lab events`
+    lists these names. Ids of single items, such as `message_id`, are not labels, because each id
+    would create a series of its own.
+
     Args:
         event: The full name of the event.
         fields: The fields of an event without a class.

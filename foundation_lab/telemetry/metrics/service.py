@@ -217,7 +217,11 @@ class TelemetryService:
         self._health[handler_id].attached = False
 
     def handlers(self) -> list[HandlerHealth]:
-        """Return the health of all handlers that were attached here, detached ones included."""
+        """Return the health of all handlers that were attached here, detached ones included.
+
+        Each item has the handler's `id`, its numbers of `calls` and `errors`, and its `last_error`.
+        `rows` counts the events that it received, and `seconds` is the wall-clock time it took.
+        """
         for handler_id, health in self._health.items():
             if handler_id in self._batches:
                 health.waiting = self._samples.waiting(handler_id)
