@@ -31,6 +31,7 @@ UNEXPORTED = [
     "agents.participant:Participant",
     "agents.traffic:Traffic",
     "experiments.results:Results",
+    "experiments.search:Found",
     "learning.model:Model",
     "output.scratch:DiskFull",
     "recording.metrics.samples:Samples",

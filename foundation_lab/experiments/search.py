@@ -115,10 +115,8 @@ def find(
         **options: The arguments of `sweep` from `overrides` on.
 
     Returns:
-        An object that is true if there is an answer. `value` is the answer, or ``None``.
-        `too_close` lists earlier values that may also meet the limits; raise `max_runs` to decide
-        them. `steps` is a frame with the estimate, interval and verdict for each tried value and
-        limit. `results` holds all runs as `Results`.
+        The answer and its evidence, as `Found`. If it lists values in `too_close`, raise `max_runs`
+        to decide them.
 
     Raises:
         ValueError: There is no limit, or an argument is out of range; see also `sweep`.

@@ -117,7 +117,9 @@ def on_off(rate: Positive, on: PositiveDuration, off: PositiveDuration) -> Switc
 
 @converts_arguments
 def switching(rates: NonEmpty[NotNegative], stays: NonEmpty[PositiveDuration]) -> Switching:
-    """Return Poisson arrivals that cycle through several rates (an MMPP).
+    """Return Poisson arrivals that cycle through several rates.
+
+    With exponential `stays`, this is a Markov-modulated Poisson process (MMPP).
 
     Args:
         rates: Arrivals per second in each state; at least one above 0.
