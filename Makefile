@@ -2,8 +2,9 @@
 BIN ?= $(if $(wildcard .venv/bin/python),.venv/bin/,)
 
 .DEFAULT_GOAL := help
-.PHONY: help setup core run check static format format-check lint types contracts sleeps test coverage \
-        coverage-report floors latest bench docs gallery notebooks schema constraints clean
+.PHONY: help setup core run check static format format-check lint types contracts sleeps test test-slow \
+        test-newer test-internals coverage coverage-report floors latest bench docs gallery notebooks \
+        schema constraints clean
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -44,6 +45,15 @@ sleeps:  ## no test sleeps: the auditor finds none
 
 test:  ## the tests, without those marked slow
 	$(BIN)pytest -n auto
+
+test-slow:  ## the tests marked slow
+	$(BIN)pytest -q -n auto -m slow
+
+test-newer:  ## the tests of `make test` on the newest Python for which all dependencies have wheels
+	.ci/pythons all 3.14
+
+test-internals:  ## the tests of virtual time and of the compiled core on the newest Python
+	.ci/pythons internals 3.15
 
 coverage:  ## all tests in pure Python, with branch coverage and its gate
 	rm -f .coverage .coverage.*
