@@ -1,12 +1,14 @@
+import gc
 import os
 import shutil
 import signal
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
+from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests import sizes
+from tests import downloads, sizes
 
 # Use the same examples on every machine and no database of earlier failures, so that failures are
 # reproducible. Deadlines and the check for slow examples are off, because machines may be busy.
@@ -58,6 +60,14 @@ def ctrl_c_is_heard() -> Iterator[None]:
     signal.signal(signal.SIGINT, before)
 
 
+@pytest.fixture(scope="session")
+def build_backends(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A folder with the packages that `downloads.sources` needs."""
+    folder = tmp_path_factory.mktemp("backends")
+    downloads.pip("install", *downloads.BACKENDS, "--no-compile", "--target", folder)
+    return folder
+
+
 def runs_default_tests(config: pytest.Config) -> bool:
     return not (config.option.file_or_dir or config.option.keyword or config.option.markexpr)
 
@@ -65,6 +75,16 @@ def runs_default_tests(config: pytest.Config) -> bool:
 def pytest_configure(config: pytest.Config) -> None:
     by_default = runs_default_tests(config) and not os.environ.get("CI")
     sizes.quick = by_default or config.option.markexpr.startswith("not slow")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Pause the garbage collector, which would traverse the imported modules again and again."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.enable()
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:

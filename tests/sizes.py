@@ -10,4 +10,9 @@ quick = False
 
 def examples(number: int) -> settings:
     """Return the settings of a test with `number` examples, or a fifth of them in a quick run."""
-    return settings(max_examples=max(1, number // 5) if quick else number)
+    return settings(max_examples=scaled(number))
+
+
+def scaled(number: int) -> int:
+    """Return a number of random cases, or a fifth of it in a quick run."""
+    return max(1, number // 5) if quick else number

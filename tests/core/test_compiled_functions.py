@@ -385,5 +385,9 @@ def test_run_leaves_no_objects_or_references(discipline):
         shared = [sys.getrefcount(each) for each in (None, True, False, simpy.events.PENDING, -1)]
         return [sys.getallocatedblocks(), getattr(sys, "gettotalrefcount", int)(), *shared]
 
-    _, before, after = (counts_after_a_run() for _ in range(3))
+    gc.freeze()  # the collections need not traverse the objects of all other tests
+    try:
+        _, before, after = (counts_after_a_run() for _ in range(3))
+    finally:
+        gc.unfreeze()
     assert after == pytest.approx(before, abs=150)

@@ -10,7 +10,7 @@ import pytest
 from tests.cli.test_cli import command_line
 from tests.reporting import test_browser
 
-pytestmark = [*test_browser.pytestmark, pytest.mark.slow, pytest.mark.timeout(380)]
+pytestmark = [*test_browser.pytestmark, pytest.mark.timeout(380)]
 
 OPTIONS = (
     "--no-browser",

@@ -22,6 +22,7 @@ FLAGS = [
 ]
 pytestmark = [
     pytest.mark.browser,
+    pytest.mark.slow,
     pytest.mark.skipif(CHROMIUM is None, reason="chromium is not installed: apt install chromium"),
 ]
 
@@ -65,7 +66,6 @@ def page(browser):
     assert problems == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["five", "thirty", "markup"])
 def test_report_fits_screens_and_paper_in_both_themes(page, recordings, tmp_path, name):
     page.goto(write_report(recordings[name], tmp_path / "report.html").as_uri())
@@ -117,7 +117,6 @@ def test_dragging_selects_the_requests_that_the_filter_returns(page):
     assert page.locator("details:visible").count() == 0
 
 
-@pytest.mark.slow
 def test_charts_show_their_values_by_keyboard(page, tmp_path):
     page.goto(write_report(incident(), tmp_path / "report.html").as_uri())
     page.locator("#chart-throughput .values").press("Home")
@@ -125,7 +124,6 @@ def test_charts_show_their_values_by_keyboard(page, tmp_path):
     assert page.locator("output").inner_text().startswith(f"09:00:00\nok: {count}\n")
 
 
-@pytest.mark.slow
 def test_charts_zoom_by_pointer_and_keyboard(page, tmp_path):
     page.goto(write_report(incident(), tmp_path / "report.html").as_uri())
     chart = page.locator("#chart-latency")
@@ -144,7 +142,6 @@ def test_charts_zoom_by_pointer_and_keyboard(page, tmp_path):
     assert chart.locator("svg").bounding_box()["width"] == pytest.approx(6 * third, abs=1)
 
 
-@pytest.mark.slow
 def test_exported_notebook_is_interactive_and_follows_its_theme(page):
     from nbconvert import HTMLExporter
 
@@ -156,7 +153,6 @@ def test_exported_notebook_is_interactive_and_follows_its_theme(page):
     assert [each.evaluate(BRIGHTNESS) < 128 for each in page.locator(".ready").all()] == [True] * 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("draw", [views.playback, views.explore])
 def test_picture_is_as_high_as_its_content(page, recordings, tmp_path, draw):
     for name, recording in recordings.items():

@@ -74,6 +74,7 @@ def test_breaker_opens_during_the_outage_and_closes_after_recovery() -> None:
     assert changes["to"][-1] == "closed"
 
 
+@pytest.mark.slow
 def test_open_breaker_rejects_requests_without_delay() -> None:
     recording = recorded("failing_database")
     rejected = finished(recording, 320, 420).filter(error="CircuitOpen")
@@ -83,6 +84,7 @@ def test_open_breaker_rejects_requests_without_delay() -> None:
     assert success(recording, 480, 900) > 0.999
 
 
+@pytest.mark.slow
 def test_failing_database_alerts_fire_and_resolve() -> None:
     recording = recorded("failing_database")
     fired = dict(recording.frame(events.alert.Firing).select("rule", "time").iter_rows())
@@ -189,6 +191,7 @@ def test_arrivals_per_interval_match_the_traffic_file() -> None:
     assert [arrived.get(number, 0) for number in range(288)] == counted
 
 
+@pytest.mark.slow
 def test_load_balancer_day_has_an_outage_at_noon() -> None:
     recording = recorded("load_balancer_day")
     assert success(recording, 0, 43200) > 0.999

@@ -14,11 +14,13 @@ from typing import NamedTuple
 
 import pytest
 
+from tests import downloads
+
 pytestmark = [pytest.mark.slow, pytest.mark.download]
 
 HERE = Path(__file__).parent
 PATIENCE = 60.0
-"""Wall-clock limit in seconds for a download or a run of the suite."""
+"""Wall-clock limit in seconds for a run of the suite."""
 
 EXPECTED_DIFFERENCES = {
     "tests/test_benchmark.py::test_store_sim": (
@@ -51,9 +53,10 @@ class Run(NamedTuple):
 
 
 @pytest.fixture(scope="module")
-def suite(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def suite(tmp_path_factory: pytest.TempPathFactory, build_backends: Path) -> Path:
     """The folder with SimPy's tests and examples."""
-    return unpack(fetch(tmp_path_factory.mktemp("download")), tmp_path_factory.mktemp("suite"))
+    archive = fetch(tmp_path_factory.mktemp("download"), build_backends)
+    return unpack(archive, tmp_path_factory.mktemp("suite"))
 
 
 @pytest.fixture(scope="module")
@@ -89,31 +92,12 @@ def test_failed_download_skips_with_command_and_reason(
     monkeypatch.setenv("PIP_NO_INDEX", "1")
     monkeypatch.setenv("PIP_FIND_LINKS", str(tmp_path))
     with pytest.raises(pytest.skip.Exception, match=r"pip download simpy==\S+ .*\n.*No matching"):
-        fetch(tmp_path)
+        fetch(tmp_path, backends=tmp_path)
 
 
-def fetch(folder: Path) -> Path:
-    """Download the sources of the installed SimPy; skip the test if that fails."""
-    wanted = f"simpy=={importlib.metadata.version('simpy')}"
-    options = ["--no-deps", "--no-binary", "simpy", "--retries", "1", "--timeout", "15"]
-    command = ["pip", "download", wanted, *options]
-    try:
-        done = subprocess.run(
-            [sys.executable, "-m", *command, "--disable-pip-version-check", "--dest", folder],
-            capture_output=True,
-            text=True,
-            check=False,
-            timeout=PATIENCE,
-        )
-    except subprocess.TimeoutExpired as expired:
-        reason = str(expired)
-    else:
-        archives = list(folder.glob("simpy-*.tar.gz"))
-        if done.returncode == 0 and len(archives) == 1:
-            return archives[0]
-        lines = [*done.stdout.splitlines(), *done.stderr.splitlines()]
-        reason = next((line for line in reversed(lines) if line.strip()), "it said nothing")
-    pytest.skip(f"SIMPY'S OWN TESTS DID NOT RUN. Tried: {' '.join(command)}\n{reason}")
+def fetch(folder: Path, backends: Path) -> Path:
+    """Download the sources of the installed SimPy."""
+    return downloads.sources(f"simpy=={importlib.metadata.version('simpy')}", folder, backends)
 
 
 def unpack(archive: Path, folder: Path) -> Path:

@@ -7,8 +7,6 @@ versions, and not stored here.
 from __future__ import annotations
 
 import csv
-import subprocess
-import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 from zipfile import ZipFile
@@ -16,14 +14,12 @@ from zipfile import ZipFile
 import pytest
 
 from foundation_lab.sleep_audit import Purpose, audit_text
+from tests import downloads
 
 if TYPE_CHECKING:
     from foundation_lab.sleep_audit import Finding
 
 pytestmark = [pytest.mark.slow, pytest.mark.download]
-
-PATIENCE = 90.0
-"""Timeout of the download in real seconds."""
 
 with (Path(__file__).parent / "data" / "sleep_labels.csv").open(encoding="utf-8") as file:
     LABELS = list(csv.DictReader(file))
@@ -51,23 +47,8 @@ def finding(wheels: dict[str, ZipFile], label: dict[str, str]) -> Finding:
 
 def fetch(packages: list[str], folder: Path) -> dict[str, ZipFile]:
     """Download wheels and return them by name; skip the tests if that fails."""
-    command = ["pip", "download", *packages, "--no-deps", "--only-binary", ":all:"]
-    options = ["--retries", "1", "--timeout", "15", "--disable-pip-version-check"]
-    try:
-        done = subprocess.run(
-            [sys.executable, "-m", *command, *options, "--dest", folder],
-            capture_output=True,
-            text=True,
-            check=False,
-            timeout=PATIENCE,
-        )
-    except subprocess.TimeoutExpired as expired:
-        reason = str(expired)
-    else:
-        if done.returncode == 0:
-            return {path.name.partition("-")[0]: ZipFile(path) for path in folder.glob("*.whl")}
-        reason = done.stderr.strip().rpartition("\n")[2] or "it said nothing"
-    pytest.skip(f"NO LABELLED SLEEP WAS LOOKED AT. Tried: {' '.join(command)}\n{reason}")
+    downloads.pip("download", *packages, "--no-deps", "--only-binary", ":all:", "--dest", folder)
+    return {path.name.partition("-")[0]: ZipFile(path) for path in folder.glob("*.whl")}
 
 
 def test_auditor_agrees_with_most_labels(found: list[Finding]) -> None:

@@ -16,6 +16,7 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
+from tests import downloads
 from tests.testing.inner import PLUGIN
 
 pytestmark = [pytest.mark.slow, pytest.mark.download]
@@ -25,7 +26,7 @@ LOG = logging.getLogger(__name__)
 
 ROOT = Path(__file__).parents[2]
 PATIENCE = 90.0
-"""Timeout of a download and of one run of a suite, in real seconds."""
+"""Timeout of one run of a suite, in real seconds."""
 
 
 class Suite(NamedTuple):
@@ -98,37 +99,15 @@ SUITES = [
 
 
 @pytest.mark.parametrize("suite", [pytest.param(one, id=one.distribution) for one in SUITES])
-def test_public_suite_has_the_same_results_in_virtual_time(suite: Suite, tmp_path: Path) -> None:
-    folder = unpack(fetch(suite.distribution, tmp_path), tmp_path)
+def test_public_suite_has_the_same_results_in_virtual_time(
+    suite: Suite, tmp_path: Path, build_backends: Path
+) -> None:
+    folder = unpack(downloads.sources(suite.distribution, tmp_path, build_backends), tmp_path)
     real, virtual = run(folder, suite, "real"), run(folder, suite, "virtual")
     assert virtual == real
     assert list(real.values()).count("passed") >= suite.least
     times = [seconds(folder / f"{clock}.xml") for clock in ("real", "virtual")]
     LOG.info("%s: %.1f s in real time, %.1f s in virtual time", suite.distribution, *times)
-
-
-def fetch(distribution: str, folder: Path) -> Path:
-    """Download the sources of a distribution; skip the test if that fails."""
-    name = distribution.partition("=")[0]
-    options = ["--no-deps", "--no-binary", name, "--retries", "1", "--timeout", "15"]
-    command = ["pip", "download", distribution, *options]
-    try:
-        done = subprocess.run(
-            [sys.executable, "-m", *command, "--disable-pip-version-check", "--dest", folder],
-            capture_output=True,
-            text=True,
-            check=False,
-            timeout=PATIENCE,
-        )
-    except subprocess.TimeoutExpired as expired:
-        reason = str(expired)
-    else:
-        archives = list(folder.glob("*.tar.gz"))
-        if done.returncode == 0 and len(archives) == 1:
-            return archives[0]
-        lines = [*done.stdout.splitlines(), *done.stderr.splitlines()]
-        reason = next((line for line in reversed(lines) if line.strip()), "it said nothing")
-    pytest.skip(f"THE TESTS OF {name.upper()} DID NOT RUN. Tried: {' '.join(command)}\n{reason}")
 
 
 def unpack(archive: Path, folder: Path) -> Path:
@@ -185,4 +164,4 @@ def test_failed_download_skips_with_command_and_reason(
     monkeypatch.setenv("PIP_NO_INDEX", "1")
     monkeypatch.setenv("PIP_FIND_LINKS", str(tmp_path))
     with pytest.raises(pytest.skip.Exception, match=r"pip download tenacity==\S+ .*\n.*No matchi"):
-        fetch("tenacity==9.2.1", tmp_path)
+        downloads.sources("tenacity==9.2.1", tmp_path, backends=tmp_path)

@@ -22,11 +22,12 @@ from foundation_lab.scenario.volume import refuse_excessive_load
 from foundation_lab.scenario.warnings import scenario_warnings
 from tests.scenario.random_scenarios.generator import random_scenario
 from tests.scenario.random_scenarios.remedies import follow_remedy, limit_multiplying_faults
+from tests.sizes import scaled
 
 if TYPE_CHECKING:
     from foundation_lab.scenario.model import Scenario
 
-SEEDS = range(*map(int, os.environ.get("RANDOM_SCENARIOS", "0:100").split(":")))
+SEEDS = range(*map(int, os.environ.get("RANDOM_SCENARIOS", f"0:{scaled(100)}").split(":")))
 MAX_REPORTS = 150
 """Progress reports, one per 4096 steps, after which one of these small runs counts as endless."""
 
