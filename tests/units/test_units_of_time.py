@@ -23,6 +23,7 @@ NO_MODEL = {
     "CallLimiter",  # base class
     "ClientRateLimiter",  # its bucket and its rate meter have fixed lengths in seconds
     "ConnectionPool",  # base class
+    "CountingService",  # base class
     "Impairment",  # base class
     "Loss",  # base class
     "QueueState",  # base class
@@ -30,6 +31,7 @@ NO_MODEL = {
     "RequestFault",  # base class
     "Responder",  # base class
     "Server",  # its own tests compare random graphs in several units
+    "SlotService",  # base class
     "Slowing",  # base class
 }
 
