@@ -3,8 +3,8 @@ BIN ?= $(if $(wildcard .venv/bin/python),.venv/bin/,)
 
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types contracts sleeps test test-slow \
-        test-newer test-internals coverage coverage-report floors latest bench docs gallery notebooks \
-        schema constraints clean
+        test-downloads test-newer test-internals coverage coverage-report floors latest bench docs gallery \
+        notebooks schema constraints clean
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -46,8 +46,11 @@ sleeps:  ## no test sleeps: the auditor finds none
 test:  ## the tests, without those marked slow
 	$(BIN)pytest -n auto
 
-test-slow:  ## the tests marked slow
-	$(BIN)pytest -q -n auto -m slow
+test-slow:  ## the tests marked slow, without those that download packages
+	$(BIN)pytest -q -n auto -m 'slow and not download'
+
+test-downloads:  ## the tests that download public packages
+	CI=true $(BIN)pytest -q -n auto -m download $$(grep -rl --include='test_*.py' mark.download tests)
 
 test-newer:  ## the tests of `make test` on the newest Python for which all dependencies have wheels
 	.ci/pythons all 3.14
