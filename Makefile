@@ -46,8 +46,8 @@ sleeps:  ## no test sleeps: the auditor finds none
 test:  ## the tests, without those marked slow
 	$(BIN)pytest -n auto
 
-test-slow:  ## the tests marked slow, without those that download packages
-	$(BIN)pytest -q -n auto -m 'slow and not download'
+test-slow:  ## the tests marked slow, without those of notebooks and downloads
+	$(BIN)pytest -q -n auto -m 'slow and not download' --ignore tests/notebooks
 
 test-downloads:  ## the tests that download public packages
 	CI=true $(BIN)pytest -q -n auto -m download $$(grep -rl --include='test_*.py' mark.download tests)
@@ -84,7 +84,7 @@ gallery:  ## draw the figures of the gallery and of docs/analytics.md
 	$(BIN)python docs/gallery/draw.py
 
 notebooks:  ## run every notebook from top to bottom
-	$(BIN)pytest -m notebook
+	$(BIN)pytest -q -n auto tests/notebooks
 
 schema:  ## write the JSON Schema of scenario files, for editors
 	$(BIN)foundation-lab schema > scenarios/scenario.schema.json
