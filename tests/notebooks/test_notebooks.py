@@ -144,7 +144,6 @@ CHECKS = {
 
 
 # One test for each notebook, so that parallel workers do not run the same one.
-@pytest.mark.notebook
 @pytest.mark.slow
 @pytest.mark.timeout(300)
 @pytest.mark.filterwarnings("ignore::DeprecationWarning", "ignore::ResourceWarning")

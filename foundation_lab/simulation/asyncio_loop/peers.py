@@ -65,9 +65,9 @@ class Peers:
     def deliver(self, files: Iterable[int], waited: float) -> bool:
         """Hasten data from the simulation to its sockets; return whether some is still in transit.
 
-        A sender keeps small pieces back until earlier ones are acknowledged (Nagle's algorithm),
-        and a receiver delays acknowledgements unless it is told not to. `files` are the receivers,
-        and the data was sent `waited` real seconds ago.
+        Nagle's algorithm holds back small segments until earlier ones are acknowledged, and a
+        receiver delays its acknowledgements unless ``TCP_QUICKACK`` is set. `files` are the
+        receiving sockets, and the data was sent `waited` real seconds ago.
         """
         if sys.platform != "linux":
             return bool(files) and waited < DELIVERY
