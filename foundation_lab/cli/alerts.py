@@ -101,7 +101,7 @@ def alerts(
     """Evaluate alert rules on a recording: when would they have fired, and who is notified?"""
     from foundation_lab import lab
     from foundation_lab.alerting import assess
-    from foundation_lab.cli import alert_tables
+    from foundation_lab.cli.printing import alert_tables
 
     folder, recording = load_recording(folder)
     clock = _clock(recording, start)

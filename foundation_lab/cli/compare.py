@@ -122,7 +122,7 @@ def _metrics(clients: list[str]) -> list[str]:
 
 
 def _print(results: Results, metrics: list[str], figure: str | None, *, as_json: bool) -> None:
-    from foundation_lab.cli.sweep_tables import render_single_runs, render_summary
+    from foundation_lab.cli.printing.sweep_tables import render_single_runs, render_summary
 
     several = len(results) > len(results.runs)
     if as_json:

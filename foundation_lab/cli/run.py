@@ -269,7 +269,7 @@ def _aggregate(
 
         print_json({**msgspec.to_builtins(summary), "aggregates": _text(saved.path)})
     elif not quiet:
-        from foundation_lab.cli.terminal import render_aggregates
+        from foundation_lab.cli.printing.terminal import render_aggregates
 
         print_table(render_aggregates(summary))
         if saved.path is not None:
@@ -328,7 +328,7 @@ def _print_summary(
     elif not quiet:
         from rich.text import Text
 
-        from foundation_lab.cli.terminal import render
+        from foundation_lab.cli.printing.terminal import render
 
         print_table(render(summary))
         if folder is not None:

@@ -122,7 +122,7 @@ def sweep(
 ) -> None:
     """Run a scenario with several settings and seeds on all cores, and show intervals."""
     from foundation_lab import lab
-    from foundation_lab.cli.sweep_tables import render_summary
+    from foundation_lab.cli.printing.sweep_tables import render_summary
     from foundation_lab.output.ownership import VIEW
     from foundation_lab.output.reservation import reserved
 
@@ -179,7 +179,7 @@ def find(
 ) -> None:
     """Find the first value with which limits hold, such as the smallest pool."""
     from foundation_lab import lab
-    from foundation_lab.cli.sweep_tables import render_found
+    from foundation_lab.cli.printing.sweep_tables import render_found
 
     ((key, text),) = _pairs("the argument", [values]).items()
     if not (at_most or at_least):
@@ -234,7 +234,7 @@ def sensitivity(
 ) -> None:
     """Rank settings by their effect on success and latency."""
     from foundation_lab import lab
-    from foundation_lab.cli.sweep_tables import render_effects
+    from foundation_lab.cli.printing.sweep_tables import render_effects
 
     given = _pairs("the argument", ranges)
     options = execution(context, scenario, overrides, seed, until, workers, scheduler, out)

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from foundation_lab.cli.terminal import render
+from foundation_lab.cli.printing.terminal import render
 from foundation_lab.reporting import summarise
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.model import Scenario

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from rich.console import Group
 from rich.text import Text
 
-from foundation_lab.cli.terminal import plain_table
+from foundation_lab.cli.printing.terminal import plain_table
 from foundation_lab.experiments.settings import as_text
 from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL
 from foundation_lab.reporting.units import number_text

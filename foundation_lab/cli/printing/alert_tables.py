@@ -11,7 +11,7 @@ from rich.text import Text
 from foundation_lab.alerting import AlertRule, Delivery
 from foundation_lab.alerting.assessment import LEAST_DAYS
 from foundation_lab.alerting.notifying.dispatch import notification_of
-from foundation_lab.cli.terminal import plain_table
+from foundation_lab.cli.printing.terminal import plain_table
 from foundation_lab.reporting.units import duration_text, moment_text, number_text
 
 if TYPE_CHECKING:
