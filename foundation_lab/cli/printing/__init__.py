@@ -1,1 +1,1 @@
-"""What the commands print: `terminal` writes text and tables; the others build tables of results."""
+"""What the commands print: `terminal` writes text and tables, the others tables of results."""
