@@ -14,7 +14,7 @@ from foundation_lab.errors import InvalidRecording
 from foundation_lab.formats import read
 from foundation_lab.learning.arrivals import spread_within_ticks, without_gaps, without_streams
 from foundation_lab.learning.assessment import MORE_LOAD, PERCENTILES, fit_of, services_of
-from foundation_lab.learning.correlation import CALIBRATED, calibrated, with_correlations
+from foundation_lab.learning.readable.correlation import CALIBRATED, calibrated, with_correlations
 from foundation_lab.learning.scenario_text import HEADER, INDENT, scenario_text
 from foundation_lab.learning.system import System
 from foundation_lab.output.ownership import MANIFEST, Kind
@@ -28,8 +28,8 @@ from foundation_lab.scenario.recorded import COLUMNS
 from foundation_lab.scenario.schema.coarse_times import resolution_text
 
 if TYPE_CHECKING:
-    from foundation_lab.learning.readable import Own
-    from foundation_lab.learning.workers import Numbers
+    from foundation_lab.learning.limits.workers import Numbers
+    from foundation_lab.learning.readable.steps import Own
     from foundation_lab.recording.traces.requests import Request
     from foundation_lab.scenario.model import Scenario
 

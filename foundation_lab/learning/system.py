@@ -17,11 +17,11 @@ import polars as pl
 
 from foundation_lab.learning.arrivals import entries_of, rates_of
 from foundation_lab.learning.copies import changed_copies
+from foundation_lab.learning.limits.sampling import sampled_queueing
+from foundation_lab.learning.limits.workers import queueing_of, unknown_queueing
 from foundation_lab.learning.plans import plans_of
 from foundation_lab.learning.policies import GIVEN_UP, policies_of
-from foundation_lab.learning.readable import readable_of
-from foundation_lab.learning.sampling import sampled_queueing
-from foundation_lab.learning.workers import queueing_of, unknown_queueing
+from foundation_lab.learning.readable.steps import readable_of
 from foundation_lab.quantities import MOST_OBJECTS
 from foundation_lab.recording.traces.requests import NANO, TOLERANCE, valid_name
 from foundation_lab.scenario.recorded import COLUMNS
@@ -29,10 +29,10 @@ from foundation_lab.scenario.recorded import COLUMNS
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
+    from foundation_lab.learning.limits.workers import Queueing
     from foundation_lab.learning.plans import Call, Plan, Stage
     from foundation_lab.learning.policies import Policy
-    from foundation_lab.learning.readable import Own
-    from foundation_lab.learning.workers import Queueing
+    from foundation_lab.learning.readable.steps import Own
     from foundation_lab.recording.traces.requests import Request
 
 _STRATIFIED: Final = 200

@@ -5,7 +5,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import formats, lab
-from foundation_lab.learning.correlation import correlations
+from foundation_lab.learning.readable.correlation import correlations
 from foundation_lab.learning.system import System
 from foundation_lab.recording.traces.requests import traces_of
 from foundation_lab.scenario.documents.document import read_yaml

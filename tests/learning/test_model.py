@@ -10,7 +10,7 @@ from foundation_lab.learning import Model, model as models
 from foundation_lab.recording.traces.requests import Traces
 from foundation_lab.scenario.documents.document import read_yaml
 from tests.learning.by_hand import request, sequence, traces
-from tests.learning.test_workers import bursts, with_waits
+from tests.learning.limits.test_workers import bursts, with_waits
 
 
 @pytest.fixture

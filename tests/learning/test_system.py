@@ -6,11 +6,11 @@ import pytest
 
 from foundation_lab.learning import assessment
 from foundation_lab.learning.assessment import fit_of, services_of
+from foundation_lab.learning.limits.workers import Workers
 from foundation_lab.learning.system import System
-from foundation_lab.learning.workers import Workers
 from tests.learning.by_hand import MS, request, sequence, snapshot, traces
+from tests.learning.limits.test_workers import bursts, hand_overs, with_waits
 from tests.learning.random_systems import scenario
-from tests.learning.test_workers import bursts, hand_overs, with_waits
 
 
 def system(*roots, sample_rate=1, is_coarse=False):

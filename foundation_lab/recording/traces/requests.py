@@ -64,7 +64,7 @@ class Request(msgspec.Struct, eq=False, gc=False):
         start, end, outcome: Those of its span.
         sent, received, answer: Start, end and outcome as its caller saw them.
         calls: The requests that it made, in the order of `sent`.
-        begin: When it got a worker; see `foundation_lab.learning.workers`.
+        begin: When it got a worker; see `foundation_lab.learning.limits.workers`.
         trace: The number of the request from outside that led to it.
         is_root: Whether it has no recorded caller.
         row: Its place among the requests to its endpoint.

@@ -4,9 +4,9 @@ import numpy as np
 import pytest
 from scipy.stats import norm
 
-from foundation_lab.learning import correlation
-from foundation_lab.learning.correlation import calibrated, correlations, with_correlations
-from foundation_lab.learning.readable import Own
+from foundation_lab.learning.readable import correlation
+from foundation_lab.learning.readable.correlation import calibrated, correlations, with_correlations
+from foundation_lab.learning.readable.steps import Own
 from tests.learning.by_hand import MS
 
 UNSTRETCHED = np.ones(2)

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from scipy import optimize, stats
 
-from foundation_lab.learning.histograms import _log_normal, edges_for, smooth_shares
+from foundation_lab.learning.limits.histograms import _log_normal, edges_for, smooth_shares
 
 TRUTH = stats.lognorm(0.7, scale=1e7)
 TIMES = TRUTH.ppf((np.arange(500) + 0.5) / 500)

@@ -5,7 +5,7 @@ import pytest
 from scipy import stats
 
 from foundation_lab.distributions import quantiles
-from foundation_lab.learning.durations import _Sample, duration_of
+from foundation_lab.learning.readable.durations import _Sample, duration_of
 from tests.learning.by_hand import MS
 
 

@@ -22,8 +22,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.learning.histograms import edges_for, smooth_shares
-from foundation_lab.learning.workers import (
+from foundation_lab.learning.limits.histograms import edges_for, smooth_shares
+from foundation_lab.learning.limits.workers import (
     GOLDEN,
     Numbers,
     Queueing,

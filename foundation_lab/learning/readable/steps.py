@@ -20,13 +20,13 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.learning.alignment import aligned
-from foundation_lab.learning.durations import duration_of
 from foundation_lab.learning.plans import targets_of
+from foundation_lab.learning.readable.alignment import aligned
+from foundation_lab.learning.readable.durations import duration_of
 
 if TYPE_CHECKING:
+    from foundation_lab.learning.limits.workers import Numbers
     from foundation_lab.learning.plans import Call, Plan, Stage
-    from foundation_lab.learning.workers import Numbers
 
 _NEGLIGIBLE: Final = 100
 """Nanoseconds of own time below which a step is left out: they come from rounding."""

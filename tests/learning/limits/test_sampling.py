@@ -5,9 +5,9 @@ from math import comb, factorial
 import numpy as np
 import pytest
 
-from foundation_lab.learning import sampling
-from foundation_lab.learning.sampling import sampled_queueing
-from foundation_lab.learning.workers import Workers
+from foundation_lab.learning.limits import sampling
+from foundation_lab.learning.limits.sampling import sampled_queueing
+from foundation_lab.learning.limits.workers import Workers
 from tests.learning.by_hand import MS, random_queue, request, snapshot, traces
 
 

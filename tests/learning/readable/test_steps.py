@@ -5,7 +5,7 @@ import json
 import numpy as np
 import pytest
 
-from foundation_lab.learning.readable import _differs, _first_cut, readable_of
+from foundation_lab.learning.readable.steps import _differs, _first_cut, readable_of
 from tests.learning.by_hand import MS, plans, request, sequence
 
 CALLS = {f"{name}.get": name for name in "abcdefg"}

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from scipy.stats import norm
 
-from foundation_lab.learning.workers import (
+from foundation_lab.learning.limits.workers import (
     Visits,
     Workers,
     _best_likelihood,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab.learning.alignment import aligned
+from foundation_lab.learning.readable.alignment import aligned
 from tests.learning.by_hand import plans, request, sequence
 
 

@@ -1,0 +1,5 @@
+"""The readable form of a model: steps with chances, alternatives and quantiles.
+
+Start with `steps`. It merges the plans that `alignment` has arranged in a table. `durations` and
+`correlation` describe the times of the steps.
+"""
