@@ -850,6 +850,8 @@ class VirtualLoop(_Loop):
         if sleeping.rank == rank - 1 and sleeping.until != time:
             sleeping.rank = rank
         heappush(sim._later, (time, rank, handle))  # as `schedule_at` does
+        if sim.disturber is not None:
+            sim.disturber.timer_set(self, handle)
 
     def _on_event(self, handle: Any, *, here: bool = False) -> None:
         """Run a callback on behalf of the task that it belongs to."""
@@ -873,6 +875,9 @@ class VirtualLoop(_Loop):
             handle._waiter = self._due
             self._line_up(handle)
             raise self._livelock(owner)
+        disturber = sim.disturber
+        if disturber is not None:
+            disturber.before_callback(self, handle)
         emitter = owner.emitter if owner.__class__ is Task else context.get(EMITTER)
         if emitter is not None and emitter.loop is self:
             sim._active_proc = emitter
@@ -885,12 +890,17 @@ class VirtualLoop(_Loop):
         except BaseException as error:  # noqa: BLE001  (passed to the exception handler)
             self._callback_failed(handle, error)
         sim._active_proc = None
+        if disturber is not None:
+            disturber.after_callback(self, handle)
 
     def _wake(self, sleepers: SleepingTasks, *, here: bool = False) -> None:
         """Wake the tasks whose sleep has ended."""
         if self.apart and not (self._here or here):
             self._put_into_inbox(sleepers)
             return
+        disturber = self.sim.disturber
+        if disturber is not None:
+            disturber.before_callback(self, sleepers)
         pairs = iter(sleepers)
         for future in pairs:
             result = next(pairs)
@@ -900,6 +910,8 @@ class VirtualLoop(_Loop):
                 except asyncio.InvalidStateError as error:  # something else has woken the task
                     self._callback_failed(sleepers, error)
         sleepers.clear()
+        if disturber is not None:
+            disturber.after_callback(self, sleepers)
 
     def _callback_failed(self, handle: object, error: BaseException) -> None:
         what = {

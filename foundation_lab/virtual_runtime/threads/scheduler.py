@@ -172,6 +172,8 @@ class ThreadScheduler:
             resume_running_loop(running)
             if own.is_alive:  # else it was parked
                 sim._active_proc, coroutines.loop = process, loop
+            if self.sim.disturber is not None:
+                self.sim.disturber.thread_runs()
 
     def _refuse_to_wait(self) -> Any:
         """Raise `GreenletExit` again in a terminated thread that tries to wait.
@@ -236,6 +238,8 @@ class ThreadScheduler:
         self._processes[process] = thread
         if self.starts_lasting or self.running_body in self._lasting.values():
             self._lasting[process] = body
+        if self.sim.disturber is not None:
+            self.sim.disturber.thread_added()
 
     def forget_lasting(self) -> None:
         """Let no thread outlive the block."""
