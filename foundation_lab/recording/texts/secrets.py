@@ -1,0 +1,77 @@
+"""Remove query strings, passwords and tokens from URLs, and from texts that quote URLs or lines.
+
+Reports and manifests are made for sharing. `Contents` therefore passes all names, errors and notes
+through this module, and readers need not. A secret is recognised by its place or its form; one
+that is an ordinary segment of a path, as in ``/reset/4f9a``, is not.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+import polars as pl
+
+_NAME: Final = r"[[:word:]%.\[\]$:+~-]"
+"""A character in the name of a parameter."""
+_REST: Final = r"""(?:[^\s"']|'[^\s"'):,])*"""
+"""The rest of a URL. An apostrophe belongs to it, unless it closes a quotation."""
+_PRIVATE: Final = (
+    "(?i-u:token|secret|passw(?:or)?d|pwd|(?:api|access|secret|private)[_-]?key|authorization|"
+    "cookie|signature|credentials?|session_?id)"
+)
+"""The end of the name of a secret value."""
+_HIDDEN: Final = "${1}***"
+
+_REPLACEMENTS: Final = {
+    # User and password of a URL. A password may contain "/" and "?", but a port has only digits.
+    r"""(://)(?:[^\s/?":\[]*:[0-9]*[^0-9\s/?"][^\s"@]*@)?(?:[^\s/?"]*@)+""": "${1}",
+    r"""(://)[^\s/?":\[]*:[0-9]*[^0-9\s/?"][^\s"@]*@""": "${1}",
+    r"""(://[^\s/?":\[]*:)[0-9]*[A-Za-z][^\s/"']*(["']?)$""": "${1}***${2}",  # cut before the "@"
+    r"""[^\s"'=:]+:[^\s"']+@((?:tcp|unix)\()""": "${1}",  # Go's driver of MySQL has no scheme
+    # Query strings. Placeholders of SQL and routes such as "/{id?}" and "/(?P<id>.*)" are kept.
+    rf"([^\s(])[?#]&?{_NAME}+(?:&{_NAME}+)*={_REST}": "${1}",
+    rf"(/[[:word:]%.~@:+-]*)\?[[:word:]%]{_REST}": "${1}",
+    rf"(?i-u:%3F)[[:word:].-]+(?:=|(?i-u:%3D)){_REST}": "",
+    rf"(?i-u:;jsessionid=){_REST}": "",
+    # W3C logs have the query string in a field of its own, after the path.
+    rf"(/\S*\s)(?:{_NAME}+=[^\s&]*&|(?:key|sig|code|auth)=){_REST}": _HIDDEN,
+    # Named values in logfmt, JSON and headers.
+    rf"""({_PRIVATE}(?:=|\\?["'] ?: ?)\\?")[^"]+""": _HIDDEN,
+    rf"""({_PRIVATE}(?:=|' ?: ?)')[^']+""": _HIDDEN,
+    rf"""({_PRIVATE}=)(?:[^\s"'\\?$]|\$[^0-9]){_REST}""": _HIDDEN,
+    r"((?i-u:authorization: ?[a-z]+|bearer) )[[:word:].~+/=-]{12,}": _HIDDEN,
+    # Tokens with a known form: JSON Web Tokens, and the paths of Telegram, Slack and Discord.
+    r"eyJ[[:word:]-]{8,}\.[[:word:].-]*": "***",
+    r"(/bot)[0-9]+:[[:word:]-]+": _HIDDEN,
+    r"(/services/T[A-Z0-9]+/B[A-Z0-9]+/|/api/webhooks/[0-9]{17,}/)[[:word:]-]+": _HIDDEN,
+}
+"""Patterns and their replacements, in the order in which they are applied."""
+
+_ANY: Final = "|".join(_REPLACEMENTS)
+
+
+def without_secrets(text: str) -> str:
+    """Return a text without the query strings and passwords of its URLs, and without tokens.
+
+    >>> without_secrets("GET https://ann:s3cret@shop.test/pay?key=4711 failed")
+    'GET https://shop.test/pay failed'
+    >>> without_secrets('user=ann password="s3cret" status=200')
+    'user=ann password="***" status=200'
+    """
+    text = text.encode(errors="backslashreplace").decode()  # a path may have lone surrogates
+    return str(column_without_secrets(pl.Series([text], dtype=pl.String)).item())
+
+
+def column_without_secrets(texts: pl.Series) -> pl.Series:
+    """Return a column of texts, each as `without_secrets` returns it."""
+    if texts.dtype != pl.String or texts.is_empty():
+        return texts
+    is_constant = texts.eq_missing(texts[0]).all()  # as the service of most logs is
+    searched = texts.head(1) if is_constant else texts
+    affected = searched.filter(searched.str.contains(_ANY)).unique()
+    if affected.is_empty():
+        return texts
+    cleaned = affected
+    for pattern, replacement in _REPLACEMENTS.items():
+        cleaned = cleaned.str.replace_all(pattern, replacement)
+    return texts.replace(affected, cleaned)
