@@ -9,6 +9,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.errors import too_deep
+from foundation_lab.formats.attributes import AttributeFilter
 from foundation_lab.formats.samples.joining import rows_of
 from foundation_lab.formats.samples.parts import GrowingPart, Key, pairs_of
 from foundation_lab.formats.secrets import column_without_secrets, without_secrets
@@ -44,6 +45,7 @@ class Contents:
     """What readers found in files.
 
     Attributes:
+        attributes: Selects the further fields that readers keep.
         frames: Calls and log records.
         timings: For each frame, how its times were read; ``None`` if the format prescribes it.
         doubts: What was read, but does not fit the rest.
@@ -53,7 +55,8 @@ class Contents:
         unread: The number of parts that could not be read.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, attributes: AttributeFilter | None = None) -> None:
+        self.attributes = AttributeFilter() if attributes is None else attributes
         self.frames: list[pl.DataFrame] = []
         self.timings: list[Timing | None] = []
         self.doubts: list[str] = []

@@ -9,7 +9,7 @@ from zoneinfo import ZoneInfo
 from foundation_lab.tables.parse_options import DateOrder, Decimal, ParseOptions, TimeUnit
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
 UnknownOutcome: TypeAlias = Literal[
     "ok", "error", "timeout", "rejected", "cancelled", "skip", "refuse"
@@ -24,6 +24,16 @@ NO_COLUMN: Final = "none"
 """Given instead of a heading, it says that the file has no such column."""
 
 
+def field_names(given: str | Iterable[str] | None) -> tuple[str, ...]:
+    """Return the names in a list, or in a text with commas between them.
+
+    >>> field_names("pod, user_*")
+    ('pod', 'user_*')
+    """
+    names = given.split(",") if isinstance(given, str) else given or ()
+    return tuple(name.strip() for name in names if name.strip())
+
+
 @dataclass(frozen=True)
 class Options:
     """The arguments of `read`, `read_calls` and `read_series`.
@@ -36,6 +46,8 @@ class Options:
         holds: What tables contain; by default their columns decide.
         name: The name of the metric in a column ``value``.
         client_errors: The outcome of a 4xx; by default the side that wrote the file decides.
+        keep_fields: Fields that become attributes, even if they are private.
+        drop_fields: Fields that do not become attributes.
     """
 
     parsing: ParseOptions
@@ -45,6 +57,8 @@ class Options:
     holds: Literal["calls", "series"] | None = None
     name: str | None = None
     client_errors: ClientErrors | None = None
+    keep_fields: tuple[str, ...] = ()
+    drop_fields: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         for argument, value, choices in (

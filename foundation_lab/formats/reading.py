@@ -12,8 +12,9 @@ import polars as pl
 
 from foundation_lab.errors import InvalidFile, too_deep
 from foundation_lab.formats.assembly.recordings import recording_of
+from foundation_lab.formats.attributes import AttributeFilter
 from foundation_lab.formats.contents import Contents
-from foundation_lab.formats.options import ClientErrors, Options, UnknownOutcome
+from foundation_lab.formats.options import ClientErrors, Options, UnknownOutcome, field_names
 from foundation_lab.formats.pipes import Pipes
 from foundation_lab.formats.recognition import read_any_table, read_file
 from foundation_lab.formats.secrets import without_secrets
@@ -24,6 +25,8 @@ from foundation_lab.tables.parse_options import DateOrder, Decimal, ParseOptions
 from foundation_lab.tables.table import Table
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     import pandas as pd
 
     from foundation_lab.recording.recording import Recording
@@ -50,6 +53,8 @@ def read(
     date_order: DateOrder | None = None,
     time_unit: TimeUnit | None = None,
     time_zone: str | None = None,
+    keep_fields: str | Sequence[str] | None = None,
+    drop_fields: str | Sequence[str] | None = None,
 ) -> Recording:
     r"""Return the telemetry in one or more files of the same period as one recording.
 
@@ -116,7 +121,15 @@ def read(
         duration=field_8 (s), operation=request, outcome=status
     """
     parsing = ParseOptions(encoding, decimal, date_order, time_unit, time_zone)
-    options = Options(parsing, {}, unit, unknown_outcome, client_errors=client_errors)
+    options = Options(
+        parsing,
+        {},
+        unit,
+        unknown_outcome,
+        client_errors=client_errors,
+        keep_fields=field_names(keep_fields),
+        drop_fields=field_names(drop_fields),
+    )
     return _read([path, *more], options)
 
 
@@ -144,6 +157,8 @@ def read_calls(
     date_order: DateOrder | None = None,
     time_unit: TimeUnit | None = None,
     time_zone: str | None = None,
+    keep_fields: str | Sequence[str] | None = None,
+    drop_fields: str | Sequence[str] | None = None,
 ) -> Recording:
     """Return the calls in a table, a log or a dataframe as a recording.
 
@@ -212,6 +227,10 @@ def read_calls(
         date_order: ``dmy``, ``mdy`` or ``ymd``.
         time_unit: The unit of numeric times.
         time_zone: The zone of times without one, such as ``Europe/Berlin``; by default UTC.
+        keep_fields: Further fields become attributes; see `Recording.with_attributes`. Addresses of
+            clients, cookies and credentials are left out unless they are named here, in a list or
+            with commas between them. ``*`` matches any text.
+        drop_fields: Fields that are left out, unless `keep_fields` names them; ``"*"`` for all.
 
     Raises:
         InvalidFile: A column does not exist, or a value is ambiguous; the message names the line.
@@ -243,7 +262,16 @@ def read_calls(
     }
     given = {name: heading for name, heading in headings.items() if heading is not None}
     parsing = ParseOptions(encoding, decimal, date_order, time_unit, time_zone)
-    options = Options(parsing, given, unit, unknown_outcome, "calls", client_errors=client_errors)
+    options = Options(
+        parsing,
+        given,
+        unit,
+        unknown_outcome,
+        "calls",
+        client_errors=client_errors,
+        keep_fields=field_names(keep_fields),
+        drop_fields=field_names(drop_fields),
+    )
     return _read([path, *more], options)
 
 
@@ -286,7 +314,7 @@ def read_series(
 
 
 def _read(sources: list[Source], options: Options) -> Recording:
-    contents = Contents()
+    contents = Contents(AttributeFilter(options.keep_fields, options.drop_fields))
     with Pipes() as pipes:
         try:
             recording = recording_of(_read_sources(sources, pipes, options, contents), contents)

@@ -25,6 +25,7 @@ from foundation_lab.recording.storage.parquet_folder import (
     write_folder,
 )
 from foundation_lab.recording.storage.parts import MemoryPart, parts_of
+from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.telemetry.event import catalogue, fields_of
 from foundation_lab.telemetry.pattern import dotted, matcher, resolve
 
@@ -334,6 +335,29 @@ class Recording:
             UnknownName: A column does not exist.
         """
         return dated(frame, self.clock, columns)
+
+    def with_attributes(self, calls: pl.DataFrame | None = None) -> pl.DataFrame:
+        """Return calls with their `route`, their `node`, and a column for each attribute.
+
+        The route is the operation without its ids, such as ``GET /orders/{id}``, or the
+        ``http.route`` of a span; see `foundation_lab.recording.traces.routes`. A simulated request
+        has the route of the first endpoint that it calls, or none.
+
+        Attributes are the further fields of spans, log lines and rows, such as a version, a pod or
+        a user agent. The 100 most frequent become columns of numbers or text. An attribute with
+        the name of a column of `calls` gets the prefix ``attributes.``.
+
+        Args:
+            calls: Rows of `calls`; by default the requests, which are the outermost calls.
+
+        Examples:
+            >>> import polars as pl
+            >>> from foundation_lab import formats
+            >>> rows = pl.DataFrame({"time": [1, 2], "duration_ms": 5, "path": ["/a/17", "/a/4"]})
+            >>> formats.read_calls(rows).with_attributes()["route"].to_list()
+            ['/a/{id}', '/a/{id}']
+        """
+        return with_attributes(self, calls)
 
     def to_pandas(self, event: EventName | None = None) -> pd.DataFrame:
         """Return `events`, or the frame of one `event`, as a pandas DataFrame."""

@@ -78,7 +78,12 @@ def recording_of(files: Sequence[Path], contents: Contents) -> Recording:
     doubts = (f"{DOES_NOT_FIT} {doubt}" for doubt in contents.doubts)
     facts = Facts(
         name=name_of(files[0]),
-        notes=(*doubts, *totals(rows, iso(origin) if dated else None), *contents.notes),
+        notes=(
+            *doubts,
+            *totals(rows, iso(origin) if dated else None),
+            *contents.notes,
+            *contents.attributes.notes,
+        ),
         start=iso(origin) if dated else None,
         until=rows["time"][-1],
         files=tuple(map(str, files)),

@@ -62,13 +62,18 @@ def without_secrets(text: str) -> str:
     return str(column_without_secrets(pl.Series([text], dtype=pl.String)).item())
 
 
+def may_have_secrets(texts: pl.Series) -> pl.Series:
+    """Return, for each text, whether any of the patterns occurs in it."""
+    return texts.str.contains(_ANY)
+
+
 def column_without_secrets(texts: pl.Series) -> pl.Series:
     """Return a column of texts, each as `without_secrets` returns it."""
     if texts.dtype != pl.String or texts.is_empty():
         return texts
     is_constant = texts.eq_missing(texts[0]).all()  # as the service of most logs is
     searched = texts.head(1) if is_constant else texts
-    affected = searched.filter(searched.str.contains(_ANY)).unique()
+    affected = searched.filter(may_have_secrets(searched)).unique()
     if affected.is_empty():
         return texts
     cleaned = affected

@@ -21,6 +21,7 @@ from foundation_lab.quantities import as_seconds
 from foundation_lab.recording.call_roles import kinds_with_role
 from foundation_lab.recording.traces.clock_offsets import correct_clocks
 from foundation_lab.recording.traces.missing_spans import adopt_orphans, usual_target
+from foundation_lab.recording.traces.routes import grouped, without_ids
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -34,11 +35,6 @@ TOLERANCE: Final = 2
 MAX_SPANS: Final = 1_000_000
 """Of more spans, only those of the busiest period are used."""
 
-MAX_ENDPOINTS: Final = 50
-"""If a service has more operations, the rare ones are grouped."""
-
-_FEW: Final = 5
-
 _UNDER_WAY: Final = 0.05
 """The share of messages that may be under way at the end of a recording without a backlog."""
 
@@ -51,8 +47,6 @@ _PEERS: Final = ("peer.service", "db.system.name", "db.system", "server.address"
 
 _COARSEST_TICK: Final = 1_000_000
 _MAX_NAME: Final = 35
-_WORD: Final = re.compile(r"[^\s/:=,()]+")
-_ID: Final = r"/(?:\d+|[0-9a-fA-F-]{16,})\b"
 
 
 class Request(msgspec.Struct, eq=False, gc=False):
@@ -229,7 +223,7 @@ def _spans(recording: Recording, notes: list[str], *, whole: bool) -> pl.DataFra
         calls.join(more.collect(), on="sequence", how="left", maintain_order="left")
         .with_columns(
             ((pl.col("start", "time") - calls["start"].min()) / NANO).round().cast(pl.Int64),
-            pl.col("operation").str.replace(r"\?\w+=.*", "").str.replace_all(_ID, "/{id}"),
+            without_ids(pl.col("operation")),
             serves=kind.is_in(serving).fill_null(value=False),
             is_queued=kind.is_in(queued).fill_null(value=False),
             is_policy=kind.is_in(policies).fill_null(value=False),
@@ -367,7 +361,7 @@ def _rename(requests: list[Request]) -> dict[str, str]:
         service, endpoints = valid_name(recorded, services), set[str]()
         originals[service] = recorded
         found: dict[str, str] = {}
-        for operation, text in _grouped(operations).items():
+        for operation, text in grouped(operations).items():
             if text not in found:
                 found[text] = valid_name(re.sub(r"^/?[\w.]+\.\w+/(?=\w+\.?$)", "", text), endpoints)
                 originals[f"{service}.{found[text]}"] = text
@@ -375,22 +369,3 @@ def _rename(requests: list[Request]) -> dict[str, str]:
     for request in requests:
         request.service, request.endpoint = names[request.service, request.endpoint]
     return {name: text for name, text in originals.items() if name.split(".")[-1] != text}
-
-
-def _grouped(operations: Counter[str]) -> dict[str, str]:
-    """Return the name of the endpoint of each operation, the most frequent first.
-
-    If there are too many operations, their names probably contain ids. Words that few names have
-    are then replaced, and the operations that are still rare become one endpoint.
-    """
-    names = {name: name for name, _ in operations.most_common()}
-    if len(names) <= MAX_ENDPOINTS:
-        return names
-    words = Counter(word for name in names for word in {*_WORD.findall(name)})
-    totals = Counter[str]()
-    for rank, name in enumerate(names):
-        if operations[name] < _FEW or rank >= MAX_ENDPOINTS:
-            names[name] = _WORD.sub(lambda m: m[0] if words[m[0]] >= _FEW else "{id}", name)
-        totals[names[name]] += operations[name]
-    kept = {name for name, n in totals.most_common(MAX_ENDPOINTS) if n >= _FEW} - {"{id}"}
-    return {name: text if text in kept else "other operations" for name, text in names.items()}

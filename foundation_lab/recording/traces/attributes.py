@@ -1,0 +1,147 @@
+"""The route and the attributes of calls as columns; see `Recording.with_attributes`."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+import polars as pl
+
+from foundation_lab.recording.calls import SCHEMA
+from foundation_lab.recording.traces import routes
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from foundation_lab.recording.recording import Recording
+
+MAX_COLUMNS: Final = 100
+"""Only the most frequent attributes become columns; some tracers number their keys without end."""
+
+_SEARCHED: Final = 20_000
+"""The number of different sets of attributes, evenly spread, in which the keys are looked for."""
+
+_REQUEST: Final = "foundation.request.finished"
+_IMPORTED: Final = (_REQUEST, "call.finished")
+_TYPES: Final[dict[frozenset[type], pl.DataType]] = {
+    frozenset({int}): pl.Int64(),
+    frozenset({float}): pl.Float64(),
+    frozenset({int, float}): pl.Float64(),
+}
+"""The type of a column by the types of its values; all others are text."""
+
+
+def with_attributes(recording: Recording, calls: pl.DataFrame | None = None) -> pl.DataFrame:
+    """Return calls with `route`, `node` and their attributes; see `Recording.with_attributes`."""
+    if calls is None:
+        calls = requests_of(recording)
+    if "sequence" not in calls.columns:
+        raise ValueError("calls has no column 'sequence'; give rows of Recording.calls")
+    nodes = recording.lazy().select("sequence", "node").collect()
+    known = _joined(with_routes(recording).select("sequence", "route"), nodes)
+    rows = _joined(calls.drop("route", "node", strict=False), known)
+    texts = _joined(rows.select("sequence"), _texts(recording))["attributes"]
+    attributes = columns_of(texts)
+    taken = {*SCHEMA, "route", "node"}
+    names = {key: f"attributes.{key}" for key in attributes.columns if key in taken}
+    return rows.with_columns(attributes.rename(names).get_columns())
+
+
+def requests_of(recording: Recording) -> pl.DataFrame:
+    """Return the calls that are requests of clients, or that no imported call encloses."""
+    ends = recording.lazy_frame(_REQUEST).select("sequence").collect().to_series()
+    if len(ends) == len(recording.calls):
+        return recording.calls
+    return recording.calls.filter(pl.col("sequence").is_in(ends.implode()))
+
+
+def with_routes(recording: Recording) -> pl.DataFrame:
+    """Return `Recording.calls` with the column `route`."""
+    calls = recording.calls
+    return calls.with_columns(routes.routes_of(route_sources(recording)))
+
+
+def route_sources(recording: Recording) -> pl.DataFrame:
+    """Return, for each of `Recording.calls`, `sequence` and the columns that `routes_of` reads."""
+    calls = recording.calls
+    sources = calls.select("sequence", "service", operation=_operations(calls))
+    texts = _joined(sources.select("sequence"), _texts(recording))["attributes"]
+    if not texts.str.contains_any([f'"{key}"' for key in routes.ATTRIBUTES]).any():
+        return sources
+    return sources.with_columns(_decoded(texts, routes.ATTRIBUTES).get_columns())
+
+
+def columns_of(texts: pl.Series) -> pl.DataFrame:
+    """Return a column for each key of JSON objects, the most frequent first.
+
+    >>> columns_of(pl.Series(['{"pod": "a", "bytes": 7}', None, '{"pod": 2}'])).rows()
+    [('a', 7), (None, None), ('2', None)]
+    """
+    distinct = texts.drop_nulls().unique(maintain_order=True)
+    counts = Counter[str]()
+    types: dict[str, set[type]] = defaultdict(set)
+    for text in distinct.gather_every(len(distinct) // _SEARCHED + 1):
+        for key, value in msgspec.json.decode(text).items():
+            if value is not None:
+                counts[key] += 1
+                types[key].add(type(value))
+    keys = [key for key, _ in counts.most_common(MAX_COLUMNS)]
+    if not keys:
+        return pl.DataFrame()
+    columns = _decoded(distinct, keys).get_columns()
+    table = pl.DataFrame([_typed(column, types[column.name]) for column in columns])
+    return table[_positions(texts, distinct)]
+
+
+# -- Private ---------------------------------------------------------------------------------------
+
+
+def _texts(recording: Recording) -> pl.DataFrame:
+    """Return `sequence` and `attributes`, as JSON text, of the calls that have attributes."""
+    frames = [
+        recording.lazy_table(name).select("sequence", pl.col("attributes").cast(pl.String))
+        for name in _IMPORTED
+        if name in recording.counts and "attributes" in recording.schema(name)
+    ]
+    if not frames:
+        return pl.DataFrame(schema={"sequence": pl.Int64, "attributes": pl.String})
+    return pl.concat(frames).collect()
+
+
+def _operations(calls: pl.DataFrame) -> pl.Series:
+    """Return `operation`; a simulated client has none, and takes the first that it calls."""
+    is_unnamed = (pl.col("kind") == "client") & pl.col("operation").is_null()
+    if not calls["operation"].count() or not calls.select(is_unnamed.any()).item():
+        return calls["operation"]
+    first = (
+        calls.drop_nulls(["operation", "correlation_id"])
+        .sort("start", "sequence", descending=[False, True])  # of equal starts, the outer call
+        .unique("correlation_id", keep="first")
+        .select("correlation_id", called="operation")
+    )
+    rows = calls.join(first, on="correlation_id", how="left", maintain_order="left")
+    return rows.select(pl.when(is_unnamed).then("called").otherwise("operation")).to_series()
+
+
+def _joined(rows: pl.DataFrame, more: pl.DataFrame) -> pl.DataFrame:
+    if rows["sequence"].equals(more["sequence"]):  # as in a log, whose events are all requests
+        return rows.with_columns(more)
+    return rows.join(more, on="sequence", how="left", maintain_order="left")
+
+
+def _decoded(texts: pl.Series, keys: Collection[str]) -> pl.DataFrame:
+    """Return the values of some keys as text; lists and objects stay JSON."""
+    lines = texts.fill_null("{}").str.join("\n").cast(pl.Binary).item()
+    return pl.read_ndjson(lines, schema=dict.fromkeys(keys, pl.String), ignore_errors=True)
+
+
+def _typed(column: pl.Series, types: set[type]) -> pl.Series:
+    """Return a column as numbers if the values that were searched, and all others, are numbers."""
+    numbers = column.cast(_TYPES.get(frozenset(types), pl.String), strict=False)
+    return numbers if numbers.null_count() == column.null_count() else column
+
+
+def _positions(texts: pl.Series, distinct: pl.Series) -> pl.Series:
+    numbered = distinct.to_frame("text").with_row_index()
+    return texts.to_frame("text").join(numbered, "text", "left", maintain_order="left")["index"]
