@@ -203,7 +203,7 @@ def backend(sim: Simulation) -> None:
 
 
 def server(sim: Simulation) -> None:
-    get = Server(sim, "api").endpoint(lambda call: call.work(1), "get")
+    get = Server(sim, "api", cores=1).endpoint(lambda call: call.work(1), "get")
     sim.run(sim.process(get()))
 
 

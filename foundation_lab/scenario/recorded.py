@@ -1,8 +1,9 @@
 """The table of recorded requests that the exact form of a learned model repeats.
 
 A row is one request: its `endpoint`, its `arrival` in seconds if it came from outside, and its
-`steps` as JSON. These are numbers, `call`, `delay`, `parallel` and `error_rate`, as in a scenario
-file. The `rows` of a call are the requests that its attempts made, counted within their endpoint.
+`steps` as JSON. These are numbers, `call`, `delay`, `parallel`, `error_rate` and `hold` with
+`steps`, as in a scenario file. The `rows` of a call are the requests that its attempts made,
+counted within their endpoint.
 """
 
 from __future__ import annotations
@@ -33,6 +34,8 @@ class Action(msgspec.Struct, forbid_unknown_fields=True, gc=False):
     delay: Length = 0.0
     parallel: tuple[tuple[Length | Action, ...], ...] = ()
     error_rate: Annotated[float, msgspec.Meta(ge=0, le=1)] = 0.0
+    hold: str = ""
+    steps: tuple[Length | Action, ...] = ()
 
 
 RecordedSteps = tuple[Length | Action, ...]
@@ -51,11 +54,18 @@ def totals_of(text: str) -> tuple[float, dict[str, float]]:
     requests = requests_in(text)
     seconds, calls = 0.0, dict[str, float]()
     for step in (each for request in requests for each in _flat(request.steps)):
-        if isinstance(step, str):
-            calls[step] = calls.get(step, 0.0) + 1 / len(requests)
-        else:
+        if not isinstance(step, Action):
             seconds += step / len(requests)
+        elif step.call:
+            calls[step.call] = calls.get(step.call, 0.0) + 1 / len(requests)
     return seconds, calls
+
+
+@lru_cache(maxsize=256)
+def holds_in(text: str) -> list[str]:
+    """Return the names of the pools and locks that requests hold."""
+    steps = (each for request in requests_in(text) for each in _flat(request.steps))
+    return sorted({each.hold for each in steps if isinstance(each, Action) and each.hold})
 
 
 def requests_in(text: str) -> list[RecordedRequest]:
@@ -95,12 +105,10 @@ def _endpoints(path: Path, _version: object) -> dict[str, pl.DataFrame]:
     return {str(key): rows for (key,), rows in frame.group_by("endpoint", maintain_order=True)}
 
 
-def _flat(steps: RecordedSteps) -> Iterator[float | str]:
+def _flat(steps: RecordedSteps) -> Iterator[float | Action]:
+    """Yield every step, also those within others."""
     for step in steps:
+        yield step
         if isinstance(step, Action):
-            if step.call:
-                yield step.call
-            for branch in step.parallel:
-                yield from _flat(branch)
-        else:
-            yield step
+            for inner in (*step.parallel, step.steps):
+                yield from _flat(inner)

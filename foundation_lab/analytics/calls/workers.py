@@ -38,6 +38,7 @@ def worker_pools(recording: Recording) -> pl.DataFrame:
         call that the workers waited for most. `own_work` is the share of their time spent working,
         and `waiting` the share spent waiting for that call. Both shares refer to the `all_busy`
         seconds, or to all busy time if `all_busy` is 0. `finding` summarises the row in a sentence.
+        `workers` and `utilisation` are null for a server without a limit.
 
     Raises:
         TypeError: `recording` is not a recording.
@@ -64,7 +65,9 @@ def worker_pools(recording: Recording) -> pl.DataFrame:
     waits, (begin, end) = _waits(recording), recording.horizon
     servers = served.partition_by("service_id", maintain_order=True)
     rows = pl.DataFrame([_pool(each, waits, end - begin) for each in servers], schema=_SCHEMA)
-    return rows.sort("all_busy", "utilisation", descending=True, maintain_order=True)
+    return rows.sort(
+        "all_busy", "utilisation", descending=True, nulls_last=True, maintain_order=True
+    )
 
 
 def _waits(recording: Recording) -> pl.DataFrame:
@@ -99,7 +102,7 @@ def _pool(served: pl.DataFrame, waits: pl.DataFrame, length: float) -> dict[str,
     order = times.argsort(kind="stable")
     in_use = np.where(order < len(end), 1, -1).cumsum()
     spans, capacity = np.diff(times[order]), np.tile(workers, 2)[order]
-    full = np.append(0, (spans * (in_use >= capacity)[:-1]).cumsum())
+    full = np.append(0, (spans * ((in_use >= capacity) & (capacity > 0))[:-1]).cumsum())
     all_busy = round(float(full[-1]), 6)
     counted = busy
     if all_busy:
@@ -117,10 +120,13 @@ def _pool(served: pl.DataFrame, waits: pl.DataFrame, length: float) -> dict[str,
         .sort("share", "callee")
     )
     waits_for, waiting = longest.row(-1) if len(longest) else (None, 0.0)
+    is_limited = workers > 0
+    share_of_all = busy[is_limited] / workers[is_limited]
+    utilisation = float(share_of_all.sum() / length) if length else 0.0
     pool = {
         "service": served["service_id"][0],
-        "workers": int(workers[counted.argmax()]),
-        "utilisation": float((busy / workers).sum() / length) if length else 0.0,
+        "workers": int(workers[counted.argmax()]) or None,
+        "utilisation": utilisation if is_limited.any() else None,
         "all_busy": all_busy,
         "own_work": round(float((np.minimum(work, busy) * weight).sum()), 9),
         "waits_for": waits_for,
@@ -131,7 +137,9 @@ def _pool(served: pl.DataFrame, waits: pl.DataFrame, length: float) -> dict[str,
 
 def _finding(pool: dict[str, Any]) -> str:
     name, number, seconds = pool["service"], pool["workers"], float(f"{pool['all_busy']:.3g}")
-    if not seconds:
+    if number is None:
+        state = f"The workers of {name} have no limit"
+    elif not seconds:
         state = f"The workers of {name} were never all busy"
     elif number == 1:
         state = f"The only worker of {name} was busy for {seconds:,g} s"

@@ -16,6 +16,7 @@ from foundation_lab.scenario.services.server import (
     behind,
     endpoint_calls,
     endpoints_of,
+    held_services,
     with_endpoints,
 )
 from foundation_lab.scenario.services.service import CallPosition
@@ -32,6 +33,15 @@ if TYPE_CHECKING:
 Problem = tuple[DataPath, str]
 """The path to an invalid value, and the error message."""
 
+HOLDABLE = (
+    "connection_manager",
+    "bulkhead",
+    "resource_manager",
+    "adaptive_limiter",
+    "load_shedder",
+)
+"""The kinds of services that have places, which a step can hold."""
+
 
 def references(scenario: Scenario) -> list[Problem]:
     """Return all values that contradict other parts of the scenario.
@@ -44,6 +54,7 @@ def references(scenario: Scenario) -> list[Problem]:
         *_of_budgets(scenario),
         *_of_nodes(scenario),
         *_of_calls(scenario, targets),
+        *_of_holds(scenario.services),
         *_of_endpoints(targets),
         *_of_loops(targets),
         *_of_faults(scenario),
@@ -151,6 +162,19 @@ def _of_call(call: Sequence[str], services: Mapping[str, ServiceSpec]) -> Iterat
                 f"{caller!r} calls the cache {name!r} again, which would wait for its own load"
             )
             yield number, f"{message}; leave it out here, or use a second cache"
+
+
+def _of_holds(services: Mapping[str, ServiceSpec]) -> Iterator[Problem]:
+    holdable = [name for name, each in services.items() if each.tag() in HOLDABLE]
+    for name, service in services.items():
+        own_pools = getattr(getattr(service, "backend", service), "pools", {})
+        for place, held in held_services(service):
+            path = ("services", name, *place)
+            if held not in services:
+                yield path, unknown("pool or lock", held, [*own_pools, *holdable])
+            elif held not in holdable:
+                kinds = ", ".join(HOLDABLE)
+                yield path, f"a step holds {kinds} only, and {held!r} is a {services[held].tag()}"
 
 
 def _caller_of(wanted: str, call: Sequence[str], targets: Mapping[str, ServiceSpec]) -> str | None:

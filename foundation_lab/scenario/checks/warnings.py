@@ -13,7 +13,7 @@ from foundation_lab.scenario.checks.volume import LARGE, call_rates, volumes
 from foundation_lab.scenario.schema.distributions import distribution
 from foundation_lab.scenario.sections.faults import LoadStepSpec, OnEventSpec
 from foundation_lab.scenario.services.message_loops import message_loop
-from foundation_lab.scenario.services.server import with_endpoints
+from foundation_lab.scenario.services.server import ServerSpec, with_endpoints
 from foundation_lab.scenario.services.steps import own_seconds
 
 if TYPE_CHECKING:
@@ -53,6 +53,11 @@ def _of_faults(scenario: Scenario) -> Iterator[str]:
                 f"faults.{number}: the {fault.tag()} never happens: it would begin at {begins:g} "
                 f"s, and horizon={scenario.horizon:g} ends the run"
             )
+        if fault.tag() == "capacity_loss" and _has_no_limit(scenario, fault.service):
+            yield (
+                f"faults.{number}: the capacity_loss has no effect, because {fault.service!r} has "
+                "no limit of workers; give it a number of workers"
+            )
         if isinstance(when, OnEventSpec) and not when.where and when.repeats_on(("fault",)):
             yield (
                 f"faults.{number}: the {fault.tag()} can trigger itself, so its occurrences can "
@@ -75,6 +80,12 @@ def _of_faults(scenario: Scenario) -> Iterator[str]:
                 f"faults.{number}: load steps multiply if more load causes more of their events; "
                 "give when a number in times"
             )
+
+
+def _has_no_limit(scenario: Scenario, name: str) -> bool:
+    service = scenario.services.get(name)
+    server = getattr(service, "backend", service)
+    return isinstance(server, ServerSpec) and server.workers is None
 
 
 def _of_caches(scenario: Scenario) -> Iterator[str]:
@@ -169,11 +180,17 @@ def _capacity(services: Targets, name: str, endpoint: str | None = None) -> floa
             slots, work = service.workers, [step.cpu for step in service.steps if step.cpu]
         case "server":
             steps = service.endpoints[endpoint or next(iter(service.endpoints))]
-            slots, work = service.workers, [float(own_seconds(steps, delays=False))]
+            slots, work = _parallel_work(service), [float(own_seconds(steps, delays=False))]
         case _:
             return inf
     seconds = sum(distribution(each).mean for each in work)
     return copies * slots / seconds if seconds else inf
+
+
+def _parallel_work(server: ServiceSection) -> float:
+    """Return the seconds of own work that a server can do in one second."""
+    by_the_lock = 1 / server.serial if server.serial else inf
+    return float(min(server.workers or inf, server.cores or inf, by_the_lock))
 
 
 def _figure(number: float) -> str:

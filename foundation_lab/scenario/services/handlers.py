@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_right
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterable
 from functools import partial
 from itertools import accumulate, cycle
 from operator import methodcaller
@@ -40,6 +40,8 @@ def handler_of(steps: Steps, services: Parts, strata: float = 0) -> Handler:
         return handlers[0] if len(handlers) == 1 else partial(_in_sequence, handlers)
     step = spelled_out(steps)
     handler = _action(step, services, strata * step.chance * step.repeat * step.fan_out)
+    if step.hold is not None:
+        handler = partial(_holding, step.hold, services, handler)
     if step.ignore_errors:
         handler = partial(_ignoring_errors, handler)
     if step.fan_out > 1:
@@ -89,21 +91,43 @@ def _calling(names: list[str], services: Parts) -> Handler:
     """Return a handler that makes a call, and passes on the properties of the request."""
     make: Any = None
     plain: Any = None
+    is_direct = False
 
     def handle(call: ServerCall) -> Any:
-        nonlocal make, plain
+        nonlocal make, plain, is_direct
         if make is None:  # not earlier: servers may call each other
             make = route(names, services.specs, services)
             plain = make({})
+            wanted = services.specs[names[0]].request_properties(services.specs)
+            is_direct = len(names) == 1 and tuple(wanted) == REQUEST_PROPERTIES
         if services.scores is not None:
             _baggage(call)
         if call.key is call.deadline is call.baggage is None and not call.priority:
             return plain()
-        known = ((name, getattr(call, name)) for name in REQUEST_PROPERTIES)
-        return make({name: value for name, value in known if value is not None})()
+        if is_direct:  # the usual call in a learned model, whose requests all have baggage
+            return plain(
+                key=call.key, priority=call.priority, deadline=call.deadline, baggage=call.baggage
+            )
+        return make(_properties(call, REQUEST_PROPERTIES))()
 
     # A recursive call gets a process of its own, so that Python's stack does not limit its depth.
     return handle if services.recursive.isdisjoint(names) else partial(_in_parallel, [handle])
+
+
+def _holding(name: str, services: Parts, handler: Handler, call: ServerCall) -> Running:
+    """Run steps while the request holds a place in a pool, which releases it on every path."""
+    steps = partial(handler, call)
+    if (own := services.own_pools.get((call.server.name, name))) is not None:
+        return own.call(steps)
+    spec = services.specs[name]
+    hold: Callable[..., Running] = spec.call_method(services[name])
+    return hold(steps, **_properties(call, spec.request_properties(services.specs)))
+
+
+def _properties(call: ServerCall, names: Iterable[str]) -> dict[str, Any]:
+    """Return those of some properties that a request has."""
+    known = ((name, getattr(call, name)) for name in names)
+    return {name: value for name, value in known if value is not None}
 
 
 def _in_sequence(handlers: list[Handler], call: ServerCall) -> Running:
@@ -199,6 +223,7 @@ class _Replay:
         if spec.requests is None:
             raise spec.unread("requests")
         self._endpoint = spec.endpoint
+        self._services = services
         self._all = requests_in(spec.requests)
         self._from_outside = cycle(
             [each for each in self._all if each.is_from_outside] or self._all
@@ -226,6 +251,9 @@ class _Replay:
                 yield from call.parallel(
                     *[partial(self._run, each, call) for each in step.parallel]
                 )
+            elif step.hold:
+                inside = partial(self._run, step.steps)
+                yield from _holding(step.hold, self._services, inside, call)
             elif step.error_rate:
                 if call.random.random() < step.error_rate:
                     _fail(call)

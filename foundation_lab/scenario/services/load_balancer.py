@@ -255,4 +255,7 @@ class AutoscalerSpec(ServiceSection, of=classes.Autoscaler):
         if isinstance(backend, ProcessorSharingSpec) and backend.concurrency is None:
             message = f"the backends of {part!r} have no concurrency limit to scale by"
             return f"{message}; give them a concurrency"
+        if isinstance(backend, ServerSpec) and backend.workers is None:
+            message = f"the servers of {part!r} have no limit of workers to scale by"
+            return f"{message}; give them a number of workers"
         return super().incompatibility(key, part, spec)

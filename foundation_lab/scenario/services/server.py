@@ -11,11 +11,12 @@ from foundation_lab import services as classes
 from foundation_lab.scenario.schema.section import Many, Name
 from foundation_lab.scenario.services.handlers import handler_of
 from foundation_lab.scenario.services.service import CallPosition, Parts, Reference, ServiceSection
-from foundation_lab.scenario.services.steps import CallSite, Steps, call_sites
+from foundation_lab.scenario.services.steps import CallSite, Steps, call_sites, hold_sites
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
+    from foundation_lab.scenario.documents.diagnostics import DataPath
     from foundation_lab.simulation.engine import Simulation
 
 
@@ -24,6 +25,9 @@ class ServerSpec(ServiceSection, of=classes.Server):
 
     endpoints: Annotated[dict[Name, Steps], Field(min_length=1)]
     """The steps of each endpoint, by name: a number is own work in seconds, a name is a call."""
+    pools: dict[Name, Many] = Field(default_factory=dict)
+    """Sizes of pools for `hold`, by name, that belong to this server; each replica has its own.
+    A request waits for a place without a time limit. Events name a pool `server:pool`."""
     stratify: dict[Name, Many] = Field(default_factory=dict)
     """A number of requests, by endpoint. Within so many requests, the draws of `chance`, `choose`,
     `error_rate` steps and `quantiles` cover their range evenly, in random order. Runs then differ
@@ -40,6 +44,10 @@ class ServerSpec(ServiceSection, of=classes.Server):
     def build(self, sim: Simulation, name: str, services: Parts) -> classes.Server:
         """Return the service."""
         server = classes.Server(sim, name, **self.arguments(services))
+        for pool, size in self.pools.items():
+            services.own_pools[name, pool] = classes.ConnectionManager(
+                sim, f"{name}:{pool}", size=size, checkout_timeout=None
+            )
         for endpoint, steps in self.endpoints.items():
             server.endpoint(handler_of(steps, services, self.stratify.get(endpoint, 0)), endpoint)
         return server
@@ -90,11 +98,24 @@ def endpoints_of(name: str, services: Mapping[str, ServiceSection]) -> list[str]
 
 def endpoint_calls(spec: ServiceSection) -> Iterator[tuple[str, CallSite]]:
     """Yield the calls of a server or of replicas of one, each with the endpoint that makes it."""
+    for endpoint, steps, path in _endpoints(spec):
+        for site in call_sites(steps, path):
+            yield endpoint, site
+
+
+def held_services(spec: ServiceSection) -> Iterator[tuple[DataPath, str]]:
+    """Yield the path and name of each service that the steps of a server or its replicas hold."""
+    own_pools = getattr(getattr(spec, "backend", spec), "pools", {})
+    for _, steps, path in _endpoints(spec):
+        yield from (site for site in hold_sites(steps, path) if site[1] not in own_pools)
+
+
+def _endpoints(spec: ServiceSection) -> Iterator[tuple[str, Steps, DataPath]]:
+    """Yield the name, steps and path of each endpoint of a server or of replicas of one."""
     server = getattr(spec, "backend", spec)
     path = ("endpoints",) if server is spec else ("backend", "endpoints")
     for endpoint, steps in getattr(server, "endpoints", {}).items():
-        for site in call_sites(steps, (*path, endpoint)):
-            yield endpoint, site
+        yield endpoint, steps, (*path, endpoint)
 
 
 def behind(name: str, services: Mapping[str, ServiceSection]) -> list[Any]:

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.agents.registry import AgentRegistry
     from foundation_lab.scenario.documents.diagnostics import DataPath
+    from foundation_lab.services.connection_pool.connection_manager import ConnectionManager
     from foundation_lab.services.retry.budget import RetryBudget
     from foundation_lab.services.supervisor.children import Supervised
     from foundation_lab.simulation.engine import Simulation
@@ -58,6 +59,7 @@ class Parts(dict[str, Service]):
     Attributes:
         recursive: The names of the endpoints that can call themselves, directly or not.
         redrives_repeat: Whether events can send dead letters back any number of times.
+        own_pools: The `pools` of servers, by the name of the server or replica and their own.
         scores: Draws the factor that correlated steps share, if there are any.
     """
 
@@ -73,6 +75,7 @@ class Parts(dict[str, Service]):
         self.agents = agents
         self.recursive: set[str] = set()
         self.redrives_repeat = False
+        self.own_pools: dict[tuple[str, str], ConnectionManager] = {}
         self.scores: Any = None
 
     def child(self, name: str) -> Supervised:

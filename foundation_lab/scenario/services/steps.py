@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Final, NamedTuple, Self
 from pydantic import Field, model_validator
 
 from foundation_lab.quantities import as_seconds
-from foundation_lab.scenario.recorded import rows_of, totals_of
+from foundation_lab.scenario.recorded import holds_in, rows_of, totals_of
 from foundation_lab.scenario.schema.distributions import Duration, distribution, refuse_zero_weights
 from foundation_lab.scenario.schema.section import (
     Many,
@@ -50,6 +50,9 @@ class EndpointStep(Section):
     """The steps of recorded requests, as `foundation-lab learn` writes them."""
     error_rate: Share | None = None
     """Probability that the request fails at this point."""
+    hold: Name | None = None
+    """A pool or lock of which the request holds one place during `steps`: a name in the server's
+    `pools`, or a service such as a `connection_manager` or a `bulkhead`."""
     chance: Share = 1.0
     """Probability that a request takes the step."""
     repeat: Many = 1
@@ -67,6 +70,9 @@ class EndpointStep(Section):
     @model_validator(mode="after")
     def _has_one_action(self) -> Self:
         given = [key for key in ACTIONS if getattr(self, key) is not None]
+        if self.hold is not None and self.steps is None:
+            message = f"hold needs the steps during which {self.hold!r} is held; write them as "
+            raise ValueError(message + f"{{hold: {self.hold}, steps: [...]}}")
         if not given:
             message = f"the step does nothing; add one of the keys {', '.join(ACTIONS)}"
             raise ValueError(message)
@@ -164,6 +170,16 @@ def call_sites(steps: Steps, path: DataPath = ()) -> Iterator[CallSite]:
         step = spelled_out(written)
         if step.call is not None:
             yield CallSite((*place, "call") if step is written else place, step.call, times)
+
+
+def hold_sites(steps: Steps, path: DataPath = ()) -> Iterator[tuple[DataPath, str]]:
+    """Yield the path and the name of each pool or lock that the steps at a path hold."""
+    for place, written, _ in _walk(steps, path, 1.0):
+        step = spelled_out(written)
+        if step.hold is not None:
+            yield (*place, "hold"), step.hold
+        if step.recorded is not None and step.recorded.requests is not None:
+            yield from (((*place, "recorded"), name) for name in holds_in(step.recorded.requests))
 
 
 def own_seconds(steps: Steps, *, delays: bool = True) -> float:

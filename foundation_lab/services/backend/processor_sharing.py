@@ -259,6 +259,16 @@ class SharedCores:
         self._advance(now)
         self.slowdown = factor
 
+    def resize(self, now: float, cores: float) -> None:
+        """Set the number of cores from now on."""
+        self._advance(now)
+        self.cores = cores
+
+    def left(self, now: float, job: Job) -> float:
+        """Return the seconds of work that remain of an active job."""
+        self._advance(now)
+        return max(0.0, job.ends - self._attained)
+
     def next_end(self, now: float) -> float | None:
         """Return the time at which the next job ends at the current pace; ``None`` without jobs."""
         while self._heap and not self._heap[0][2].active:

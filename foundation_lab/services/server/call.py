@@ -14,12 +14,14 @@ from foundation_lab.services.lease import evict
 from foundation_lab.simulation.invocation import ignore_failure, invoke
 from foundation_lab.simulation.kernel.process import ABANDONED, Process
 from foundation_lab.simulation.kernel.withdrawal import withdraw
+from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
     import random
     from collections.abc import Callable, Generator
 
     from foundation_lab.quantities import Duration
+    from foundation_lab.services.server.processor import Processor
     from foundation_lab.services.server.server import Server
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.queues.slots import Waiter
@@ -61,7 +63,8 @@ class ServerCall(msgspec.Struct, eq=False):
         """Do own work (``yield from``), which faults and the warm-up of the server slow down.
 
         Args:
-            seconds: A length of time, or a distribution.
+            seconds: A length of time, or a distribution. On a server with `cores` or `serial`, it
+                is the time that the work takes alone.
         """
         server = self.server
         sim, working = server.sim, server._working
@@ -76,7 +79,9 @@ class ServerCall(msgspec.Struct, eq=False):
         process = sim._active_proc
         working[process] = sim._now
         try:
-            if server.impairments.active:
+            if server._processor is not None:
+                yield from self._compute(server._processor, length)
+            elif server.impairments.active:
                 yield from self._impaired(length)
             else:
                 yield length
@@ -135,6 +140,23 @@ class ServerCall(msgspec.Struct, eq=False):
             raise
         finally:
             self._waited += sim._now - since
+
+    def _compute(self, processor: Processor, seconds: float) -> Generator[Any, Any, None]:
+        """Work on cores that other requests use, too."""
+        server = self.server
+        since = server.sim._now
+        computation = processor.begin(seconds * server.impairments.slowdown)
+        try:
+            if server.impairments.active:  # takes no longer than the computation, unless it hangs
+                yield from self._impaired(seconds)
+            if not computation.done.triggered:
+                yield computation.done
+        finally:
+            work, duration = processor.end(computation), server.sim._now - since
+            serial = work * server.serial
+            server.sim.telemetry.emit(
+                events.server.Computed(server.name, work, serial, duration, server.cores)
+            )
 
     def _impaired(self, seconds: float) -> Generator[Any, Any, None]:
         """Work during faults. Hangs and resets are drawn once for a request, not for each step."""

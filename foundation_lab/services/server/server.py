@@ -7,6 +7,7 @@ keeps track of requests, not of processes.
 
 from __future__ import annotations
 
+import sys
 from functools import partial
 from types import GeneratorType
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
@@ -21,6 +22,7 @@ from foundation_lab.faults import EVERY, Impairments
 from foundation_lab.quantities import converts_arguments, whole
 from foundation_lab.services.backend.responder import QueueingResponder
 from foundation_lab.services.server.call import Eviction, ServerCall
+from foundation_lab.services.server.processor import Processor
 from foundation_lab.services.timeout import AbandonedWork
 from foundation_lab.simulation.arguments import one_of
 from foundation_lab.simulation.invocation import error_name, invoke
@@ -33,7 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
     from foundation_lab.faults import Fault
-    from foundation_lab.quantities import PositiveSeconds, Share, Whole, WholeOrZero
+    from foundation_lab.quantities import Positive, PositiveSeconds, Share, Whole, WholeOrZero
     from foundation_lab.services.backend.warm_up import WarmUp
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.queues.disciplines import QueueDiscipline
@@ -51,15 +53,21 @@ class Server(QueueingResponder):
       and their calls are cancelled.
     - Slow-downs, pauses and the warm-up affect only the server's own work, not its calls to other
       services. Whether a request hangs or is reset is decided once, at its first step of work.
+    - To hold a connection or a lock across several steps, pass them as one function to its `call`:
+      ``yield from pool.call(steps)``. Work in them is still own work of the server.
     - Random streams: ``server.<name>.work`` and ``server.<name>.errors``.
 
     Args:
         sim: The simulation.
         name: Name of the server; `service_id` in its events.
-        workers: Maximum number of requests served at the same time. A request holds its worker
-            while it waits for other services.
+        workers: Maximum number of requests served at the same time; null (``None``) sets no limit.
+            A request holds its worker while it waits for other services.
         asynchronous: Whether a request holds a worker only during its own work. It then queues
             again for each step of work.
+        cores: Number of cores that the own work of all requests shares equally; may be a fraction.
+            A step of work uses at most one core. By default, requests do not slow each other.
+        serial: Share of each step of own work that only one request can do at a time, as under
+            Python's global interpreter lock. The requests in that part share one core equally.
         queue_limit: Maximum number of requests that wait for a worker; by default there is no
             limit.
         discipline: Order of the queue and the requests that it drops; by default first in, first
@@ -88,6 +96,7 @@ class Server(QueueingResponder):
     kind: ClassVar[str] = "server"
     Called = events.server.Called
     Finished = events.server.Finished
+    Computed = events.server.Computed
     possible_faults: ClassVar[tuple[type[Fault], ...]] = EVERY
 
     @converts_arguments
@@ -96,8 +105,10 @@ class Server(QueueingResponder):
         sim: Simulation,
         name: str,
         *,
-        workers: Whole = 1,
+        workers: Whole | None = 1,
         asynchronous: bool = False,
+        cores: Positive | None = None,
+        serial: Share = 0.0,
         queue_limit: WholeOrZero | None = None,
         discipline: QueueDiscipline | None = None,
         warm_up: WarmUp | None = None,
@@ -109,12 +120,15 @@ class Server(QueueingResponder):
         self.error_rate = error_rate
         self.workers = workers
         self.asynchronous = asynchronous
+        self.cores = cores
+        self.serial = serial
+        self._processor = Processor(sim, cores, serial) if cores is not None or serial else None
         self.queue_limit = queue_limit
         self.discipline = discipline
         self.warm_up = warm_up
         self.impairments = Impairments(self.possible_faults)
         self._slots = Slots(
-            sim, self.workers, f"a worker of server {name!r}", self._holders, discipline
+            sim, self._places(), f"a worker of server {name!r}", self._holders, discipline
         )
         self._endpoints: dict[str, Callable[..., Generator[Any, Any, Any]]] = {}
         self._calls: dict[ServerCall, None] = {}
@@ -207,8 +221,10 @@ class Server(QueueingResponder):
 
     def fault_changed(self) -> None:
         """Adjust the workers to the faults; a pause suspends own work, an outage fails requests."""
-        self._slots.resize(self.impairments.places(self.workers))
+        self._slots.resize(self._places())
         self.impairments.hold(self._working)
+        if self._processor is not None:
+            self._processor.set_paused(paused=self.impairments.paused)
         if self.impairments.down:
             self._drop_work("is in an outage")
 
@@ -217,9 +233,9 @@ class Server(QueueingResponder):
         self._started = self.sim.now
 
     @converts_arguments
-    def resize(self, workers: int) -> None:
-        """Change the number of workers; no request is interrupted."""
-        self.workers = whole("workers", workers)
+    def resize(self, workers: int | None) -> None:
+        """Change the number of workers, to ``None`` for no limit; no request is interrupted."""
+        self.workers = None if workers is None else whole("workers", workers)
         self.fault_changed()
 
     # -- private -------------------------------------------------------------------------------
@@ -288,11 +304,15 @@ class Server(QueueingResponder):
             finally:
                 finished(
                     self.name, endpoint, outcome, error, call._waited, call._worked,
-                    busy if holds else call._worked, sim._now - sent, self.workers,
+                    busy if holds else call._worked, sim._now - sent, self.workers or 0,
                 )  # fmt: skip
             return result
 
         return request
+
+    def _places(self) -> int:
+        """Return the number of workers that the faults leave."""
+        return self.impairments.places(sys.maxsize if self.workers is None else self.workers)
 
     def _enqueue(self, call: ServerCall) -> Waiter | None:
         ticket = ticket_for(call.priority, call.deadline)

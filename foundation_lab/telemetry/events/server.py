@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Count, Event, Label, OptionalLabel, Seconds
+from foundation_lab.telemetry.event import Count, Event, Label, Measurement, OptionalLabel, Seconds
 
 CALLS: Final = CallKind("server", "server")
 
@@ -24,7 +24,8 @@ class Finished(Event, frozen=True):
     """A request to an endpoint ended, with any outcome.
 
     It waited for a worker for `wait` seconds and held one for `busy` seconds. `work` is the time
-    of its own work, and `workers` the number of workers that the server was configured with.
+    of its own work, and `workers` the number of workers that the server was configured with; 0 if
+    it has no limit.
     """
 
     event_name: ClassVar[str] = "foundation.server.finished"
@@ -39,3 +40,19 @@ class Finished(Event, frozen=True):
     busy: Seconds
     duration: Seconds
     workers: Count
+
+
+class Computed(Event, frozen=True):
+    """A step of own work ended on a server that has `cores` or serial work.
+
+    It took `duration` seconds. Alone on a core, the work that was done would have taken `work`
+    seconds, `serial` of them holding the lock. `cores` is null if their number is not limited.
+    """
+
+    event_name: ClassVar[str] = "foundation.server.computed"
+
+    service_id: Label
+    work: Seconds
+    serial: Seconds
+    duration: Seconds
+    cores: Annotated[float | None, Measurement("1")]

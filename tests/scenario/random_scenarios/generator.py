@@ -14,6 +14,7 @@ from typing import Any
 
 from foundation_lab import agents
 from foundation_lab.scenario.checks.fault_targets import class_supports
+from foundation_lab.scenario.checks.references import HOLDABLE
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.schema.section import LENGTH_OF_TIME
 from foundation_lab.scenario.sections import fault_kinds
@@ -127,10 +128,11 @@ class _Generator:
         }
         actions |= {"call": self.call(), "parallel": inner, "steps": inner[0]}
         actions["choose"] = [{"steps": each} for each in inner]
-        key = self.pick([*actions, "call", "call", "parallel"])
-        step = self.section(
-            "EndpointStep", **dict.fromkeys([*ACTIONS, "correlation"]) | {key: actions[key]}
-        )
+        key = self.pick([*actions, "call", "call", "parallel", "steps"])
+        given = dict.fromkeys([*ACTIONS, "correlation", "hold"]) | {key: actions[key]}
+        if key == "steps":
+            given["hold"] = self.pick(["own", *(n for kind in HOLDABLE for n in self.named(kind))])
+        step = self.section("EndpointStep", **given)
         return self.pick([step, [self.steps(0), step]])
 
     def alert(self) -> Data:
@@ -191,7 +193,8 @@ class _Generator:
         rates = self.random.choices(RATES, k=3)
         if "endpoints" in properties:
             endpoints = {each: self.steps() for each in "ab"[: self.pick([1, 1, 2])]}
-            return {"endpoints": endpoints, "stratify": {"b": 5} if "b" in endpoints else None}
+            stratify = {"b": 5} if "b" in endpoints else None
+            return {"endpoints": endpoints, "stratify": stratify, "pools": {"own": 2}}
         if "cpu" in properties:
             key = self.pick(["cpu", "io"])
             return {"cpu": None, "io": None, key: self.value(properties[key]["anyOf"][0])}

@@ -31,6 +31,9 @@ REMEDIES: dict[str, dict[str, Any] | Callable[..., dict[str, Any]]] = {
     r"of '(\w+)' .*give them a concurrency": lambda name: {
         f"/services/{name}/backend/concurrency": 2
     },
+    r"of '(\w+)' .*give them a number of workers": lambda name: {
+        f"/services/{name}/backend/workers": 2
+    },
     r"'(\w+)' has none; give it replicas: 1": lambda name: {f"/services/{name}/replicas": 1},
     r"needs an order; give services": {"": GONE, "../services": ["backend0"]},
     r"write services: \[(\w+)\], and add down_for": lambda name: {

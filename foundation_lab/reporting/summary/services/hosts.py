@@ -119,7 +119,7 @@ class Server(ServiceSummary, frozen=True):
     Attributes:
         requests: Requests that have ended.
         failed: Those that failed, were rejected or were cancelled.
-        workers: The largest number of workers.
+        workers: The largest number of workers; ``None`` without a limit.
         mean_busy: Mean number of busy workers.
         utilisation: `mean_busy` / `workers`.
         wait: Time in the queue.
@@ -140,7 +140,7 @@ class Server(ServiceSummary, frozen=True):
 
     requests: int = count(e.server.Finished)
     failed: int = of(e.server.Finished, (pl.col("outcome") != "ok").sum())
-    workers: int | None = of(e.server.Finished, pl.col("workers").max(), None)
+    workers: int | None = of(e.server.Finished, pl.col("workers").replace(0, None).max(), None)
     mean_busy: float | None = per_second(e.server.Finished, "busy")
     utilisation: Share | None = ratio("mean_busy", "workers")
     wait: Latency = latency(e.server.Finished, "wait")
