@@ -13,6 +13,7 @@ from foundation_lab.formats.attributes import AttributeFilter
 from foundation_lab.formats.samples.joining import rows_of
 from foundation_lab.formats.samples.parts import GrowingPart, Key, pairs_of
 from foundation_lab.formats.secrets import column_without_secrets, without_secrets
+from foundation_lab.formats.selection import Selection
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -46,6 +47,7 @@ class Contents:
 
     Attributes:
         attributes: Selects the further fields that readers keep.
+        selection: The period and the sample; other rows are left out as they are added.
         frames: Calls and log records.
         timings: For each frame, how its times were read; ``None`` if the format prescribes it.
         doubts: What was read, but does not fit the rest.
@@ -55,7 +57,10 @@ class Contents:
         unread: The number of parts that could not be read.
     """
 
-    def __init__(self, attributes: AttributeFilter | None = None) -> None:
+    def __init__(
+        self, attributes: AttributeFilter | None = None, selection: Selection | None = None
+    ) -> None:
+        self.selection = selection or Selection()
         self.attributes = AttributeFilter() if attributes is None else attributes
         self.frames: list[pl.DataFrame] = []
         self.timings: list[Timing | None] = []
@@ -69,7 +74,13 @@ class Contents:
         self._parts: defaultdict[Key, GrowingPart] = defaultdict(GrowingPart)
 
     def add(
-        self, rows: pl.DataFrame, *, dated: bool, nested: bool, timing: Timing | None = None
+        self,
+        rows: pl.DataFrame,
+        *,
+        dated: bool,
+        nested: bool,
+        timing: Timing | None = None,
+        is_sampled: bool = False,
     ) -> None:
         """Add calls or log records.
 
@@ -78,7 +89,9 @@ class Contents:
             dated: Whether the times count from 1970.
             nested: Whether calls name the calls that enclose them.
             timing: The columns of the times, if the user can choose others.
+            is_sampled: Whether the reader has left out the rows that are not in the sample.
         """
+        rows = self.selection.near(rows if is_sampled else self.selection.sample_of(rows))
         self.timings.append(timing)
         shown = (column_without_secrets(rows[name]) for name in _SHOWN if name in rows)
         self.frames.append(rows.with_columns(shown))

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from types import GenericAlias
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 
 import msgspec
 
+from foundation_lab.formats.pieces import Lines, length_of_value, pieces
 from foundation_lab.formats.tabular.columns import HEADINGS, find
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterable, Iterator, Mapping
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
@@ -34,8 +36,7 @@ _PAGES: Final = "unless the other pages are given too, counts and rates are too 
 
 _ANSWER = msgspec.json.Decoder(dict[str, Any])
 _VISIBLE = re.compile(rb"[^\s\0\x1a,]")
-_TRAILING = re.compile(r"trailing characters \(byte (\d+)\)")
-_ANY = msgspec.json.Decoder(msgspec.Raw)
+_FIRST_KEY = re.compile(rb'\s*(\[\s*)?\{\s*"(\w+)"')
 _LEVEL: msgspec.json.Decoder[list[msgspec.Raw] | dict[str, msgspec.Raw]] = msgspec.json.Decoder(
     list[msgspec.Raw] | dict[str, msgspec.Raw]
 )
@@ -49,12 +50,89 @@ def documents(
     `text` is the content of the file in UTF-8, and `contents` receives what cannot be read,
     and what servers say about their answers.
     """
-    decoder = msgspec.json.Decoder(kind, strict=False)
-    own = frozenset(getattr(kind, "__struct_encode_fields__", ()))
-    for line, value in _values(path, text, contents):
-        pending = [(f"line {line}", value)]
+    return _Search(path, kind, contents).in_lines(Lines(text))
+
+
+def streamed_documents(
+    path: Path, parts: Iterable[bytes], kind: type[Document], contents: Contents
+) -> Iterator[tuple[str, Document]]:
+    """Yield what `documents` does, from a text in parts of which only a few are in memory.
+
+    If the list in a large document is a field of `kind`, each of its items comes as a document of
+    its own, all with the same position.
+    """
+    search = _Search(path, kind, contents, expects_many=True)
+    for piece in pieces(parts):
+        if isinstance(piece, Lines):
+            yield from search.in_lines(piece)
+        elif not piece.key or (piece.key in WRAPPERS and piece.key not in search.own):
+            yield from search.in_value(f"line {piece.line}, item {piece.number}", piece.text)
+        else:
+            document = b'{"%s":[%s]}' % (piece.key.encode(), piece.text)
+            yield from search.in_value(f"line {piece.line}", memoryview(document))
+
+
+class _Search(Generic[Document]):
+    """The search for the documents of one type in a file.
+
+    Args:
+        path: The file.
+        kind: The type.
+        contents: Receives what cannot be read, and what servers say about their answers.
+        expects_many: Whether a value that begins with a key of the type is decoded at once,
+            without a look at its other keys. That saves two passes over each document.
+
+    Attributes:
+        own: The keys of the type.
+    """
+
+    def __init__(
+        self, path: Path, kind: type[Document], contents: Contents, *, expects_many: bool = False
+    ) -> None:
+        self._path, self._contents = path, contents
+        self._one = msgspec.json.Decoder(kind, strict=False)
+        self._several = msgspec.json.Decoder(GenericAlias(list, kind), strict=False)
+        self.own = frozenset(getattr(kind, "__struct_encode_fields__", ()))
+        self._first_keys = {key.encode() for key in self.own} if expects_many else set()
+
+    def in_lines(self, lines: Lines) -> Iterator[tuple[str, Document]]:
+        """Yield the documents in the outermost values of a text."""
+        text, line = lines
+        first = BEGINNING.search(text) if line == 1 else None
+        offset, indentation = (first.start(), first[1]) if first else (0, b"")
+        if text[:offset].strip():
+            self._contents.note(self._path, "the text above the JSON was left out")
+        following = re.compile(rb"\n%s[\[{]" % indentation)
+        view, counted = memoryview(text), 0
+        while visible := _VISIBLE.search(text, offset):
+            offset = visible.start()
+            line, counted = line + text.count(b"\n", counted, offset), offset
+            end = text.find(b"\n", offset) if self._first_keys else offset
+            if found := self._at_once(f"line {line}", view[offset : max(end, offset)]):
+                offset = counted = end
+                yield from found
+                continue
+            try:
+                end = offset + length_of_value(view[offset:])
+            except (msgspec.DecodeError, RecursionError) as error:
+                deep = isinstance(error, RecursionError)
+                reason = error if deep else f"no JSON, was it cut short? ({error})"
+                self._contents.skip(self._path, f"line {line}", reason)
+                after = following.search(text, offset)
+                offset = after.start() if after else len(text)
+            else:
+                yield from self.in_value(f"line {line}", view[offset:end])
+                offset = end
+
+    def in_value(self, position: str, value: memoryview) -> Iterator[tuple[str, Document]]:
+        """Yield the documents in a value: itself, its items, or what an answer of an API wraps."""
+        path, contents, own = self._path, self._contents, self.own
+        pending = [(position, msgspec.Raw(value))]
         while pending:
             position, raw = pending.pop()
+            if found := self._at_once(position, memoryview(raw)):
+                yield from found
+                continue
             try:
                 level = _LEVEL.decode(raw)
                 if isinstance(level, list):
@@ -67,11 +145,24 @@ def documents(
                 else:
                     if not _OF_ANSWERS.isdisjoint(level):
                         _pass_on(path, position, level, contents)
-                    yield position, decoder.decode(raw)
+                    yield position, self._one.decode(raw)
             except RecursionError as error:
                 contents.skip(path, position, error)
             except (msgspec.DecodeError, UnicodeDecodeError) as error:
                 contents.skip(path, position, f"unexpected content ({error})")
+
+    def _at_once(self, position: str, value: memoryview) -> list[tuple[str, Document]]:
+        """Return the documents in a faultless one or list of them; for other values, none."""
+        beginning = _FIRST_KEY.match(value) if self._first_keys else None
+        if beginning is None or beginning[2] not in self._first_keys:
+            return []
+        try:
+            if not beginning[1]:
+                return [(position, self._one.decode(value))]
+            items = enumerate(self._several.decode(value), start=1)
+            return [(f"{position}, item {number}", item) for number, item in items]
+        except (ValueError, RecursionError):
+            return []  # the slower way says what is wrong
 
 
 def _wrapped(level: dict[str, msgspec.Raw], *, lists_only: bool) -> msgspec.Raw | None:
@@ -82,41 +173,6 @@ def _wrapped(level: dict[str, msgspec.Raw], *, lists_only: bool) -> msgspec.Raw 
             is_record = lists_only and find(list(level), (*HEADINGS["time"], *HEADINGS["start"]))
             return None if is_record else level[key]
     return None
-
-
-def _values(path: Path, text: bytes, contents: Contents) -> Iterator[tuple[int, msgspec.Raw]]:
-    """Yield the outermost JSON values with the numbers of their first lines."""
-    first = BEGINNING.search(text)
-    offset, indentation = (first.start(), first[1]) if first else (0, b"")
-    if text[:offset].strip():
-        contents.note(path, "the text above the JSON was left out")
-    following = re.compile(rb"\n%s[\[{]" % indentation)
-    line, counted = 1, 0
-    while visible := _VISIBLE.search(text, offset):
-        offset = visible.start()
-        line, counted = line + text.count(b"\n", counted, offset), offset
-        try:
-            value = first_value(memoryview(text)[offset:])
-        except (msgspec.DecodeError, RecursionError) as error:
-            deep = isinstance(error, RecursionError)
-            reason = error if deep else f"no JSON, was it cut short? ({error})"
-            contents.skip(path, f"line {line}", reason)
-            found = following.search(text, offset)
-            offset = found.start() if found else len(text)
-        else:
-            offset += len(value)
-            yield line, value
-
-
-def first_value(text: memoryview) -> msgspec.Raw:
-    """Return the JSON value with which a text begins; errors are those of msgspec."""
-    try:
-        return _ANY.decode(text)
-    except msgspec.DecodeError as error:
-        end = _TRAILING.search(str(error))  # msgspec has no other way to decode a prefix
-        if end is None:
-            raise
-        return _ANY.decode(text[: int(end[1]) - 1])
 
 
 # -- What servers say about their answers ----------------------------------------------------------

@@ -48,7 +48,12 @@ Attributes = list[KeyValue] | None
 
 def plain(attributes: Attributes) -> dict[str, Any]:
     """Return attributes as plain values by name."""
-    return {each.key: value_of(each.value) for each in attributes or ()}
+    # Most values are texts or whole numbers, and a call for each would cost a tenth of an import.
+    return {
+        each.key: (each.value and (each.value.string_value or each.value.int_value))
+        or value_of(each.value)
+        for each in attributes or ()
+    }
 
 
 def identifier(text: str | None) -> str:

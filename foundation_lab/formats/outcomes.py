@@ -36,7 +36,10 @@ _OF_HTTP: Final = ("http.response.status_code", "http.status_code")
 _OF_GRPC: Final = (
     "rpc.status_code", "rpc.response.status_code", "rpc.grpc.status_code", "grpc.status_code",
 )  # fmt: skip
-OF_SPANS: Final = (*_OF_HTTP, *_OF_GRPC, "error.type", "exception.type")
+STATUS_CODES: Final = (*_OF_HTTP, *_OF_GRPC)
+"""The attributes by which a span can have failed although its status is not an error."""
+
+OF_SPANS: Final = (*STATUS_CODES, "error.type", "exception.type")
 """The attributes that `of_span` reads."""
 
 TEXTS: Final = {

@@ -18,6 +18,7 @@ from foundation_lab.formats.options import ClientErrors, Options, UnknownOutcome
 from foundation_lab.formats.pipes import Pipes
 from foundation_lab.formats.recognition import read_any_table, read_file
 from foundation_lab.formats.secrets import without_secrets
+from foundation_lab.formats.selection import Moment, Selection
 from foundation_lab.output.ownership import MANIFEST
 from foundation_lab.output.reservation import expanded
 from foundation_lab.tables.files import EmptyFile
@@ -45,6 +46,9 @@ class DoesNotFit(UserWarning):
 def read(
     path: Source,
     *more: Source,
+    start: Moment | None = None,
+    end: Moment | None = None,
+    sample_rate: float | None = None,
     unit: str | None = None,
     unknown_outcome: UnknownOutcome | None = None,
     client_errors: ClientErrors | None = None,
@@ -63,9 +67,17 @@ def read(
     a file. An empty file beside others is left out, with a note.
 
     Names, labels, errors and notes never contain the query string or the password of a URL.
-    Attributes of spans and messages of log records are kept as they are.
+    Spans and log records keep their attributes, and those of their process such as the version and
+    the pod, as far as `keep_fields` and `drop_fields` allow. Messages are kept as they are.
 
-    The keyword arguments are those of `read_calls`, which also describes logs and tables;
+    **A part of the files.** `start` and `end` select a period, as ``"2026-03-02T12:05"`` in
+    `time_zone`, as a `datetime`, or in seconds for files without dates. A trace belongs to the
+    period in which it begins, and is whole if it lasts up to five minutes. `sample_rate` keeps that
+    share of the traces, chosen by a hash of their ids, so that all files and runs agree. Calls and
+    log records without an id are chosen singly, and metrics are all kept. `facts.sample_rate` is
+    the product of this rate and the one that the spans state.
+
+    The other keyword arguments are those of `read_calls`, which also describes logs and tables;
     `read_series` describes tables of metrics.
 
     **Spans** become calls. A call keeps the span's `service.name` and `kind`; the span's name
@@ -130,7 +142,7 @@ def read(
         keep_fields=field_names(keep_fields),
         drop_fields=field_names(drop_fields),
     )
-    return _read([path, *more], options)
+    return _read([path, *more], options, Selection.of(start, end, sample_rate, time_zone))
 
 
 def read_calls(
@@ -149,6 +161,8 @@ def read_calls(
     correlation_id: str | None = None,
     id: str | None = None,  # noqa: A002  (the name of the column)
     parent: str | None = None,
+    period: tuple[Moment | None, Moment | None] = (None, None),
+    sample_rate: float | None = None,
     unit: str | None = None,
     unknown_outcome: UnknownOutcome | None = None,
     client_errors: ClientErrors | None = None,
@@ -212,6 +226,8 @@ def read_calls(
             are not changed.
         id: The id of the call.
         parent: The id of the call that made this one.
+        period: The `start` and the `end` of `read`; either may be ``None``.
+        sample_rate: As for `read`.
         unit: The unit of durations (``s``, ``ms``, ``us``, ``ns``), if neither the heading nor the
             values name it.
         unknown_outcome: The outcome of calls whose status has no known meaning, such as ``000``;
@@ -272,7 +288,7 @@ def read_calls(
         keep_fields=field_names(keep_fields),
         drop_fields=field_names(drop_fields),
     )
-    return _read([path, *more], options)
+    return _read([path, *more], options, Selection.of(*period, sample_rate, time_zone))
 
 
 def read_series(
@@ -307,14 +323,14 @@ def read_series(
     """
     parsing = ParseOptions(encoding, decimal, date_order, time_unit, time_zone)
     given = {} if time is None else {"time": time}
-    return _read([path, *more], Options(parsing, given, holds="series", name=name))
+    return _read([path, *more], Options(parsing, given, holds="series", name=name), Selection())
 
 
 # -- Private ---------------------------------------------------------------------------------------
 
 
-def _read(sources: list[Source], options: Options) -> Recording:
-    contents = Contents(AttributeFilter(options.keep_fields, options.drop_fields))
+def _read(sources: list[Source], options: Options, selection: Selection) -> Recording:
+    contents = Contents(AttributeFilter(options.keep_fields, options.drop_fields), selection)
     with Pipes() as pipes:
         try:
             recording = recording_of(_read_sources(sources, pipes, options, contents), contents)

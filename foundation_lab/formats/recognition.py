@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import codecs
 import re
 from dataclasses import replace
+from itertools import chain
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formats.documents import BEGINNING, failure_of, first_value
+from foundation_lab.formats.documents import BEGINNING, failure_of
 from foundation_lab.formats.logs.har import read_har
 from foundation_lab.formats.logs.lines import LINE, lines_of
 from foundation_lab.formats.logs.load_tests import read_gatling_binary, read_jmeter_xml
@@ -34,12 +36,13 @@ from foundation_lab.formats.metrics.metric_tables import (
 )
 from foundation_lab.formats.metrics.prometheus import read_listed_series, read_prometheus
 from foundation_lab.formats.options import NO_COLUMN
+from foundation_lab.formats.pieces import length_of_value
 from foundation_lab.formats.tabular.call_tables import read_call_table
 from foundation_lab.formats.tabular.columns import HEADINGS, KNOWN, find, letters
 from foundation_lab.formats.tabular.dialects import TABLE, dialect_of
 from foundation_lab.formats.traces.chrome import read_chrome
 from foundation_lab.formats.traces.elastic import read_elastic
-from foundation_lab.formats.traces.jaeger import read_jaeger
+from foundation_lab.formats.traces.jaeger import read_jaeger, read_jaeger_spans
 from foundation_lab.formats.traces.otlp import read_otlp, read_otlp_protobuf
 from foundation_lab.formats.traces.otlp_protobuf import is_protobuf
 from foundation_lab.formats.traces.xray import read_xray, read_xray_summaries
@@ -56,7 +59,7 @@ from foundation_lab.tables.layout import find_layout
 from foundation_lab.tables.table import Table
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable, Iterator
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
@@ -71,14 +74,14 @@ class _Format(NamedTuple):
 
     Attributes:
         name: What the notes call it.
-        reader: Gets the path, the text and the contents.
+        reader: Gets the path, the text in parts and the contents.
         keys: Keys that all occur in it; ``|`` separates alternatives.
         pattern: Occurs in it, where the keys could also be those of a log.
         has_columns: Whether it is read as a log in JSON if the user names keys.
     """
 
     name: str
-    reader: Callable[[Path, bytes, Contents], None]
+    reader: Callable[[Path, Iterable[bytes], Contents], None]
     keys: str
     pattern: bytes = b""
     has_columns: bool = False
@@ -89,47 +92,77 @@ class _Format(NamedTuple):
         return has_keys and re.search(self.pattern, head) is not None
 
 
+def _whole(
+    reader: Callable[[Path, bytes, Contents], None],
+) -> Callable[[Path, Iterable[bytes], Contents], None]:
+    """Return a reader of parts for a reader that needs the whole text."""
+    return lambda path, parts, contents: reader(path, b"".join(parts), contents)
+
+
+_OTLP: Final = _Format(
+    "JSON of OpenTelemetry", read_otlp, "resourceSpans|resourceMetrics|resourceLogs"
+)
+_JAEGER: Final = _Format("traces of Jaeger", read_jaeger, "traceID spans")
+_ZIPKIN: Final = _Format(
+    "traces of Zipkin", read_zipkin, "traceId id localEndpoint|binaryAnnotations"
+)
+
+_BY_BEGINNING: Final = {
+    re.compile(rb'\s*\{\s*"resource(?:Spans|Metrics|Logs)"\s*:\s*\['): _OTLP,
+    re.compile(
+        rb'\s*(?:\{\s*"data"\s*:\s*\[\s*)?\{\s*"traceID"\s*:\s*"\w+",\s*"spans"\s*:\s*\[\s*\{\s*'
+        rb'"traceID"'
+    ): _JAEGER,
+    re.compile(
+        rb'\s*\[\s*\[?\s*\{\s*"traceId"\s*:(?=[^{}]*"id"\s*:)[^{}]*"localEndpoint"\s*:\s*\{'
+    ): _ZIPKIN,
+}
+"""The formats that their first bytes show. A search of `HEAD` takes longer than a small file."""
+
 _LABELS_AND_VALUES: Final = (
     rb'"metric"\s*:\s*\{(?:[^"}]|"(?:[^"\\]|\\.)*")*+\}\s*,\s*'
     rb'"(?:values?|timestamps|histograms?)"\s*:\s*\['
 )
 
 _DOCUMENTS: Final = (
-    _Format("HTTP archive", read_har, "log entries", rb'"startedDateTime"|"creator"\s*:\s*\{'),
-    _Format("JSON of OpenTelemetry", read_otlp, "resourceSpans|resourceMetrics|resourceLogs"),
-    _Format("traces of Tempo", read_otlp, "batches scopeSpans|instrumentationLibrarySpans"),
-    _Format("answers of Prometheus", read_prometheus, "resultType result"),
-    _Format("series of Prometheus", read_listed_series, "metric", _LABELS_AND_VALUES),
-    _Format("Chrome trace", read_chrome, "traceEvents"),
-    _Format("traces of Jaeger", read_jaeger, "traceID spans"),
     _Format(
-        "traces of Jaeger", read_jaeger, "traceID|traceId operationName startTime process|spans"
+        "HTTP archive", _whole(read_har), "log entries", rb'"startedDateTime"|"creator"\s*:\s*\{'
     ),
-    _Format("traces of Zipkin", read_zipkin, "traceId id localEndpoint|binaryAnnotations"),
-    _Format("traces of Zipkin", read_zipkin, "traceId id timestamp duration|annotations"),
-    _Format("summaries of X-Ray", read_xray_summaries, "TraceSummaries"),
+    _OTLP,
+    _Format("traces of Tempo", read_otlp, "batches scopeSpans|instrumentationLibrarySpans"),
+    _Format("answers of Prometheus", _whole(read_prometheus), "resultType result"),
+    _Format("series of Prometheus", _whole(read_listed_series), "metric", _LABELS_AND_VALUES),
+    _Format("Chrome trace", _whole(read_chrome), "traceEvents"),
+    _JAEGER,
+    _JAEGER._replace(keys="traceId operationName startTime spans"),
+    _JAEGER._replace(
+        reader=read_jaeger_spans, keys="traceID|traceId operationName startTime process"
+    ),
+    _ZIPKIN,
+    _ZIPKIN._replace(keys="traceId id timestamp duration|annotations"),
+    _Format("summaries of X-Ray", _whole(read_xray_summaries), "TraceSummaries"),
     _Format(
         "traces of X-Ray",
-        read_xray,
+        _whole(read_xray),
         "Segments|TraceSegmentDocuments Document|TraceSegmentDocuments",
     ),
     _Format(
         "segments of X-Ray",
-        read_xray,
+        _whole(read_xray),
         "id name start_time end_time|in_progress",
         rb'"trace_id"\s*:\s*"1-[0-9a-fA-F]{8}-',
         has_columns=True,
     ),
     _Format(
         "events of Elastic APM",
-        read_elastic,
+        _whole(read_elastic),
         "metadata|span_count agent|span_count",
         rb'(?m)^\{\s*"(?:metadata"\s*:\s*\{(?=[^\n]*"agent")[^\n]*\s+\{\s*"'
         rb'(?:span|error|metricset|log)|transaction)"\s*:\s*\{',
     ),
     _Format(
         "documents of Elastic APM",
-        read_elastic,
+        _whole(read_elastic),
         "transaction|span",
         rb'duration(?:\.us"|"\s*:\s*\{\s*"us")',
         has_columns=True,
@@ -188,6 +221,8 @@ def read_file(path: Path, options: Options, contents: Contents) -> None:
         read_gatling_binary(path, options, contents)
     elif head.lstrip().startswith(b"<") and b"<testResults" in head:
         read_jmeter_xml(path, options, contents)
+    elif known := next((f for start, f in _BY_BEGINNING.items() if start.match(head[:5000])), None):
+        _read_documents(path, known, contents)
     else:
         _read_text(path, head, options, contents)
 
@@ -282,17 +317,33 @@ def _read_json(path: Path, head: bytes, options: Options, contents: Contents) ->
         return
     for each in _DOCUMENTS:
         if each.matches(head, keys) and not (each.has_columns and options.headings):
-            contents.note(path, each.name)
-            each.reader(path, _utf8(read_content(path)), contents)
+            _read_documents(path, each, contents)
             return
     _refuse_failed_query(path, head)
     read_json_log(path, head, options, contents)
 
 
+def _read_documents(path: Path, form: _Format, contents: Contents) -> None:
+    contents.note(path, form.name)
+    form.reader(path, _parts_in_utf8(path), contents)
+
+
+def _parts_in_utf8(path: Path) -> Iterator[bytes]:
+    parts = read_parts(path)
+    first = next(parts, b"")
+    encoding = unicode_encoding(first)
+    if encoding == "utf-8":
+        yield first
+        yield from parts
+    else:
+        texts = codecs.iterdecode(chain([first], parts), encoding, errors="replace")
+        yield from (text.encode() for text in texts)
+
+
 def _refuse_failed_query(path: Path, head: bytes) -> None:
     """Raise an error with the server's reason if a file is the answer to a query that failed."""
     try:
-        answer = msgspec.json.decode(first_value(memoryview(head)), type=dict[str, Any])
+        answer = msgspec.json.decode(head[: length_of_value(memoryview(head))], type=dict[str, Any])
     except (ValueError, RecursionError):
         return
     is_record = find(list(answer), HEADINGS["time"]) is not None

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
+    from foundation_lab.formats.selection import Selection
 
 _OF_CALLS = (
     "service", "client", "kind", "operation", "outcome", "error", "attempt", "start", "duration",
@@ -52,12 +53,21 @@ def recording_of(files: Sequence[Path], contents: Contents) -> Recording:
     check_times(files[0], contents)
     rows = with_equal_ids(_taken(contents))
     rows = _without_repetitions(rows, files, contents)
+    selection = contents.selection
+    _check_period(files[0], contents)
+    if selection.is_period and len(rows):
+        rows = rows.filter(selection.of_period(rows))
     if rows.is_empty():
-        nothing = (f"{files[0]}: no calls, log records or samples", *contents.notes[1:])
+        nothing = (
+            f"{files[0]}: no calls, log records or samples{_among(selection)}",
+            *contents.notes[1:],
+        )
         raise InvalidFile("\n".join(contents.skipped[:5] or nothing))
     if len(contents.dated) > 1:
         raise InvalidFile(f"{', '.join(map(str, files))}: some have dates, and others do not")
     rate = sample_rate(files[0], rows, contents)
+    if selection.is_period:
+        contents.note(files[0], f"only the traces that began {selection.period_text()}")
     dated = True in contents.dated
     origin = _origin(rows, contents.origins) if dated else 0
     _sort(rows)
@@ -93,6 +103,19 @@ def recording_of(files: Sequence[Path], contents: Contents) -> Recording:
     return Recording([ImportedPart(rows)], facts)
 
 
+def _check_period(first: Path, contents: Contents) -> None:
+    selection = contents.selection
+    if selection.is_period and contents.dated == {not selection.has_dates}:
+        remedy = "numbers of seconds" if selection.has_dates else "dates such as 2026-03-02T12:05"
+        times = "have no dates" if selection.has_dates else "are dates"
+        raise InvalidFile(f"{first}: the times {times}; give start and end as {remedy}")
+
+
+def _among(selection: Selection) -> str:
+    sample = f" in a sample of {selection.sample_rate:g}" if selection.sample_rate < 1 else ""
+    return f"{sample} {selection.period_text()}".rstrip()
+
+
 def _taken(contents: Contents) -> pl.DataFrame:
     """Remove the rows from the contents, and return them with only the columns that occur."""
     frames = [frame for frame in (*contents.frames, contents.take_samples()) if len(frame)]
@@ -113,7 +136,7 @@ def _without_repetitions(
     rows: pl.DataFrame, files: Sequence[Path], contents: Contents
 ) -> pl.DataFrame:
     """Return the rows without spans that were delivered twice."""
-    if "span" not in rows:
+    if "span" not in rows or not _may_repeat(rows["span"]):
         return rows
     names = ("correlation_id", "span", "start", "end", "service", "operation")
     key = pl.struct(name for name in names if name in rows)
@@ -122,6 +145,12 @@ def _without_repetitions(
     if repeated:
         contents.skip(files[0], "all files", f"{repeated:,} spans occur again", repeated)
     return kept
+
+
+def _may_repeat(ids: pl.Series) -> bool:
+    """Return whether an id may occur twice; hashes show that several times as fast as texts."""
+    hashes = ids.drop_nulls().hash()
+    return hashes.n_unique() < len(hashes)
 
 
 def _origin(rows: pl.DataFrame, known: set[int]) -> int:
@@ -140,7 +169,8 @@ class ImportedPart:
     def __init__(self, rows: pl.DataFrame) -> None:
         self._spine = rows.select(*SPINE)
         self._tables = {
-            name: _table(rows.filter(event=name), name) for name in rows["event"].unique().sort()
+            name: _table(rows.select("sequence", *_FIELDS[name]).filter(rows["event"] == name))
+            for name in rows["event"].unique().sort()
         }
         self.tables = {
             name: TableFacts(
@@ -171,19 +201,15 @@ class ImportedPart:
         return stamped(self.table(name), self.spine(), columns)
 
 
-def _table(rows: pl.DataFrame, name: str) -> pl.DataFrame:
-    fields = [
-        field
-        for field in _FIELDS[name]
-        if field not in _OPTIONAL or rows[field].null_count() < rows.height
-    ]
-    return rows.select("sequence", *fields)
+def _table(rows: pl.DataFrame) -> pl.DataFrame:
+    """Return the fields of an event without the optional ones that are empty."""
+    return rows.drop(name for name in _OPTIONAL if name in rows and not rows[name].count())
 
 
 def _with_parents(rows: pl.DataFrame, *, nested: bool) -> pl.DataFrame:
     """Return the rows with `parent`, `cause`, `process`, `client` and the final event names."""
     is_call = pl.col("event") == CALL
-    calls = rows.filter(is_call)
+    calls = rows.filter(is_call) if (rows["event"] != CALL).any() else rows
     if not nested and not _may_enclose(calls):
         nothing = pl.Series(dtype=pl.Int64).clear(len(rows))
         return rows.with_columns(
@@ -199,23 +225,28 @@ def _with_parents(rows: pl.DataFrame, *, nested: bool) -> pl.DataFrame:
         parents = _parents_by_span(calls)
     else:
         parents = calls.select("sequence", parent=parents_by_time(calls))
-    parents = parents.drop_nulls()
-    rows = rows.join(parents, on="sequence", how="left", maintain_order="left")
+    rows = rows.with_columns(_by_sequence(parents.drop_nulls(), len(rows)))
     outermost = is_call & pl.col("parent").is_null()
     clients = (
-        rows.filter(outermost & pl.col("correlation_id").is_not_null())
+        rows.select("event", "parent", "correlation_id", "client", "service")
+        .filter(outermost & pl.col("correlation_id").is_not_null())
         .select("correlation_id", entry=pl.coalesce("client", "service"))
         .unique("correlation_id", keep="last", maintain_order=True)
     )
-    return (
-        rows.join(clients, on="correlation_id", how="left", maintain_order="left")
-        .join(_causes(rows), on="sequence", how="left", maintain_order="left")
-        .with_columns(
-            event=pl.when(outermost).then(pl.lit(REQUEST)).otherwise("event"),
-            client=pl.when(is_call).then(pl.coalesce("client", "entry", "service")),
-            process=pl.lit(None, pl.String),
-        )
+    traces = rows.select("correlation_id")  # a join of whole rows would copy every column
+    entry = traces.join(clients, on="correlation_id", how="left", maintain_order="left")["entry"]
+    return rows.with_columns(
+        _by_sequence(_causes(rows), len(rows)),
+        event=pl.when(outermost).then(pl.lit(REQUEST)).otherwise("event"),
+        client=pl.when(is_call).then(pl.coalesce("client", entry, "service")),
+        process=pl.lit(None, pl.String),
     )
+
+
+def _by_sequence(pairs: pl.DataFrame, height: int) -> pl.Series:
+    """Return a column with the second values of pairs in the rows `sequence`, and else null."""
+    values = pairs.to_series(1)
+    return values.clear(height).scatter(pairs["sequence"], values)
 
 
 def _may_enclose(calls: pl.DataFrame) -> bool:
@@ -225,17 +256,18 @@ def _may_enclose(calls: pl.DataFrame) -> bool:
         and not calls["client"].count()
     ):
         return False
-    ids = calls["correlation_id"].drop_nulls().hash()
-    return ids.n_unique() < len(ids)
+    return _may_repeat(calls["correlation_id"])
 
 
 def _parents_by_span(calls: pl.DataFrame) -> pl.DataFrame:
     spans = calls.select("correlation_id", "span", parent="sequence").drop_nulls("span")
+    if _may_repeat(spans["span"]):
+        spans = spans.unique(["correlation_id", "span"], keep="last")
     return (
         calls.select("sequence", "correlation_id", "parent_span")
         .drop_nulls("parent_span")
         .join(
-            spans.unique(["correlation_id", "span"], keep="last"),
+            spans,
             left_on=["correlation_id", "parent_span"],
             right_on=["correlation_id", "span"],
             nulls_equal=True,
@@ -248,10 +280,13 @@ def _parents_by_span(calls: pl.DataFrame) -> pl.DataFrame:
 def _causes(rows: pl.DataFrame) -> pl.DataFrame:
     """Return the `cause` of calls: the last call that ended inside, else the linked call."""
     inside = (
-        rows.filter(pl.col("sequence") < pl.col("parent"))
+        rows.select("sequence", "parent")
+        .filter(pl.col("sequence") < pl.col("parent"))
         .group_by(sequence="parent")
         .agg(cause=pl.col("sequence").max())
     )
+    if not rows["linked_span"].count():
+        return inside
     spans = rows.select("span", cause="sequence").drop_nulls().unique("span", keep="last")
     linked = (
         rows.select("sequence", "linked_span")

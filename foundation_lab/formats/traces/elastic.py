@@ -18,7 +18,7 @@ from foundation_lab.formats.metrics.prometheus_names import metric_name
 from foundation_lab.formats.otlp_values import SPAN_KINDS, identifier
 from foundation_lab.formats.samples.parts import Source, pairs_of
 from foundation_lab.formats.schema import LOG, ROWS, nanoseconds
-from foundation_lab.formats.spans import LATEST, Span, Spans
+from foundation_lab.formats.spans import LATEST, Process, Span, Spans
 from foundation_lab.formats.traces.sampling import as_rate
 
 if TYPE_CHECKING:
@@ -137,7 +137,7 @@ def read_elastic(path: Path, text: bytes, contents: Contents) -> None:
     contents.count(path, "requests whose inner calls were not recorded", unsampled)
     merged = sum(each.merged - 1 for each in calls)
     contents.count(path, "calls that the agent merged into others, and that do not count", merged)
-    spans, records = Spans(), []
+    spans, records = Spans(contents), []
     for each in events:
         try:
             if each.event in _RECORDS:
@@ -147,7 +147,7 @@ def read_elastic(path: Path, text: bytes, contents: Contents) -> None:
             _add(span, each, errors.get((each.trace, each.id)), spans)
         except (ValueError, OverflowError) as error:
             contents.skip(path, each.position, error)
-    contents.add(spans.frame(), dated=True, nested=True)
+    spans.finish()
     rows = pl.DataFrame(records, {name: ROWS[name] for name in _OF_RECORDS}, orient="row")
     contents.add(rows.with_columns(event=pl.lit(LOG)), dated=True, nested=True)
 
@@ -268,11 +268,9 @@ def _add(span: Span, call: _Event, error: _Event | None, spans: Spans) -> None:
         "error.type": error and error.exception,
     }
     message = (error and error.message) or call.result
-    spans.add(
-        msgspec.structs.replace(span, message=message),
-        {name: value for name, value in attributes.items() if value is not None},
-        {"host.name": call.host},
-    )
+    known = {name: value for name, value in attributes.items() if value is not None}
+    process = Process(call.host)
+    spans.add(msgspec.structs.replace(span, message=message, attributes=known, process=process))
 
 
 def _record(event: _Event) -> Sequence[Any]:

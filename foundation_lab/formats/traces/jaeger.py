@@ -2,21 +2,27 @@
 
 from __future__ import annotations
 
-import re
+from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 from msgspec.structs import astuple
 
-from foundation_lab.formats.documents import documents
+from foundation_lab.formats.documents import streamed_documents
 from foundation_lab.formats.otlp_values import identifier
 from foundation_lab.formats.schema import nanoseconds
-from foundation_lab.formats.spans import Span, Spans, exception_in
-from foundation_lab.formats.traces.sampling import rate_of_span
+from foundation_lab.formats.spans import (
+    UNREADABLE,
+    BlockDecoder,
+    Process,
+    Span,
+    Spans,
+    exception_in,
+)
 from foundation_lab.quantities import seconds
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Mapping
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
@@ -26,7 +32,7 @@ _LIMITS: Final = (20, 100)
 """The numbers of traces that the UI and the API return by default."""
 
 
-class _Tag(msgspec.Struct, rename="camel"):
+class _Tag(msgspec.Struct, rename="camel", gc=False):
     key: str
     value: Any = None
     v_str: str | None = None
@@ -35,17 +41,13 @@ class _Tag(msgspec.Struct, rename="camel"):
     v_bool: bool | None = None
 
 
-class _Ids(msgspec.Struct, rename="camel", kw_only=True):
+class _Ids(msgspec.Struct, rename="camel", kw_only=True, gc=False):
     """The ids of a span; the UI writes ``spanID``, and the gRPC API ``spanId``."""
 
     trace: str = msgspec.field(default="", name="traceID")
     span: str = msgspec.field(default="", name="spanID")
     trace_id: str = ""
     span_id: str = ""
-
-    def __post_init__(self) -> None:
-        self.trace = identifier(self.trace or self.trace_id)
-        self.span = identifier(self.span or self.span_id)
 
 
 class _Reference(_Ids):
@@ -62,10 +64,10 @@ class _Log(msgspec.Struct):
 
 
 class _Span(_Ids):
-    start_time: float | str
-    duration: float | str
+    start_time: int | float | str
+    duration: int | float | str
     operation_name: str = ""
-    process: _Process | None = None
+    process: msgspec.Raw = msgspec.Raw()
     process_id: str = msgspec.field(default="", name="processID")
     parent: str | None = msgspec.field(default=None, name="parentSpanID")
     references: list[_Reference] | None = None
@@ -75,89 +77,115 @@ class _Span(_Ids):
 
 class _Trace(msgspec.Struct):
     spans: list[msgspec.Raw]
-    processes: dict[str, _Process] | None = None
+    trace: Any = msgspec.field(default=None, name="traceID")  # the key that a trace begins with
+    processes: dict[str, msgspec.Raw] | None = None
 
 
-def read_jaeger(path: Path, text: bytes, contents: Contents) -> None:
-    """Add the spans of a file to the contents; arguments as for `documents`."""
-    spans = Spans()
-    for position, span, processes in _spans(path, text, contents):
-        try:
-            _add(span if isinstance(span, _Span) else _SPANS.decode(span), processes, spans)
-        except (ValueError, OverflowError, RecursionError) as error:  # includes msgspec's
-            contents.skip(path, position, error)
-    contents.add(spans.frame(), dated=True, nested=True)
+_SPANS: Final = BlockDecoder(_Span, "traceID", "traceId")
+_PROCESSES: Final = msgspec.json.Decoder(_Process | None, strict=False)
+_NO_PROCESS: Final = b"null"
 
 
-_SPANS = msgspec.json.Decoder(_Span, strict=False)
-
-
-def _spans(
-    path: Path, text: bytes, contents: Contents
-) -> Iterator[tuple[str, _Span | msgspec.Raw, dict[str, _Process]]]:
-    """Yield each span with its position and the processes of its trace."""
-    if not re.search(rb'"spans"\s*:', text):  # single spans, as Jaeger stores them
-        yield from ((at, span, {}) for at, span in documents(path, text, _Span, contents))
-        return
-    place = 0
-    for place, (_, trace) in enumerate(documents(path, text, _Trace, contents), start=1):
-        for number, raw in enumerate(trace.spans, start=1):
-            yield f"trace {place}, span {number}", raw, trace.processes or {}
+def read_jaeger(path: Path, parts: Iterable[bytes], contents: Contents) -> None:
+    """Add the traces of a file to the contents; see `streamed_documents`."""
+    spans, place = Spans(contents), 0
+    for place, (_, trace) in enumerate(streamed_documents(path, parts, _Trace, contents), start=1):
+        convert = partial(_span, trace.processes or {})
+        for index, error in spans.add_encoded(trace.spans, _SPANS, convert):
+            contents.skip(path, f"trace {place}, span {index + 1}", error)
+    spans.finish()
     if place in _LIMITS:
         limit = f"{place} traces, a default limit of Jaeger's search"
         contents.note(path, f"{limit}; if the period has more, raise limit")
 
 
+def read_jaeger_spans(path: Path, parts: Iterable[bytes], contents: Contents) -> None:
+    """Add single spans, as Jaeger stores them, to the contents; see `streamed_documents`."""
+    spans = Spans(contents)
+    for position, span in streamed_documents(path, parts, _Span, contents):
+        try:
+            spans.add(_span({}, span))
+        except UNREADABLE as error:
+            contents.skip(path, position, error)
+    spans.finish()
+
+
+@lru_cache(maxsize=4096)
+def _emitter(text: bytes) -> tuple[str, Process]:
+    """Return the service and the process; each trace repeats the JSON of its processes."""
+    process = _PROCESSES.decode(text) or _Process()
+    return process.service, Process.of(_attributes(process.tags))
+
+
 def _attributes(tags: list[_Tag] | None) -> dict[str, Any]:
-    return {
-        tag.key: next((each for each in astuple(tag)[1:] if each is not None), None)
-        for tag in tags or ()
-    }
+    return {tag.key: _typed_value(tag) if tag.value is None else tag.value for tag in tags or ()}
+
+
+def _typed_value(tag: _Tag) -> Any:
+    """Return the value of a tag of the gRPC API, which has a field for each type."""
+    return next((each for each in astuple(tag)[1:] if each is not None), None)
 
 
 def _nanoseconds(value: float | str) -> int:
     """Convert microseconds, a date-time, or a duration with a unit."""
+    if isinstance(value, int):
+        return value * 1000
     if not isinstance(value, str) or (value[-1:].isdecimal() and ":" not in value):
         whole, fraction = divmod(float(value), 1)
         return int(whole) * 1000 + round(fraction * 1000)
     return nanoseconds(value) if ":" in value else round(seconds(value) * 1e9)
 
 
-def _add(span: _Span, processes: dict[str, _Process], spans: Spans) -> None:
-    process = span.process or processes.get(span.process_id) or _Process()
-    attributes, start = _attributes(span.tags), _nanoseconds(span.start_time)
-    references, trace = span.references or [], span.trace.lstrip("0")
-    same_trace = [each for each in references if each.trace.lstrip("0") in {"", trace}]
+def _relatives(span: _Span, trace: str) -> tuple[str | None, str | None]:
+    """Return the ids of the parent and of a linked span."""
+    match span.references:
+        case None | []:
+            return identifier(span.parent), None
+        case [only] if only.ref_type == "CHILD_OF" and only.trace == trace and only.span.strip("0"):
+            return identifier(only.span), None
+    own = {"", trace.lstrip("0")}
+    references = [
+        (identifier(each.span or each.span_id), identifier(each.trace or each.trace_id), each)
+        for each in span.references or ()
+    ]
+    same_trace = [(name, each) for name, of, each in references if of.lstrip("0") in own]
     # As in Jaeger, FOLLOWS_FROM names the parent if no CHILD_OF does.
-    named = [each.span for each in same_trace if each.ref_type == "CHILD_OF"]
-    named += [identifier(span.parent), *(each.span for each in same_trace)]
+    named = [name for name, each in same_trace if each.ref_type == "CHILD_OF"]
+    named += [identifier(span.parent), *(name for name, _ in same_trace)]
     parent = next(filter(None, named), None)
-    others = [e.span for e in references if e.span != parent or e.ref_type != "CHILD_OF"]
-    failed = str(attributes.pop("error", False)).lower() == "true"
+    others = [name for name, _, each in references if name != parent or each.ref_type != "CHILD_OF"]
+    return parent, others[0] if others else None
+
+
+def _span(processes: Mapping[str, msgspec.Raw], span: _Span) -> Span:
+    own_process = bytes(span.process) if span.process else _NO_PROCESS
+    is_listed = own_process == _NO_PROCESS and span.process_id in processes
+    service, process = _emitter(bytes(processes[span.process_id]) if is_listed else own_process)
+    trace = identifier(span.trace or span.trace_id)
+    parent, link = _relatives(span, trace)
+    attributes, start = _attributes(span.tags), _nanoseconds(span.start_time)
+    has_error = "error" in attributes and str(attributes.pop("error")).lower() == "true"
     status = attributes.pop("otel.status_code", None)
-    exception, logged = _exception(span.logs or [])
+    exception, logged = _exception(span.logs) if span.logs else (None, None)
     exception = exception or attributes.get("error.kind")
     if exception:
         attributes.setdefault("error.type", exception)
     # Jaeger moves the text in Zipkin's tag "error" to "error.message".
     message = attributes.pop("otel.status_description", None) or attributes.get("error.message")
-    spans.add(
-        Span(
-            trace=span.trace,
-            span=span.span,
-            start=start,
-            end=start + _nanoseconds(span.duration),
-            service=process.service,
-            name=span.operation_name,
-            kind=str(attributes.pop("span.kind", "internal")),
-            parent=parent,
-            link=others[0] if others else None,
-            failed=failed or status == "ERROR",
-            message=str(message or logged or ""),
-            sample_rate=rate_of_span(None, attributes),
-        ),
-        attributes,
-        _attributes(process.tags),
+    return Span(
+        trace,
+        identifier(span.span or span.span_id),
+        start,
+        start + _nanoseconds(span.duration),
+        service,
+        span.operation_name,
+        str(attributes.pop("span.kind", "internal")),
+        parent,
+        link=link,
+        failed=has_error or status == "ERROR",
+        message=str(message or logged or ""),
+        attributes=attributes,
+        process=process,
     )
 
 

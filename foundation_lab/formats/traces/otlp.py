@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.formats.documents import documents
+from foundation_lab.formats.attributes import json_without_secrets
+from foundation_lab.formats.documents import streamed_documents
 from foundation_lab.formats.metrics.otlp_metrics import read_metric
 from foundation_lab.formats.otlp_values import (
     SPAN_KINDS,
@@ -23,12 +24,20 @@ from foundation_lab.formats.otlp_values import (
     value_of,
 )
 from foundation_lab.formats.schema import LOG, ROWS
-from foundation_lab.formats.spans import LATEST, ORIGIN, Span, Spans
+from foundation_lab.formats.spans import (
+    LATEST,
+    ORIGIN,
+    UNREADABLE,
+    BlockDecoder,
+    Process,
+    Span,
+    Spans,
+)
 from foundation_lab.formats.traces.otlp_protobuf import resources
 from foundation_lab.formats.traces.sampling import rate_of_span
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
@@ -56,6 +65,9 @@ class _SpanEvent(msgspec.Struct, rename="camel"):
 class _Status(msgspec.Struct, rename="camel", gc=False):
     code: int | str = 0
     message: str | None = None
+
+
+_UNSET: Final = _Status()
 
 
 class _Span(msgspec.Struct, rename="camel", gc=False):
@@ -122,9 +134,9 @@ class _Line(msgspec.Struct, rename="camel"):
     batches: list[_OfResource] | None = None  # Tempo's name for resource_spans
 
 
-def read_otlp(path: Path, text: bytes, contents: Contents) -> None:
-    """Add spans, log records and metrics to the contents; arguments as for `documents`."""
-    _read_lines(path, documents(path, text, _Line, contents), contents)
+def read_otlp(path: Path, parts: Iterable[bytes], contents: Contents) -> None:
+    """Add spans, log records and metrics to the contents; see `streamed_documents`."""
+    _read_lines(path, streamed_documents(path, parts, _Line, contents), contents)
 
 
 def read_otlp_protobuf(path: Path, content: bytes, contents: Contents) -> None:
@@ -146,100 +158,142 @@ def _lines_in_protobuf(
 
 
 def _read_lines(path: Path, lines: Iterator[tuple[str, _Line]], contents: Contents) -> None:
-    spans = Spans()
-    logs: list[tuple[Any, ...]] = []
+    reader = _Reader(path, contents)
     for position, line in lines:
-        numbers: Counter[str] = Counter()
         parts = [line.resource_spans, line.resource_metrics, line.resource_logs, line.batches]
         if all(part is None for part in parts):
             contents.skip(path, position, "no resourceSpans, resourceMetrics or resourceLogs")
         for each in (each for part in parts for each in part or ()):
-            resource = plain(each.resource.attributes if each.resource else None)
-            if str(resource.get(ORIGIN)).isdecimal():
-                contents.origins.add(int(resource[ORIGIN]))
-            for scoped in each.scopes():
-                logger = (scoped.scope and scoped.scope.name) or ""
-                readers: list[tuple[str, list[msgspec.Raw] | None, Callable[[msgspec.Raw], None]]]
-                readers = [
-                    ("span", scoped.spans, partial(_read_span, resource, spans)),
-                    ("log record", scoped.log_records, partial(_read_log, resource, logger, logs)),
-                    (
-                        "metric",
-                        scoped.metrics,
-                        partial(read_metric, path, resource, logger, contents),
-                    ),
-                ]
-                for what, items, read in readers:
-                    for raw in items or ():
-                        numbers[what] += 1
-                        try:
-                            read(raw)
-                        except (ValueError, OverflowError, RecursionError) as error:
-                            contents.skip(path, f"{position}, {what} {numbers[what]}", error)
-    contents.add(spans.frame(), dated=True, nested=True)
-    records = pl.DataFrame(logs, {name: ROWS[name] for name in _OF_LOGS}, orient="row")
-    contents.add(records.with_columns(event=pl.lit(LOG)), dated=True, nested=True)
+            reader.read(position, each)
+    reader.finish()
 
 
-_SPANS = msgspec.json.Decoder(_Span, strict=False)
-_LOG_RECORDS = msgspec.json.Decoder(_LogRecord, strict=False)
-_OF_LOGS = ("end", "service", "correlation_id", "logger", "level", "message", "error", "attributes")
+_SPANS: Final = BlockDecoder(_Span, "traceId")
+_LOG_RECORDS: Final = msgspec.json.Decoder(_LogRecord, strict=False)
+_OF_LOGS: Final = (
+    "end", "service", "correlation_id", "logger", "level", "message", "error", "attributes",
+)  # fmt: skip
+
+_LOGS_IN_FRAME: Final = 50_000
+"""The number of log records that are kept as Python objects."""
 
 
-def _read_span(resource: dict[str, Any], spans: Spans, raw: msgspec.Raw) -> None:
-    span = _SPANS.decode(raw)
+class _Reader:
+    """Adds the telemetry of one resource after the other to the contents."""
+
+    def __init__(self, path: Path, contents: Contents) -> None:
+        self._path, self._contents = path, contents
+        self._spans = Spans(contents)
+        self._logs: list[tuple[Any, ...]] = []
+        self._position = ""
+        self._seen: Counter[str] = Counter()  # the items of each kind at that position so far
+
+    def read(self, position: str, part: _OfResource) -> None:
+        if position != self._position:
+            self._position, self._seen = position, Counter()
+        resource = plain(part.resource.attributes if part.resource else None)
+        if str(resource.get(ORIGIN)).isdecimal():
+            self._contents.origins.add(int(resource[ORIGIN]))
+        service = str(resource.get("service.name") or "unknown_service")
+        process = Process.of(resource)
+        for scoped in part.scopes():
+            logger = (scoped.scope and scoped.scope.name) or ""
+            if scoped.spans:
+                convert = partial(_span, service, process)
+                damaged = self._spans.add_encoded(scoped.spans, _SPANS, convert)
+                self._report("span", scoped.spans, damaged)
+            if scoped.log_records:
+                read_log = partial(self._read_log, service, process, logger)
+                self._report("log record", scoped.log_records, _each(read_log, scoped.log_records))
+            if scoped.metrics:
+                read = partial(read_metric, self._path, resource, logger, self._contents)
+                self._report("metric", scoped.metrics, _each(read, scoped.metrics))
+        if len(self._logs) >= _LOGS_IN_FRAME:
+            self._pack_logs()
+
+    def finish(self) -> None:
+        self._spans.finish()
+        self._pack_logs()
+
+    def _report(
+        self, what: str, items: list[msgspec.Raw], damaged: Iterator[tuple[int, Exception]]
+    ) -> None:
+        for index, error in damaged:
+            number = self._seen[what] + index + 1
+            self._contents.skip(self._path, f"{self._position}, {what} {number}", error)
+        self._seen[what] += len(items)
+
+    def _read_log(self, service: str, process: Process, logger: str, raw: msgspec.Raw) -> None:
+        record = _LOG_RECORDS.decode(raw)
+        time = record.time_unix_nano or record.observed_time_unix_nano
+        if not 0 < time <= LATEST:
+            raise ValueError("a log record without a time")
+        attributes = plain(record.attributes)
+        error = attributes.get("exception.type") or attributes.get("error.type")
+        if record.event_name:
+            attributes["event.name"] = record.event_name  # where older versions have it
+        body = value_of(record.body)
+        if body is None:
+            body = attributes.get("event.name")
+        kept = self._contents.attributes.of_mapping({**process.attributes, **attributes})
+        self._logs.append(
+            (
+                time,
+                service,
+                identifier(record.trace_id) or None,
+                logger or None,
+                record.severity_text or _level(record.severity_number),
+                body if body is None or isinstance(body, str) else _json(body),
+                None if error is None else str(error),
+                _json(kept) if kept else None,
+            )
+        )
+
+    def _pack_logs(self) -> None:
+        rows = pl.DataFrame(self._logs, {name: ROWS[name] for name in _OF_LOGS}, orient="row")
+        rows = rows.with_columns(json_without_secrets(rows["attributes"]), event=pl.lit(LOG))
+        self._contents.add(rows, dated=True, nested=True)
+        self._logs = []
+
+
+def _each(
+    read: Callable[[msgspec.Raw], None], items: list[msgspec.Raw]
+) -> Iterator[tuple[int, Exception]]:
+    """Read items, and yield the index and the error of each damaged one."""
+    for index, raw in enumerate(items):
+        try:
+            read(raw)
+        except UNREADABLE as error:
+            yield index, error
+
+
+def _json(value: object) -> str:
+    return msgspec.json.encode(value).decode()
+
+
+def _span(service: str, process: Process, span: _Span) -> Span:
     attributes = plain(span.attributes)
-    status = span.status or _Status()
     for event in span.events or ():
         if event.name == "exception" and "error.type" not in attributes:
             kind = plain(event.attributes).get("exception.type")
             if kind is not None:
                 attributes["error.type"] = kind
-    spans.add(
-        Span(
-            trace=identifier(span.trace_id),
-            span=identifier(span.span_id),
-            start=int(span.start_time_unix_nano),
-            end=int(span.end_time_unix_nano),
-            service=str(resource.get("service.name") or "unknown_service"),
-            name=span.name or "",
-            kind=KINDS.get(span.kind, "internal"),
-            parent=identifier(span.parent_span_id),
-            link=identifier(span.links[0].span_id) if span.links else None,
-            failed=status.code in FAILED,
-            message=status.message or "",
-            sample_rate=rate_of_span(span.trace_state, attributes),
-        ),
-        attributes,
-        resource,
-    )
-
-
-def _read_log(
-    resource: dict[str, Any], logger: str, rows: list[tuple[Any, ...]], raw: msgspec.Raw
-) -> None:
-    record = _LOG_RECORDS.decode(raw)
-    time = record.time_unix_nano or record.observed_time_unix_nano
-    if not 0 < time <= LATEST:
-        raise ValueError("a log record without a time")
-    attributes = plain(record.attributes)
-    error = attributes.get("exception.type") or attributes.get("error.type")
-    if record.event_name:
-        attributes["event.name"] = record.event_name  # where older versions have it
-    body = value_of(record.body)
-    if body is None:
-        body = attributes.get("event.name")
-    rows.append(
-        (
-            time,
-            str(resource.get("service.name") or "unknown_service"),
-            identifier(record.trace_id) or None,
-            logger or None,
-            record.severity_text or _level(record.severity_number),
-            body if body is None or isinstance(body, str) else msgspec.json.encode(body).decode(),
-            None if error is None else str(error),
-            msgspec.json.encode(attributes).decode() if attributes else None,
-        )
+    status = span.status or _UNSET
+    return Span(
+        identifier(span.trace_id),
+        identifier(span.span_id),
+        int(span.start_time_unix_nano),
+        int(span.end_time_unix_nano),
+        service,
+        span.name or "",
+        KINDS.get(span.kind, "internal"),
+        identifier(span.parent_span_id),
+        link=identifier(span.links[0].span_id) if span.links else None,
+        failed=status.code in FAILED,
+        message=status.message or "",
+        sample_rate=rate_of_span(span.trace_state, attributes) if span.trace_state else None,
+        attributes=attributes,
+        process=process,
     )
 
 

@@ -18,6 +18,9 @@ if TYPE_CHECKING:
 
     from foundation_lab.formats.contents import Contents
 
+OF_SAMPLERS: Final = ("w3c.tracestate", "sampler.type")
+"""The attributes by which a span can state a rate."""
+
 _HEX_DIGITS: Final = 14
 """A threshold is a fraction with so many digits, of which trailing zeros are left out."""
 
@@ -62,13 +65,28 @@ def trace_state_of(rate: float) -> str:
 
 
 def sample_rate(path: Path, rows: pl.DataFrame, contents: Contents) -> float | None:
-    """Return the share of all traces that the rows have, or ``None`` if none states one below 1.
+    """Return the share of all traces that the rows have, or ``None`` if they have all.
 
-    A trace that was kept with the probability p stands for 1/p traces, and any other for itself.
-    The notes on this are given for a file.
+    It is the product of the rate that the spans state and the one that the user chose. The notes on
+    this are given for a file.
     """
-    if "sample_rate" not in rows:
+    stated, chosen = _stated_rate(path, rows, contents), contents.selection.sample_rate
+    rate = _rounded(stated * chosen)
+    if rate == 1:
         return None
+    both = f", {chosen:g} of the {stated:g} in the files" if max(stated, chosen) < 1 else ""
+    contents.note(
+        path,
+        f"the traces are sampled, 1 in {1 / rate:.{_DIGITS}g} (sample rate {rate:g}{both}); counts "
+        "and rates are those of the sample, and learn scales the load up",
+    )
+    return rate
+
+
+def _stated_rate(path: Path, rows: pl.DataFrame, contents: Contents) -> float:
+    """A trace that was kept with the probability p stands for 1/p traces, any other for itself."""
+    if "sample_rate" not in rows:
+        return 1.0
     outermost_first = pl.col("sample_rate").sort_by(pl.col("parent_span").is_not_null(), "start")
     traces = rows.drop_nulls("span").group_by("correlation_id")
     stated = traces.agg(outermost_first.drop_nulls().first())["sample_rate"]
@@ -76,15 +94,7 @@ def sample_rate(path: Path, rows: pl.DataFrame, contents: Contents) -> float | N
     contents.count(path, limited, int(stated.is_nan().sum()))
     rates = stated.fill_nan(None).fill_null(1.0).sort()
     rate = _rounded(len(rates) / float((1 / rates).sum())) if len(rates) else 1.0
-    if rate == 1:
-        return None
-    contents.note(
-        path,
-        f"the traces are sampled, 1 in {1 / rate:.{_DIGITS}g} (sample rate {rate:g}); counts and "
-        "rates are those of the sample, and learn scales the load up",
-    )
-    lowest, highest = _rounded(rates[0]), _rounded(rates[-1])
-    if lowest != highest:
+    if rate < 1 and (lowest := _rounded(rates[0])) != (highest := _rounded(rates[-1])):
         uneven = f"sample rates differ, from {lowest:g} to {highest:g} (1 if none is stated)"
         contents.note(path, f"{uneven}; shares of failures and percentiles are not weighted")
     return rate

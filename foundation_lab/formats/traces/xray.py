@@ -21,7 +21,7 @@ import msgspec
 
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.schema import nanoseconds
-from foundation_lab.formats.spans import Span, Spans
+from foundation_lab.formats.spans import Process, Span, Spans
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -120,19 +120,19 @@ def read_xray(path: Path, text: bytes, contents: Contents) -> None:
             except (ValueError, RecursionError) as error:  # includes msgspec's
                 contents.skip(path, where, error)
     exceptions = {e.id: e for _, segment in found.values() for e in segment.exceptions if e.id}
-    spans = Spans()
+    spans = Spans(contents)
     for position, segment in found.values():
         try:
             _add(segment, _service(segment, found), exceptions, spans)
         except (ValueError, OverflowError) as error:
             contents.skip(path, f"{position}, id {segment.id}", error)
     contents.note(path, _SAMPLED)
-    contents.add(spans.frame(), dated=True, nested=True)
+    spans.finish()
 
 
 def read_xray_summaries(path: Path, text: bytes, contents: Contents) -> None:
     """Add a request for each summary of a trace; arguments as for `documents`."""
-    spans = Spans()
+    spans = Spans(contents)
     for position, answer in documents(path, text, _Answer, contents):
         for number, raw in enumerate(answer.trace_summaries, start=1):
             try:
@@ -145,7 +145,7 @@ def read_xray_summaries(path: Path, text: bytes, contents: Contents) -> None:
                 from_id = "traces without a StartTime, dated to the second by their ids"
                 contents.count(path, from_id, summary.start_time is None)
     contents.note(path, "summaries have no inner calls; batch-get-traces returns them", _SAMPLED)
-    contents.add(spans.frame(), dated=True, nested=True)
+    spans.finish()
 
 
 def _segments(position: str, value: Any) -> Iterator[tuple[str, Any]]:
@@ -218,9 +218,9 @@ def _add(
             ),
             message=exception.message or ("fault" if segment.fault else ""),
             outcome="rejected" if segment.throttle else None,
-        ),
-        {name: value for name, value in attributes.items() if value is not None},
-        {"host.name": _instance(aws)},
+            attributes={name: value for name, value in attributes.items() if value is not None},
+            process=Process(_instance(aws)),
+        )
     )
 
 

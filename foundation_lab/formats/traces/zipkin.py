@@ -6,16 +6,16 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from foundation_lab.formats.documents import documents
+from foundation_lab.formats.documents import streamed_documents
 from foundation_lab.formats.otlp_values import identifier
-from foundation_lab.formats.spans import Span, Spans, exception_in
-from foundation_lab.formats.traces.sampling import rate_of_span
+from foundation_lab.formats.spans import Process, Span, Spans, exception_in
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
+    from foundation_lab.formats.selection import Selection
 
 _SIDES: Final = {
     "CLIENT": ("cs", "cr"),
@@ -26,7 +26,7 @@ _SIDES: Final = {
 """The annotations with which version 1 marks the start and the end of each kind of span."""
 
 
-class _Endpoint(msgspec.Struct, rename="camel"):
+class _Endpoint(msgspec.Struct, rename="camel", gc=False):
     service_name: str | None = None
     ipv4: str | None = None
     ipv6: str | None = None
@@ -40,7 +40,7 @@ class _Annotation(msgspec.Struct):
     endpoint: _Endpoint | None = None
 
 
-class _Span(msgspec.Struct, rename="camel"):
+class _Span(msgspec.Struct, rename="camel", gc=False):
     trace_id: str
     id: str
     parent_id: str | None = None
@@ -79,10 +79,13 @@ _Found = dict[tuple[str, str], list[tuple[str, _Span]]]
 """Spans with their positions, by trace and id. A client and its servers may share an id."""
 
 
-def read_zipkin(path: Path, text: bytes, contents: Contents) -> None:
-    """Add the spans of a file to the contents; arguments as for `documents`."""
+def read_zipkin(path: Path, parts: Iterable[bytes], contents: Contents) -> None:
+    """Add the spans of a file to the contents; see `streamed_documents`.
+
+    The parts of a span can lie anywhere in the file, so all selected spans are kept until its end.
+    """
     found: _Found = {}
-    read = list(documents(path, text, _Span, contents))
+    read = _selected(streamed_documents(path, parts, _Span, contents), contents.selection)
     # Older tracers pass on only the lower half of a trace's id.
     whole = {_padded(each.trace_id): each.trace_id for _, each in read if len(each.trace_id) > 16}
     for position, each in read:
@@ -95,13 +98,36 @@ def read_zipkin(path: Path, text: bytes, contents: Contents) -> None:
         for side in _sides(each):
             _merge(found.setdefault((side.trace_id, side.id), []), position, side)
     _inherit_services(found)
-    spans = Spans()
+    spans = Spans(contents)
     for position, span in (each for same in found.values() for each in same):
         try:
             _add(span, found, spans)
         except ValueError as error:
             contents.skip(path, position, error)
-    contents.add(spans.frame(), dated=True, nested=True)
+    spans.finish()
+
+
+def _selected(spans: Iterator[tuple[str, _Span]], selection: Selection) -> list[tuple[str, _Span]]:
+    """Return the spans that may be selected; a short id may be half of a sampled one."""
+    if selection.is_period:
+        spans = (
+            (position, span)
+            for position, span in spans
+            if not span.timestamp or selection.is_near(span.timestamp * 1000)
+        )
+    if selection.sample_rate == 1:
+        return list(spans)
+    kept, halves_left_out = [], set()
+    for position, span in spans:
+        if len(span.trace_id) <= 16 or selection.in_sample([identifier(span.trace_id)])[0]:
+            kept.append((position, span))
+        else:
+            halves_left_out.add(_padded(span.trace_id))
+    return [
+        (position, span)
+        for position, span in kept
+        if len(span.trace_id) > 16 or _padded(span.trace_id) not in halves_left_out
+    ]
 
 
 def _padded(text: str) -> str:
@@ -111,6 +137,9 @@ def _padded(text: str) -> str:
 
 def _sides(span: _Span) -> Iterator[_Span]:
     """Yield a span of version 2, or the client's and the server's part of one of version 1."""
+    if not span.annotations and not span.binary_annotations:
+        yield span
+        return
     tags = [each for each in span.binary_annotations or () if each.key not in {"ca", "sa", "ma"}]
     marks = {str(each.value): each for each in span.annotations or () if each.endpoint}
     span.tags = {each.key: each.value for each in tags} | (span.tags or {})
@@ -218,8 +247,7 @@ def _add(span: _Span, found: _Found, spans: Spans) -> None:
             parent=_parent(span, found),
             failed=error.lower() != "false" or tags.get("otel.status_code") == "ERROR",
             message=message or str(tags.get("otel.status_description", "")),
-            sample_rate=rate_of_span(None, tags),
-        ),
-        tags,
-        {"host.name": span.local_endpoint and span.local_endpoint.ipv4},
+            attributes=tags,
+            process=Process(span.local_endpoint.ipv4 if span.local_endpoint else None),
+        )
     )

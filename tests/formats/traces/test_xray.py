@@ -65,7 +65,7 @@ def test_segments_and_subsegments_are_nested_calls(read, file):
     assert recording.frame("call.finished")["attributes"][0] == '{"peer.service":"DynamoDB"}'
     request = recording.frame("request.finished", ["node", "attributes"])
     assert request.rows() == [("i-1", '{"plan":"free"}')]
-    assert "does not state its sample rate" in recording.facts.notes[-1]
+    assert "does not state its sample rate" in recording.describe()
 
 
 @pytest.mark.parametrize(
