@@ -2,7 +2,8 @@
 
 An analysis never changes its input. The frame that it returns can be passed to another analysis.
 The folders follow the data: `samples`, `series` over time, `relations` between series, `queues`,
-and `calls`. `investigation` combines them. Start with `samples/percentiles`.
+and `calls`. `changes` compares two sets of requests, and `investigation` combines the others.
+Start with `samples/percentiles`.
 """
 
 from foundation_lab.analytics.calls.call_trees import (
@@ -15,6 +16,8 @@ from foundation_lab.analytics.calls.call_trees import (
 from foundation_lab.analytics.calls.messages import agent_activity, known_messages, messages
 from foundation_lab.analytics.calls.model_calls import model_usage
 from foundation_lab.analytics.calls.workers import worker_pools
+from foundation_lab.analytics.changes.comparison import what_changed
+from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.investigation import Investigation, investigate
 from foundation_lab.analytics.queues.finite_queues import (
     BoundedQueue,
@@ -68,6 +71,7 @@ from foundation_lab.analytics.series.windows import align, red_metrics, tumbling
 __all__ = [
     "BestLag",
     "BoundedQueue",
+    "Changes",
     "ClosedQueue",
     "ConfidenceInterval",
     "ImpatientQueue",
@@ -131,5 +135,6 @@ __all__ = [
     "trends",
     "tumbling",
     "warm_up",
+    "what_changed",
     "worker_pools",
 ]

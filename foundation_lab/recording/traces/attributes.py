@@ -38,14 +38,14 @@ def with_attributes(recording: Recording, calls: pl.DataFrame | None = None) -> 
         calls = requests_of(recording)
     if "sequence" not in calls.columns:
         raise ValueError("calls has no column 'sequence'; give rows of Recording.calls")
-    nodes = recording.lazy().select("sequence", "node").collect()
-    known = _joined(with_routes(recording).select("sequence", "route"), nodes)
-    rows = _joined(calls.drop("route", "node", strict=False), known)
-    texts = _joined(rows.select("sequence"), _texts(recording))["attributes"]
-    attributes = columns_of(texts)
-    taken = {*SCHEMA, "route", "node"}
-    names = {key: f"attributes.{key}" for key in attributes.columns if key in taken}
-    return rows.with_columns(attributes.rename(names).get_columns())
+    known = with_routes(recording).select("sequence", "route")
+    return _with_columns(recording, _joined(calls.drop("route", strict=False), known))
+
+
+def with_attribute_columns(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+    """Return calls with `node`, their attributes, and the operation that gives their route."""
+    known = recording.calls.select("sequence", operation=_operations(recording.calls))
+    return _with_columns(recording, _joined(calls.drop("operation"), known))
 
 
 def requests_of(recording: Recording) -> pl.DataFrame:
@@ -95,6 +95,15 @@ def columns_of(texts: pl.Series) -> pl.DataFrame:
 
 
 # -- Private ---------------------------------------------------------------------------------------
+
+
+def _with_columns(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+    nodes = recording.lazy().select("sequence", "node").collect()
+    rows = _joined(calls.drop("node", strict=False), nodes)
+    attributes = columns_of(_joined(rows.select("sequence"), _texts(recording))["attributes"])
+    taken = {*SCHEMA, "route", "node"}
+    names = {key: f"attributes.{key}" for key in attributes.columns if key in taken}
+    return rows.with_columns(attributes.rename(names).get_columns())
 
 
 def _texts(recording: Recording) -> pl.DataFrame:

@@ -7,12 +7,17 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics import Investigation, QuantileDifference, Trend
+from foundation_lab.analytics import Changes, Investigation, QuantileDifference, Trend
 from foundation_lab.analytics.arguments import group_columns
 from foundation_lab.analytics.frames import as_polars, time_column
 from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.of_recordings.investigation_chart import investigation
-from foundation_lab.reporting.of_results import distribution_plots, relation_plots, series_plots
+from foundation_lab.reporting.of_results import (
+    change_plots,
+    distribution_plots,
+    relation_plots,
+    series_plots,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -56,7 +61,7 @@ def plot(
 
     Args:
         result: What an analysis returned: a frame of polars or pandas, a `Trend`, a
-            `QuantileDifference` or an `Investigation`. Any other frame is drawn as lines.
+            `QuantileDifference`, `Changes` or an `Investigation`. Other frames are drawn as lines.
         series: The frame that was analysed, as background of `change_points`, `anomalies` and
             `trend`; only `trend` needs it.
         column: The column that was analysed; needed if there are several numeric columns and none
@@ -79,6 +84,8 @@ def plot(
     """
     if isinstance(result, Investigation):
         return investigation(result)
+    if isinstance(result, Changes):
+        return change_plots.changes(result)
     if isinstance(result, Trend):
         return _of_trend(result, series, column, time)
     if isinstance(result, QuantileDifference):

@@ -1,0 +1,185 @@
+"""Sums over the requests that have the same labels and lie in the same block of time.
+
+The search needs only these sums, and there are usually far fewer cells than requests.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final, Literal, NamedTuple, TypeAlias
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.changes.sides import AFTER, BEFORE, Sides, is_renamed
+
+Measure: TypeAlias = Literal["latency", "tail", "errors", "traffic"]
+
+BLOCKS: Final = 12
+"""The blocks of each side. More would be too short for a slow spell, fewer would show no spread."""
+
+FEWEST: Final = 10
+"""A slice needs so many requests on each side."""
+
+MAX_VALUES: Final = 200
+"""Only the most frequent values of a column are tried as slices."""
+
+SLOW: Final = 1.5
+"""A request is in the tail if it takes this many times the earlier p95 of its route."""
+
+_FOR_P95: Final = 100
+"""A route with fewer earlier durations has no known p95, and so no tail."""
+
+NO_VALUE: Final = "(none)"
+
+_LARGEST_KEY: Final = 2**62
+
+
+class Column(NamedTuple):
+    """A column by which cells are sliced.
+
+    Attributes:
+        values: Its frequent values.
+        codes: For each cell, the position of its value; `len(values)` for a rare value.
+        is_new: For each value, whether it was too rare before to be compared with itself.
+        is_renamed: Whether most later requests have new values.
+    """
+
+    values: list[str]
+    codes: np.ndarray
+    is_new: np.ndarray
+    is_renamed: bool
+
+
+@dataclass(frozen=True)
+class Cells:
+    """The cells of two sides.
+
+    Attributes:
+        of_request: The cell of each request.
+        block: The block of each cell: below `BLOCKS` for the side before, else for the side after.
+        columns: The columns that have more than one value.
+        terms: For each measure, what each request adds to the three sums of `significance`.
+        sums: The same for each cell.
+    """
+
+    of_request: np.ndarray
+    block: np.ndarray
+    columns: dict[str, Column]
+    terms: dict[Measure, tuple[np.ndarray, ...]]
+    sums: dict[Measure, np.ndarray]
+
+
+def cells_of(sides: Sides) -> Cells:
+    """Return the cells of two sides, with sums for the measures that both sides have data for."""
+    counts = np.bincount(sides.side)
+    block = np.concatenate(
+        [side * BLOCKS + np.arange(count) * BLOCKS // count for side, count in enumerate(counts)]
+    )
+    columns = {each.name: _column(each, sides.side) for each in sides.labels.iter_columns()}
+    varied = {name: column for name, column in columns.items() if column is not None}
+    first, cell = _numbered([block, *(column.codes for column in varied.values())])
+    terms = _terms(sides)
+    return Cells(
+        of_request=cell,
+        block=block[first],
+        columns={name: each._replace(codes=each.codes[first]) for name, each in varied.items()},
+        terms=terms,
+        sums={
+            measure: np.array([np.bincount(cell, term) for term in own])
+            for measure, own in terms.items()
+        },
+    )
+
+
+# -- Private ---------------------------------------------------------------------------------------
+
+
+def _column(labels: pl.Series, side: np.ndarray) -> Column | None:
+    """Return a column with a code for each request; ``None`` if it separates none of a side."""
+    labels = labels.fill_null(NO_VALUE).alias("value")
+    counts = labels.value_counts().filter(pl.col("count") >= FEWEST)
+    values = counts.sort("count", "value", descending=[True, False])["value"][:MAX_VALUES]
+    if values.is_empty():
+        return None
+    positions = labels.cast(pl.Enum(values), strict=False).to_physical().cast(pl.Int64)
+    codes = positions.fill_null(len(values)).to_numpy()
+    by_side = np.bincount(2 * codes + side, minlength=2 * len(values) + 2).reshape(-1, 2)
+    if np.count_nonzero(by_side, axis=0).max() == 1:
+        return None
+    is_new = by_side[:-1, BEFORE] < FEWEST
+    return Column(values.to_list(), codes, is_new, is_renamed(labels, side))
+
+
+def _numbered(codes: list[np.ndarray]) -> tuple[np.ndarray, np.ndarray]:
+    """Number the combinations of codes; return a row of each, and the number of each row."""
+    key = np.zeros(len(codes[0]), dtype=np.int64)
+    for each in codes:
+        size = int(each.max()) + 1
+        if (int(key.max()) + 1) * size > _LARGEST_KEY:
+            key = _ranks(key)
+        key = key * size + each
+    numbers = _ranks(key)
+    rows = np.empty(numbers.max() + 1, dtype=np.int64)
+    rows[numbers] = np.arange(len(numbers))
+    return rows, numbers
+
+
+def _ranks(values: np.ndarray) -> np.ndarray:
+    return (pl.Series(values).rank("dense").cast(pl.Int64) - 1).to_numpy()
+
+
+def _terms(sides: Sides) -> dict[Measure, tuple[np.ndarray, ...]]:
+    """Return the terms of each measure. Each request is held against its own route before."""
+    everything = np.ones(len(sides.side))
+    stratum = np.zeros(len(sides.side), dtype=np.int64)
+    if sides.strata.width:
+        stratum = _numbered([_codes(column) for column in sides.strata.iter_columns()])[1]
+    terms: dict[Measure, tuple[np.ndarray, ...]] = {"traffic": (everything,)}
+    if sides.failed is not None:
+        terms["errors"] = _of_events(sides.failed, everything, stratum, sides.side)
+    excess, slow_from = _against_usual_durations(sides, stratum)
+    is_timed = np.isfinite(excess)
+    if is_timed[sides.side == AFTER].any():
+        excess = np.where(is_timed, excess, 0.0)
+        terms["latency"] = (is_timed, excess, excess**2)
+    if (has_tail := is_timed & np.isfinite(slow_from))[sides.side == AFTER].any():
+        terms["tail"] = _of_events(sides.duration > slow_from, has_tail, stratum, sides.side)
+    return terms
+
+
+def _codes(column: pl.Series) -> np.ndarray:
+    labels = column.cast(pl.String).fill_null(NO_VALUE)
+    return labels.cast(pl.Enum(labels.unique().sort())).to_physical().to_numpy()
+
+
+def _against_usual_durations(sides: Sides, stratum: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """Return the logarithm of each duration over its route's usual one, and where its tail is."""
+    is_positive = sides.duration > 0
+    resolution = sides.duration[is_positive].min() if is_positive.any() else 1.0
+    duration = np.maximum(sides.duration, resolution / 2)  # a logged 0 is below the resolution
+    is_earlier = (sides.side == BEFORE) & np.isfinite(duration)
+    usual = (
+        pl.DataFrame({"stratum": stratum[is_earlier], "duration": duration[is_earlier]})
+        .group_by("stratum")
+        .agg(p95=pl.col("duration").quantile(0.95, "higher"), count=pl.len())
+        .filter(pl.col("count") >= _FOR_P95)
+    )
+    p95 = np.full(stratum.max() + 1, np.inf)
+    p95[usual["stratum"].to_numpy()] = usual["p95"].to_numpy()
+    logarithm = np.log(duration)
+    totals = np.bincount(stratum[is_earlier], logarithm[is_earlier], len(p95))
+    with np.errstate(invalid="ignore"):  # a new route has no usual duration
+        mean = totals / np.bincount(stratum[is_earlier], minlength=len(p95))
+    return logarithm - mean[stratum], SLOW * np.maximum(p95, resolution)[stratum]
+
+
+def _of_events(
+    happened: np.ndarray, counts: np.ndarray, stratum: np.ndarray, side: np.ndarray
+) -> tuple[np.ndarray, ...]:
+    """Return trials, events, and the chance of an event that each request's route had before."""
+    earlier = counts * (side == BEFORE)
+    trials, events = np.bincount(stratum, earlier), np.bincount(stratum, earlier * happened)
+    overall = (events.sum() + 0.5) / (trials.sum() + 1)
+    chance = (events + FEWEST * overall) / (trials + FEWEST)  # a rare route is like all others
+    return counts, happened, counts * chance[stratum]

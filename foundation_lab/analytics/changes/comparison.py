@@ -1,0 +1,271 @@
+"""`what_changed`: the searches for all measures, and the description of what they find."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Any, Final, get_args
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.arguments import require_confidence
+from foundation_lab.analytics.changes import significance
+from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure, cells_of
+from foundation_lab.analytics.changes.result import ALL, REST, Change, Changes
+from foundation_lab.analytics.changes.search import LEAST_RATIO, MAX_CONDITIONS, Estimate, Search
+from foundation_lab.analytics.changes.sides import AFTER, BEFORE, NAMES, Sides, sides_of
+from foundation_lab.analytics.wording import share_text
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+MEASURES: Final[tuple[Measure, ...]] = get_args(Measure)
+
+_SAME: Final = 0.9
+"""Two slices are the same if they share this part of the requests that either of them has."""
+
+_UNCOMPARED: Final = 0.05
+"""A note states the share of later requests on new routes if it is larger."""
+
+_INSTANTS: Final = 1e6
+"""A rate is tested as a share of instants, of which there are so many for each request."""
+
+
+def what_changed(
+    before: Any,
+    after: Any,
+    *,
+    by: str | Sequence[str] | None = None,
+    measures: str | Sequence[str] = MEASURES,
+    confidence: float = 0.95,
+) -> Changes:
+    """Return the few slices of requests whose latency, errors or traffic changed.
+
+    A slice has up to three conditions, such as ``route = GET /cart and version = 2.4``. It must
+    change by more than it varies among 12 blocks of time on each side. The result says which
+    requests are affected; `investigate` looks for the cause.
+
+    | measure | compares | reported from |
+    |---|---|---|
+    | `latency` | the geometric mean of successful requests | ×1.2 |
+    | `tail` | the share slower than 1.5 times the earlier p95 | ×2 and 1 point |
+    | `errors` | the share whose outcome is not ``ok`` | ×1.5 |
+    | `traffic` | the share of all requests, and their rate | ×1.5 and 5 points |
+
+    `tail` covers only the requests in which `latency` finds no change.
+
+    Each request is held against its own route, so another mix of routes is not a regression. A
+    value that is new, such as a version, is compared with the earlier requests that meet the other
+    conditions. A doubled latency is usually found in a slice of 700 requests, and often missed in
+    one of 100. Traffic changes with the time of day, so gate a deployment on `regressions` alone.
+
+    Args:
+        before: A recording, or a frame of polars or pandas with a row for each request: `duration`
+            (s) or `outcome`, and `time`, without which the order of the rows counts. Filters of
+            `Recording.with_attributes` are such frames.
+        after: The same for the later period, the canary, or the slow requests.
+        by: The columns whose values make slices. By default they are the route and all columns of
+            labels, but not those with numbers, unique ids or results such as a status.
+        measures: Some of the measures above.
+        confidence: The least chance that nothing is reported if nothing changed.
+
+    Raises:
+        ValueError: A side has no requests, or a column, an outcome or a measure is unknown.
+        TypeError: A side is neither a recording nor a frame.
+
+    Examples:
+        >>> import polars as pl
+        >>> before = pl.DataFrame({"route": ["/cart", "/pay"] * 100, "duration": [0.01, 0.1] * 100})
+        >>> after = before.with_columns(duration=pl.Series([0.01, 0.3] * 100))
+        >>> print(what_changed(before, after).findings[0])
+        route = /pay: latency ×3 (3 to 3), median 300 ms instead of 100 ms in 100 requests.
+    """
+    wanted = _measures(measures)
+    error_rate = (1 - require_confidence(confidence)) / len(wanted)
+    sides = sides_of(before, after, by)
+    comparison = _Comparison(sides, cells_of(sides), error_rate)
+    for measure in wanted:
+        comparison.add(measure)
+    return comparison.result()
+
+
+def _measures(given: str | Sequence[str]) -> list[Measure]:
+    names = [given] if isinstance(given, str) else list(given)
+    if not names or not set(names) <= set(MEASURES):
+        raise ValueError(f"measures={given!r} must be one or more of {', '.join(MEASURES)}")
+    return [measure for measure in MEASURES if measure in names]
+
+
+class _Comparison:
+    """Collects the findings and notes of one measure after another."""
+
+    def __init__(self, sides: Sides, cells: Cells, error_rate: float) -> None:
+        self._sides, self._cells, self._error_rate = sides, cells, error_rate
+        self._block = cells.block[cells.of_request]
+        self._everything = np.ones(len(cells.block), dtype=bool)
+        self._steady_latency = self._everything
+        self._findings: list[Change] = []
+        self._overall: list[Change] = []
+        self._measures: list[str] = []
+        self._notes: list[str] = []
+        self._lengths = None
+        if sides.times is not None and all(np.ptp(each) > 0 for each in sides.times):
+            self._lengths = np.array([np.ptp(each) for each in sides.times])
+
+    def add(self, measure: Measure) -> None:
+        """Search for the slices in which a measure changed, and then test the other requests."""
+        if measure not in self._cells.sums:
+            if measure != "tail":
+                lacking = "outcomes" if measure == "errors" else "durations of the same routes"
+                self._notes.append(f"Not compared: {measure}; it needs {lacking} on both sides.")
+            return
+        search = Search(self._cells, measure, self._error_rate, self._lengths)
+        whole = search.estimate((), self._everything)
+        if whole is None:
+            self._notes.append(f"Not compared: {measure}; it needs {FEWEST} requests on each side.")
+            return
+        self._measures.append(measure)
+        found, left = search.slices(self._steady_latency if measure == "tail" else self._everything)
+        self._findings += [self._described(measure, each) for each in found]
+        if measure == "traffic":
+            self._add_rate(left)
+            return
+        if measure != "tail":
+            self._overall.append(self._described(measure, whole))
+        rest = search.estimate((), left)
+        if rest is not None and rest.is_change:
+            self._findings.append(self._described(measure, rest))
+            left = ~self._everything
+        elif rest is not None and rest.is_unsteady and rest.ratio > 1 and measure == "errors":
+            self._note_bursts(self._described(measure, rest))
+        if measure == "latency":
+            self._steady_latency = left
+            self._note_new_routes()
+
+    def result(self) -> Changes:
+        """Return what was found."""
+        counts = np.bincount(self._sides.side).tolist()
+        return Changes(
+            findings=tuple(sorted(self._findings, key=lambda each: not each.is_regression)),
+            overall=tuple(self._overall),
+            requests=(counts[BEFORE], counts[AFTER]),
+            measures=tuple(self._measures),
+            columns=tuple(self._cells.columns),
+            notes=tuple(self._notes),
+        )
+
+    def _note_bursts(self, failures: Change) -> None:
+        self._notes.append(
+            f"Undecided: {share_text(failures.after)} of {failures.slice} failed instead of "
+            f"{share_text(failures.before)}, but in bursts, which may be chance."
+        )
+
+    def _note_new_routes(self) -> None:
+        is_timed = np.isfinite(self._sides.duration) & (self._sides.side == AFTER)
+        share = 1 - self._cells.terms["latency"][0][is_timed].mean()
+        if share > _UNCOMPARED:
+            self._notes.append(
+                f"Not compared: the latency of {share_text(share)} of the later requests, whose "
+                "routes have no earlier durations."
+            )
+
+    def _add_rate(self, left: np.ndarray) -> None:
+        """Test the requests per second of some cells, in blocks of equal length."""
+        if self._sides.times is None or self._lengths is None:
+            return
+        is_left = left[self._cells.of_request]
+        counts = np.array(
+            [
+                np.histogram(times[is_left[self._sides.side == side]], BLOCKS, times[[0, -1]])[0]
+                for side, times in enumerate(self._sides.times)
+            ]
+        )
+        seconds = np.broadcast_to(self._lengths[:, None] / BLOCKS, counts.shape)
+        instants = seconds / seconds.min() * len(is_left) * _INSTANTS
+        sums = np.stack([instants, counts])[:, None]
+        test = significance.compare_shares(sums)
+        limit = test.limit(self._error_rate / (MAX_CONDITIONS + 1))[0]
+        if test.deviance[0] <= limit or abs(test.effect[0]) <= math.log(LEAST_RATIO["traffic"]):
+            return
+        low, high = significance.interval_of_shares(sums, limit)
+        rates = counts / seconds
+        self._findings.append(
+            Change(
+                measure="rate",
+                slice=ALL if left.all() else REST,
+                conditions={},
+                before=float(rates[BEFORE].mean()),
+                after=float(rates[AFTER].mean()),
+                ratio=math.exp(test.effect[0]),
+                low=low,
+                high=high,
+                requests=int(counts[AFTER].sum()),
+                blocks=_blocks(rates.ravel(), np.full(2 * BLOCKS, np.nan)),
+            )
+        )
+
+    def _described(self, measure: Measure, estimate: Estimate) -> Change:
+        columns = self._cells.columns
+        named = sorted(estimate.conditions, key=lambda each: list(columns).index(each[0]))
+        conditions = {name: columns[name].values[code] for name, code in named}
+        text = " and ".join(f"{name} = {value}" for name, value in conditions.items())
+        is_inside = estimate.cells[self._cells.of_request]
+        is_left = estimate.left[self._cells.of_request]
+        before, after = self._values(measure, is_inside, is_left, self._sides.side, len(NAMES))
+        inside, others = (
+            self._values(measure, chosen, is_left, self._block, 2 * BLOCKS)
+            for chosen in (is_inside, is_left & ~is_inside)
+        )
+        is_later = self._cells.block >= BLOCKS
+        return Change(
+            measure=measure,
+            slice=text or (ALL if estimate.left.all() else REST),
+            conditions=conditions,
+            before=float(before),
+            after=float(after),
+            ratio=estimate.ratio,
+            low=estimate.low,
+            high=estimate.high,
+            requests=int(self._cells.sums[measure][0, estimate.cells & is_later].sum()),
+            same_as=self._same_as(estimate) if conditions else (),
+            blocks=_blocks(inside, others),
+        )
+
+    def _values(
+        self, measure: Measure, chosen: np.ndarray, left: np.ndarray, group: np.ndarray, size: int
+    ) -> np.ndarray:
+        """Return the median or the share of some requests in each group; NaN for an empty one."""
+        terms = self._cells.terms[measure]
+        if measure == "latency":
+            chosen = chosen & terms[0]
+            rows = pl.DataFrame({"group": group[chosen], "value": self._sides.duration[chosen]})
+            found = rows.group_by("group").median()
+            medians = np.full(size, np.nan)
+            medians[found["group"].to_numpy()] = found["value"].to_numpy()
+            return medians
+        trials, events = (
+            (left, chosen) if measure == "traffic" else (terms[0] * chosen, terms[1] * chosen)
+        )
+        with np.errstate(invalid="ignore"):
+            shares: np.ndarray = np.bincount(group, events, size) / np.bincount(group, trials, size)
+        return shares
+
+    def _same_as(self, estimate: Estimate) -> tuple[str, ...]:
+        """Return other conditions that select nearly the same later requests as a slice."""
+        later = self._cells.sums["traffic"][0] * (self._cells.block >= BLOCKS)
+        inside = later * estimate.cells
+        same = []
+        for name, column in self._cells.columns.items():
+            shared = np.bincount(column.codes, inside)
+            code = int(shared.argmax())
+            either = later[estimate.cells | (estimate.left & (column.codes == code))].sum()
+            is_other = name not in dict(estimate.conditions) and code < len(column.values)
+            if is_other and shared[code] > _SAME * either:
+                same.append(f"{name} = {column.values[code]}")
+        return tuple(same)
+
+
+def _blocks(inside: np.ndarray, others: np.ndarray) -> pl.DataFrame:
+    sides = [name for name in NAMES for _ in range(BLOCKS)]
+    columns = {"side": sides, "block": range(2 * BLOCKS), "slice": inside, "others": others}
+    return pl.DataFrame(columns).fill_nan(None)

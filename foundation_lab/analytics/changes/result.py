@@ -1,0 +1,158 @@
+"""The result of `what_changed`, and its sentences."""
+
+from __future__ import annotations
+
+import html
+import math
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Final, Literal
+
+import polars as pl
+
+from foundation_lab.analytics.wording import duration_text, share_text
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+ALL: Final = "all requests"
+REST: Final = "the other requests"
+
+_TABLE: Final = {
+    "measure": pl.String(),
+    "slice": pl.String(),
+    **dict.fromkeys(("before", "after", "ratio", "low", "high"), pl.Float64()),
+    "requests": pl.Int64(),
+    "same_as": pl.List(pl.String),
+}
+
+
+@dataclass(frozen=True, kw_only=True)
+class Change:
+    """The change of one measure in one slice of the requests; it prints as a sentence.
+
+    Attributes:
+        measure: ``latency``, ``tail``, ``errors``, ``traffic`` (the share of all requests) or
+            ``rate`` (requests per second).
+        slice: The conditions in words, or ``all requests``, or ``the other requests``.
+        conditions: The value that the slice has in each of its columns.
+        before: The median in seconds, the share, or the rate. For a new value, such as a version,
+            it is that of the earlier requests that meet the other conditions.
+        after: The same for the later side.
+        ratio: After over before. For latency, it compares geometric means within each route.
+        low: The lower end of the interval of the ratio; the intervals of a result hold together.
+        high: Its upper end, which may be infinite.
+        requests: The number of later requests in the slice that the measure counts.
+        same_as: Other conditions that select nearly the same requests.
+        blocks: The measure over time: `side`, `block`, `slice` and `others`.
+    """
+
+    measure: Literal["latency", "tail", "errors", "traffic", "rate"]
+    slice: str
+    conditions: Mapping[str, str]
+    before: float
+    after: float
+    ratio: float
+    low: float
+    high: float
+    requests: int
+    same_as: tuple[str, ...] = ()
+    blocks: pl.DataFrame = field(repr=False, compare=False)
+
+    @property
+    def is_regression(self) -> bool:
+        """Whether requests became slower or fail more often; traffic never counts."""
+        return self.measure in {"latency", "tail", "errors"} and self.ratio > 1
+
+    @property
+    def summary(self) -> str:
+        """The change without its slice."""
+        text = {"latency": duration_text, "rate": _rate_text}.get(self.measure, share_text)
+        values = f"{text(self.after)} instead of {text(self.before)}"
+        count = f"{self.requests:,} requests"
+        return {
+            "latency": f"latency {self._factor()}, median {values} in {count}",
+            "tail": f"slow outliers {self._factor()}, {values} of {count}",
+            "errors": f"failures {self._factor()}, {values} of {count}",
+            "traffic": f"share of traffic {self._factor()}, {values}, {count}",
+            "rate": f"rate {self._factor()}, {values}",
+        }[self.measure]
+
+    def __str__(self) -> str:
+        same = f" (the same requests as {' or '.join(self.same_as)})" if self.same_as else ""
+        return f"{self.slice}{same}: {self.summary}."
+
+    def _factor(self) -> str:
+        low, high = _number(self.low), _number(self.high)
+        if math.isinf(self.high):
+            return f"×{low} or more" if self.low else "without a ratio"
+        return f"×{_number(self.ratio)} ({low} to {high})" if self.low else f"×{high} or less"
+
+
+@dataclass(frozen=True, repr=False)
+class Changes:
+    """Result of `what_changed`; it prints as its `sentences`, and `charts.plot` draws it.
+
+    Attributes:
+        findings: The changes, regressions first.
+        overall: Latency and errors of all requests, whether they changed or not.
+        requests: The number of requests before and after.
+        measures: The measures that had enough requests to be compared.
+        columns: The columns whose values were tried as slices.
+        notes: What could not be compared or decided.
+    """
+
+    findings: tuple[Change, ...]
+    overall: tuple[Change, ...]
+    requests: tuple[int, int]
+    measures: tuple[str, ...]
+    columns: tuple[str, ...]
+    notes: tuple[str, ...]
+
+    @property
+    def regressions(self) -> tuple[Change, ...]:
+        """The findings in which requests became slower or fail more often."""
+        return tuple(each for each in self.findings if each.is_regression)
+
+    @property
+    def table(self) -> pl.DataFrame:
+        """The findings: measure, slice, before, after, ratio, low, high, requests and same_as."""
+        columns = {name: [getattr(each, name) for each in self.findings] for name in _TABLE}
+        columns["same_as"] = [list(each) for each in columns["same_as"]]
+        return pl.DataFrame(columns, schema=_TABLE)
+
+    @property
+    def sentences(self) -> list[str]:
+        """The answer as plain text: the findings, the notes, and what was compared."""
+        if not self.measures:
+            return list(self.notes)
+        lines = [str(each) for each in self.findings]
+        if not lines:
+            lines = ["No slice changed by more than it varies over time."]
+            lines += [
+                f"For all requests: {each.summary}."
+                for each in self.overall
+                if each.after or each.before
+            ]
+        before, after = self.requests
+        by = f", by {', '.join(self.columns)}" if self.columns else ""
+        basis = f"Compared {', '.join(self.measures)} of {before:,} and {after:,} requests{by}."
+        return [*lines, *self.notes, basis]
+
+    def __repr__(self) -> str:
+        return "\n".join(
+            "".join(each if each.isprintable() else repr(each)[1:-1] for each in line)
+            for line in self.sentences
+        )
+
+    def _repr_html_(self) -> str:
+        lines = [html.escape(line) for line in self.sentences]
+        count = len(self.regressions)
+        return "<br>".join([*(f"<b>{line}</b>" for line in lines[:count]), *lines[count:]])
+
+
+def _number(value: float) -> str:
+    return f"{float(f'{value:.3g}'):,g}"
+
+
+def _rate_text(rate: float) -> str:
+    return f"{_number(rate)}/s"

@@ -1,0 +1,201 @@
+"""The two sets of requests as one frame, and the columns by which it can be sliced."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Final
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.arguments import group_columns, require_numbers
+from foundation_lab.analytics.frames import as_polars, has_time, time_column
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.traces import routes
+from foundation_lab.recording.traces.attributes import requests_of, with_attribute_columns
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+BEFORE, AFTER = 0, 1
+NAMES: Final = ("before", "after")
+
+_OUTCOMES: Final = ("ok", "error", "timeout", "rejected", "cancelled")
+_OF_CALLS: Final = {"start", "outcome", "operation", "correlation_id", "parent", "sequence"}
+_RESULT: Final = re.compile(
+    r"(?i)status|error|exception|fail|success|result|reason|flags|level|severity|message|msg"
+    r"|response_?code|bytes|size|length|duration|latency|elapsed|time(stamp)?$"
+)
+"""Columns that describe the answer. As slices they would only repeat the change."""
+
+_LABEL: Final = re.compile(
+    r"(?i)cache|(version|build|release|revision|shard|partition|replica|worker|instance|pod|node"
+    r"|zone|customer|tenant|user|account|[._]id)$"
+)
+"""Columns that label a request, even if they hold numbers or have a word of `_RESULT`."""
+
+_SEARCHED: Final = 2_000
+"""The number of values, evenly spread, that show whether a column holds numbers or unique ids."""
+
+
+@dataclass(frozen=True)
+class Sides:
+    """The requests of both sides; those of `BEFORE` come first, and each side is in order of time.
+
+    Attributes:
+        side: `BEFORE` or `AFTER` for each request.
+        duration: Seconds; NaN if the request failed or has no duration.
+        failed: Whether each request failed; ``None`` unless both sides have outcomes.
+        labels: The columns by which the requests are sliced, as text.
+        strata: `service` and `route`, as far as both sides share their values.
+        times: The times of each side in seconds; ``None`` if rates cannot be compared.
+        are_simultaneous: Whether the sides are from the same period, like a canary and the rest.
+    """
+
+    side: np.ndarray
+    duration: np.ndarray
+    failed: np.ndarray | None
+    labels: pl.DataFrame
+    strata: pl.DataFrame
+    times: tuple[np.ndarray, np.ndarray] | None
+    are_simultaneous: bool
+
+
+def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
+    """Return the requests of two recordings or frames.
+
+    Raises:
+        ValueError: A side has no requests, or a column is missing or has unknown values.
+    """
+    first, second = _rows(before, "before"), _rows(after, "after")
+    side = np.repeat([BEFORE, AFTER], [len(first), len(second)])
+    rows = _with_routes(pl.concat([first, second], how="diagonal_relaxed"), side)
+    has_outcomes = all("outcome" in each.columns for each in (first, second))
+    failed = (rows["outcome"] != "ok").fill_null(value=False).to_numpy() if has_outcomes else None
+    duration = rows["duration"].fill_null(np.nan).to_numpy()
+    names = _usual_labels(rows) if by is None else group_columns(rows, by)
+    strata = [name for name in ("service", "route") if name in rows.columns]
+    times = None
+    if all("time" in each.columns for each in (first, second)):
+        times = first["time"].to_numpy(), second["time"].to_numpy()
+    is_undated = any(
+        isinstance(each, Recording) and not each.facts.start for each in (before, after)
+    )
+    are_simultaneous = times is not None and not is_undated and _overlap(*times)
+    is_sampled_alike = _sample_rate(before) == _sample_rate(after)
+    return Sides(
+        side=side,
+        duration=duration if failed is None else np.where(failed, np.nan, duration),
+        failed=failed,
+        labels=pl.DataFrame([rows[name].cast(pl.String) for name in names]),
+        strata=rows.select(name for name in strata if not is_renamed(rows[name], side)),
+        times=times if is_sampled_alike and not are_simultaneous else None,
+        are_simultaneous=are_simultaneous,
+    )
+
+
+def is_renamed(column: pl.Series, side: np.ndarray) -> bool:
+    """Return whether most later requests have new values, as all pods have after a deployment."""
+    earlier = int(np.searchsorted(side, AFTER))
+    is_known = column[earlier:].is_in(column[:earlier].unique().implode(), nulls_equal=True)
+    return bool(is_known.sum() < len(is_known) / 2)
+
+
+# -- Private ---------------------------------------------------------------------------------------
+
+
+def _rows(source: Any, name: str) -> pl.DataFrame:
+    """Return one side in order of time, with `time` and `duration` in seconds."""
+    if isinstance(source, Recording):
+        rows = with_attribute_columns(source, requests_of(source))
+        if source.clock.start is not None:  # each recording counts its seconds from 0
+            rows = rows.with_columns(pl.col("time") + source.clock.start.timestamp())
+    else:
+        rows, _ = as_polars(source)
+    if rows.is_empty():
+        raise ValueError(f"{name} has no requests")
+    if not {"duration", "outcome"} & set(rows.columns):
+        raise ValueError(
+            f"{name} has neither a column 'duration' nor 'outcome'; rename its columns, or let "
+            "formats.read_calls(frame) find them"
+        )
+    rows = rows.with_columns(pl.col(pl.Categorical, pl.Enum, pl.Boolean).cast(pl.String))
+    if "outcome" in rows.columns:
+        _require_outcomes(rows["outcome"], name)
+    rows = rows.with_columns(duration=_durations(rows))
+    if not has_time(rows):
+        return rows
+    times = _seconds(time_column(rows, "time"))
+    if not times.is_finite().fill_null(value=False).all():
+        raise ValueError(f"{name} has rows without a time in {times.name!r}; leave them out")
+    rows = rows.with_columns(time=times)
+    return rows if times.is_sorted() else rows.sort("time", maintain_order=True)
+
+
+def _require_outcomes(outcomes: pl.Series, name: str) -> None:
+    given = outcomes.drop_nulls().unique(maintain_order=True)
+    if unknown := [each for each in given if each not in _OUTCOMES]:
+        raise ValueError(
+            f"{name} has the outcome {unknown[0]!r}, which is none of {', '.join(_OUTCOMES)}; "
+            "formats.read_calls(frame) converts statuses and other words"
+        )
+
+
+def _durations(rows: pl.DataFrame) -> pl.Series:
+    if "duration" not in rows.columns or not rows["duration"].count():
+        return pl.Series(dtype=pl.Float64).clear(len(rows))
+    if rows["duration"].dtype != pl.Duration:
+        require_numbers(rows, "duration", "duration")
+    return _seconds(rows["duration"])
+
+
+def _seconds(values: pl.Series) -> pl.Series:
+    if values.dtype == pl.Duration:
+        return values.dt.total_nanoseconds() / 1e9
+    return values.dt.epoch("us") / 1e6 if values.dtype.is_temporal() else values.cast(pl.Float64)
+
+
+def _with_routes(rows: pl.DataFrame, side: np.ndarray) -> pl.DataFrame:
+    """Add routes from both sides together, so that a rare operation has one route on both."""
+    if "service" in rows.columns and rows["service"].n_unique() == len(NAMES):
+        earlier = int(np.searchsorted(side, AFTER))
+        if rows["service"][:earlier].n_unique() == rows["service"][earlier:].n_unique() == 1:
+            rows = rows.with_columns(service=pl.lit(""))  # each is named after its file
+    if "operation" not in rows.columns or (
+        "route" in rows.columns and not rows["route"].has_nulls()
+    ):
+        return rows
+    named = rows if "service" in rows.columns else rows.with_columns(service=pl.lit(""))
+    found = routes.routes_of(named.with_columns(pl.col("operation").cast(pl.String)))
+    return rows.with_columns(rows["route"].fill_null(found) if "route" in rows.columns else found)
+
+
+def _usual_labels(rows: pl.DataFrame) -> list[str]:
+    """Return the columns that say where a request went or came from; service and route first."""
+    excluded = _OF_CALLS | set(routes.ATTRIBUTES)
+    names = [name for name in rows.columns if name not in excluded and _is_label(rows[name])]
+    return sorted(names, key=lambda name: (name != "service", name != "route"))
+
+
+def _is_label(column: pl.Series) -> bool:
+    if column.dtype != pl.String and not column.dtype.is_numeric():
+        return False
+    values = column.drop_nulls()
+    searched = values.gather_every(len(values) // _SEARCHED + 1)
+    if searched.is_unique().all():
+        return False
+    if _LABEL.search(column.name):
+        return True
+    numbers = searched.cast(pl.Float64, strict=False)
+    return not _RESULT.search(column.name) and numbers.count() < len(searched) / 2
+
+
+def _overlap(first: np.ndarray, second: np.ndarray) -> bool:
+    """Return whether two series of times share more than half of the shorter one's period."""
+    shared = min(first[-1], second[-1]) - max(first[0], second[0])
+    return bool(shared > min(np.ptp(first), np.ptp(second)) / 2)
+
+
+def _sample_rate(source: object) -> float | None:
+    return source.facts.sample_rate if isinstance(source, Recording) else None

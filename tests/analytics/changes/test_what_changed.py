@@ -1,0 +1,191 @@
+"""`what_changed` names planted changes, and is silent otherwise."""
+
+import math
+
+import numpy as np
+import polars as pl
+import pytest
+from scipy import stats
+
+from foundation_lab import formats
+from foundation_lab.analytics import what_changed
+from foundation_lab.analytics.changes import significance
+from tests.analytics.changes.traffic import failing, requests, slower
+
+BEFORE, AFTER = requests(1), requests(2, 600)
+
+
+def named(result):
+    return [(each.measure, each.slice) for each in result.findings]
+
+
+def test_a_slower_slice_is_named_with_an_interval_that_holds_its_factor():
+    result = what_changed(BEFORE, slower(AFTER, 2, route="/search", region="eu"))
+    (change,) = result.regressions
+    assert change.conditions == {"route": "/search", "region": "eu"}
+    assert 1.5 < change.low < 2 < change.high < 2.7
+    assert (change.before, change.after) == pytest.approx((0.12, 0.24), rel=0.1)
+    assert change.requests == len(AFTER.filter(route="/search", region="eu", outcome="ok"))
+    assert result.table["slice"].to_list() == ["route = /search and region = eu"]
+
+
+def test_separate_changes_are_separate_findings_with_regressions_first():
+    after = failing(slower(AFTER, 0.4, route="/pay"), 7, pod="c")
+    result = what_changed(BEFORE, after)
+    assert named(result) == [("errors", "pod = c"), ("latency", "route = /pay")]
+    assert result.regressions == result.findings[:1]
+
+
+def test_a_change_of_all_requests_names_no_slice():
+    assert named(what_changed(BEFORE, slower(AFTER, 1.6, pl.lit(1) == 1))) == [
+        ("latency", "all requests")
+    ]
+
+
+def test_a_regression_is_found_although_the_other_requests_became_faster():
+    after = slower(slower(AFTER, 0.3, pl.col("route") != "/pay"), 1.6, route="/pay")
+    assert [each.slice for each in what_changed(BEFORE, after).regressions] == ["route = /pay"]
+
+
+def test_a_few_very_slow_requests_are_a_change_of_the_tail():
+    after = slower(AFTER, 10, pl.int_range(pl.len()) % 20 == 0)
+    assert named(what_changed(BEFORE, after)) == [("tail", "all requests")]
+
+
+def test_a_change_that_begins_halfway_is_found():
+    after = slower(AFTER, 4, pl.col("time") > 900, route="/pay")
+    assert named(what_changed(BEFORE, after)) == [("latency", "route = /pay")]
+
+
+def test_slow_spells_are_not_changes():
+    pairs = ((requests(n, spells=0.6), requests(n + 50, 600, spells=0.6)) for n in range(10))
+    assert [named(each) for pair in pairs if (each := what_changed(*pair)).findings] == []
+
+
+def test_a_small_change_is_not_reported_however_certain_it_is():
+    before, after = requests(1, spells=0), requests(2, 600, spells=0)
+    result = what_changed(before, slower(after, 1.12, pl.lit(1) == 1))
+    assert not result.findings
+    assert result.overall[0].low > 1
+
+
+def test_more_traffic_on_a_slow_and_failing_route_is_not_a_regression():
+    more = [requests(seed, 600).filter(route="/pay") for seed in range(3, 8)]
+    sides = (failing(each, 4, route="/pay") for each in (BEFORE, pl.concat([AFTER, *more])))
+    assert named(what_changed(*sides)) == [("traffic", "route = /pay")]
+
+
+def test_a_higher_rate_is_stated_in_requests_per_second():
+    (change,) = what_changed(BEFORE, requests(2, 600, count=12_000)).findings
+    assert change.measure == "rate"
+    assert (change.before, change.after) == pytest.approx((4000 / 600, 20), rel=0.01)
+    assert change.low < 3 < change.high
+
+
+def test_new_pods_are_no_change_even_if_a_route_or_a_region_always_fails():
+    before, after = (
+        failing(failing(each, 3, route="/pay"), 5, region="eu") for each in (BEFORE, AFTER)
+    )
+    assert named(what_changed(before, after.with_columns(pod="new-" + pl.col("pod")))) == []
+
+
+def test_a_new_version_is_compared_with_the_earlier_requests_of_its_route():
+    version = pl.when(pl.col("pod") <= "b").then(pl.lit("2.4")).otherwise(pl.lit("2.3"))
+    after = slower(AFTER.with_columns(version=version), 3, route="/pay", version="2.4")
+    result = what_changed(BEFORE.with_columns(version=pl.lit("2.3")), after)
+    (change,) = result.regressions
+    assert change.slice == "route = /pay and version = 2.4"
+    assert (change.before, change.after) == pytest.approx((0.3, 0.9), rel=0.1)
+
+
+def test_columns_with_the_same_requests_are_named_together():
+    sides = (
+        each.with_columns(host="vm-" + pl.col("pod"))
+        for each in (BEFORE, slower(AFTER, 2, pod="b"))
+    )
+    assert str(what_changed(*sides).findings[0]).startswith(
+        "pod = b (the same requests as host = vm-b): latency ×"
+    )
+
+
+def test_columns_that_describe_the_answer_are_not_slices():
+    answer = pl.when(outcome="ok").then(pl.lit("612")).otherwise(pl.lit("157"))
+    sides = [
+        each.with_columns(sent=answer, upstream_status="s" + answer)
+        for each in (BEFORE, failing(AFTER, 5, pod="a"))
+    ]
+    assert named(what_changed(*sides)) == [("errors", "pod = a")]
+    assert what_changed(*sides, by="sent").columns == ("sent",)
+
+
+def test_failures_in_one_burst_are_called_undecided():
+    result = what_changed(BEFORE, failing(AFTER, 1, pl.col("time").is_between(810, 840)))
+    assert not result.findings
+    assert result.notes[0].startswith("Undecided: 5")
+
+
+def test_recordings_named_after_their_files_are_compared_by_route(tmp_path):
+    recordings = []
+    for name, rows in {"old": BEFORE, "new": slower(AFTER, 2, route="/pay")}.items():
+        path = pl.format("{}/{}", "route", pl.int_range(pl.len()))
+        table = rows.select("time", "outcome", path=path, duration_s="duration")
+        table.write_parquet(tmp_path / f"{name}.parquet")
+        recordings.append(formats.read(tmp_path / f"{name}.parquet"))
+    assert named(what_changed(*recordings)) == [("latency", "route = /pay/{id}")]
+
+
+def test_frames_of_pandas_with_dates_and_timedeltas_give_the_same_result():
+    sides = BEFORE, slower(AFTER, 2, pod="b")
+    dated = (
+        each.with_columns(
+            time=pl.from_epoch((pl.col("time") * 1e6).cast(pl.Int64), "us"),
+            duration=(pl.col("duration") * 1e9).cast(pl.Duration("ns")),
+        )
+        .to_pandas()
+        .set_index("time")
+        for each in sides
+    )
+    assert str(what_changed(*dated)) == str(what_changed(*sides))
+
+
+def test_the_result_says_what_it_could_not_compare():
+    assert what_changed(BEFORE.drop("duration"), AFTER).notes[0].startswith("Not compared: latency")
+    few = what_changed(BEFORE, AFTER.head(5))
+    assert not few.measures
+    assert "No slice changed" not in str(few)
+    renamed = AFTER.with_columns(pl.col("route").replace("/pay", "/v2/pay"))
+    assert "routes have no earlier durations" in str(what_changed(BEFORE, renamed))
+
+
+def test_values_stay_text_in_html_and_in_terminals():
+    odd = pl.col("pod").replace("b", "<i>\x1b")
+    result = what_changed(BEFORE.with_columns(odd), slower(AFTER, 2, pod="b").with_columns(odd))
+    assert "pod = &lt;i&gt;" in result._repr_html_()
+    assert r"pod = <i>\x1b" in str(result)
+
+
+@pytest.mark.parametrize(
+    ("after", "options", "message"),
+    [
+        (AFTER.clear(), {}, "after has no requests"),
+        (AFTER.select("time"), {}, "neither a column 'duration' nor 'outcome'"),
+        (AFTER.with_columns(outcome=200), {}, "the outcome 200"),
+        (AFTER, {"by": "pods"}, "did you mean 'pod'"),
+        (AFTER, {"measures": ["speed"]}, "one or more of latency"),
+        (AFTER, {"confidence": 95}, "between 0 and 1"),
+    ],
+)
+def test_unusable_arguments_are_refused(after, options, message):
+    with pytest.raises(ValueError, match=message):
+        what_changed(BEFORE, after, **options)
+
+
+def test_equal_blocks_give_the_g_test_and_an_interval_near_that_of_katz():
+    sums = np.array([[1000, 500], [20, 40]], dtype=float)[:, None, :, None].repeat(12, axis=-1)
+    test = significance.compare_shares(sums)
+    table = [[240, 11_760], [480, 5520]]
+    expected = stats.chi2_contingency(table, correction=False, lambda_="log-likelihood")
+    assert (test.deviance[0], test.dispersion[0]) == pytest.approx((expected.statistic, 1))
+    katz = stats.contingency.relative_risk(480, 6000, 240, 12_000).confidence_interval()
+    assert significance.interval_of_shares(sums, 3.8415) == pytest.approx(katz, rel=0.01)
+    assert math.exp(test.effect[0]) == pytest.approx(4, rel=0.01)
