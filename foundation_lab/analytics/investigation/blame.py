@@ -16,10 +16,11 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import IS_SPAN
-from foundation_lab.analytics.investigation.result import SERVICES, duration_text, share_text
+from foundation_lab.analytics.investigation.result import SERVICES
 from foundation_lab.analytics.investigation.shapes import certain_increase, shape_changes, steps_of
 from foundation_lab.analytics.investigation.traces import IS_WAIT, traced
 from foundation_lab.analytics.investigation.worst_period import FAILURE
+from foundation_lab.analytics.wording import duration_text, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -9,6 +9,7 @@ from typing import Final, Literal, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.investigation.worst_period import ENOUGH_REQUESTS
+from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.clock import Clock
 
 SERVICES: Final = {
@@ -163,15 +164,3 @@ class Investigation:
             each = f"{duration_text(now)} per call{usual}"
             lines.append(f"The longest self time is that of {name}: {each}.")
         return lines
-
-
-def duration_text(seconds: float) -> str:
-    """Return a duration in milliseconds or seconds."""
-    if round(seconds, 3) < 1:
-        return f"{round(1000 * seconds, 3):.3g} ms"
-    return f"{float(f'{seconds:.3g}'):,g} s"
-
-
-def share_text(share: float) -> str:
-    """Return a share as a percentage."""
-    return f"{100 * share:.3g} %"

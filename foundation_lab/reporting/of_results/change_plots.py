@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker, period
+from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.palette import BLUE, GREY, PURPLE, RED, translucent
 from foundation_lab.reporting.units import unit_of
 
@@ -16,6 +18,7 @@ if TYPE_CHECKING:
 
 MAX_PANELS: Final = 8
 
+_LONGEST_HEADING: Final = 125
 _TITLE: Final = "What changed, and for whom"
 _SHARES: Final = {"tail": "slow outliers", "errors": "failed", "traffic": "share"}
 
@@ -33,7 +36,7 @@ def changes(result: Changes) -> Chart:
         tick_labels=("before", "after"),
         grid=None,
     )
-    canvas = Canvas(_TITLE, time, headings=[each.slice for each in shown], panel_height=150, gap=55)
+    canvas = Canvas(_TITLE, time, headings=[""] * len(shown), panel_height=150, gap=55)
     if not result.findings:
         canvas.notes.append("no slice changed by more than it varies")
     canvas.notes.append(f"each side in {half:g} blocks of time")
@@ -42,7 +45,13 @@ def changes(result: Changes) -> Chart:
     for panel, change in enumerate(shown):
         canvas.annotate(period(half, blocks, translucent(PURPLE, 0.1), panel=panel))
         _draw(canvas, panel, change, is_regression=change in result.regressions)
-    return canvas.finish()
+    chart = canvas.finish()
+    # A sentence is longer than the headings of a canvas may be.
+    headings = [shortened(f"{each.slice}: {each.summary}", _LONGEST_HEADING) for each in shown]
+    panels = [
+        replace(panel, heading=text) for panel, text in zip(chart.panels, headings, strict=True)
+    ]
+    return replace(chart, panels=panels)
 
 
 def _draw(canvas: Canvas, panel: int, change: Change, *, is_regression: bool) -> None:
@@ -62,7 +71,7 @@ def _scale(change: Change) -> tuple[str, str, float]:
     """Return what the vertical axis shows, its unit, and the factor that converts to the unit."""
     if change.measure == "latency":
         unit = unit_of(max(change.before, change.after))
-        return "median", unit.name, 1 / unit.seconds
+        return "median", unit.symbol, 1 / unit.seconds
     return (
         ("requests", "1/s", 1) if change.measure == "rate" else (_SHARES[change.measure], "%", 100)
     )
