@@ -366,9 +366,10 @@ def test_error_of_a_function_run_in_a_thread_is_raised_by_its_future(virtual: Si
         with pytest.raises(TimeoutError):
             async with asyncio.timeout(0.5):
                 await asyncio.to_thread(time.sleep, 60)
+        assert virtual.now == 1.5
 
     asyncio.run(main())
-    assert virtual.now == 1.5
+    assert virtual.now == 61  # `asyncio.run` waits for the threads of its executor
 
 
 def test_explicit_executor_is_used(virtual: Simulation) -> None:

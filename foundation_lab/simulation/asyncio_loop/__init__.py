@@ -1,4 +1,5 @@
 """The asyncio event loop in virtual time: clock, handles, tasks, executors and network.
 
-Start with `loop`. Connections stay in memory (`network`), or use real sockets (`poller`).
+Start with `loop`; unmodified code gets its subclass in `standalone`. Connections stay in memory
+(`network`), or use real sockets (`poller`).
 """

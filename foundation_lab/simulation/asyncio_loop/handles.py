@@ -45,10 +45,15 @@ class SoonHandle(asyncio.Handle):
 
 
 class TimerHandle(asyncio.TimerHandle):
-    """A callback at a later instant. Cancelling it leaves no trace; see `Timer`."""
+    """A callback at a later instant. Cancelling it leaves no trace; see `Timer`.
 
-    __slots__ = ("_waiter",)
+    Attributes:
+        until: The instant; only a `StandaloneLoop` sets it.
+    """
 
+    __slots__ = ("_waiter", "until")
+
+    until: float
     _cancelled: bool
     _value = None
     ok = True
@@ -103,6 +108,7 @@ class SleepingTasks(list[Any]):
     _waiter: Any
     rank: int
     until: float
+    _cancelled = False
     _value = None
     ok = True
     value = None
@@ -119,6 +125,10 @@ class SleepingTasks(list[Any]):
         if not self:
             self._waiter = GONE
             self._loop.sim._queue.count_cancelled()
+
+    def _run(self) -> None:
+        """End the sleeps, when ``_run_once`` of asyncio takes this entry for a handle."""
+        self._loop._wake(self, here=True)
 
     def __repr__(self) -> str:
         """Return the number of sleeps and their end in one line."""

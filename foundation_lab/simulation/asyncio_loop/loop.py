@@ -438,18 +438,20 @@ class VirtualLoop(_Loop):
             self._check_closed()
         if is_finalizing() and not poller_of(self.sim).is_of_a_suite:
             return self._task_of_a_finalizer(coro)
-        words = f"Task-{next(self._names)}" if name is None else str(name)
         factory = self._task_factory
         if factory is not None:
             if factory is not getattr(asyncio, "eager_task_factory", None):
-                return self._made_elsewhere(factory, coro, words, context)
-            options.setdefault("eager_start", True)
+                return self._made_elsewhere(factory, coro, name, context, options)
+            if options.get("eager_start") is None:
+                options["eager_start"] = True
+        words = f"Task-{next(self._names)}" if name is None else str(name)
         sim = self.sim
         task = _new_task(Task)
         task.number = next(self.numbers)
         task.emitter = emitter = TaskEmitter.of(task, self, words)
         variables = copy_context() if context is None else context
-        variables.run(EMITTER.set, emitter)
+        if context is None or options.get("eager_start"):  # a given context may be in use
+            variables.run(EMITTER.set, emitter)
         if not options:
             _start_task(task, coro, loop=self, name=words, context=variables)
         else:
@@ -853,7 +855,7 @@ class VirtualLoop(_Loop):
         if sim.disturber is not None:
             sim.disturber.timer_set(self, handle)
 
-    def _on_event(self, handle: Any, *, here: bool = False) -> None:
+    def _on_event(self, handle: Any, *, here: bool = False) -> None:  # noqa: C901  (the hot path)
         """Run a callback on behalf of the task that it belongs to."""
         if not (self._here or here):
             if self.apart:
@@ -878,15 +880,18 @@ class VirtualLoop(_Loop):
         disturber = sim.disturber
         if disturber is not None:
             disturber.before_callback(self, handle)
-        emitter = owner.emitter if owner.__class__ is Task else context.get(EMITTER)
+        known = context.get(EMITTER)
+        emitter = owner.emitter if owner.__class__ is Task else known
         if emitter is not None and emitter.loop is self:
             sim._active_proc = emitter
         try:
+            if emitter is not known:  # tasks may share a context
+                context.run(EMITTER.set, emitter)
             context.run(callback, *handle._args)
         except (SystemExit, KeyboardInterrupt):
             raise
-        except asyncio.CancelledError:
-            pass  # the callback read the result of a cancelled task: no failure
+        except asyncio.CancelledError as error:
+            self._callback_cancelled(handle, error)
         except BaseException as error:  # noqa: BLE001  (passed to the exception handler)
             self._callback_failed(handle, error)
         sim._active_proc = None
@@ -912,6 +917,9 @@ class VirtualLoop(_Loop):
         sleepers.clear()
         if disturber is not None:
             disturber.after_callback(self, sleepers)
+
+    def _callback_cancelled(self, handle: object, error: BaseException) -> None:
+        """Do nothing: a callback that reads the result of a cancelled task does not fail a run."""
 
     def _callback_failed(self, handle: object, error: BaseException) -> None:
         what = {
@@ -950,14 +958,22 @@ class VirtualLoop(_Loop):
         return task
 
     def _made_elsewhere(
-        self, factory: Any, coro: Any, name: str, context: Variables | None
-    ) -> asyncio.Future[Any]:
+        self,
+        factory: Any,
+        coro: Any,
+        name: object,
+        context: Variables | None,
+        options: dict[str, Any],
+    ) -> Any:
         """Return a task made by the user's task factory; it has no number."""
-        options = {} if context is None else {"context": context}
-        task: asyncio.Future[Any] = factory(self, coro, **options)
-        rename = getattr(task, "set_name", None)
-        if rename is not None:
-            rename(name)
+        words = f"Task-{next(self._names)}" if name is None else str(name)
+        given = {"context": context, **options}
+        arguments = {key: value for key, value in given.items() if value is not None}
+        task = factory(self, coro, **arguments)
+        if hasattr(task, "set_name"):
+            has_default_name = task.get_name().removeprefix("Task-").isdigit()
+            if has_default_name or name is not None:
+                task.set_name(words)
         self._remember(weakref.ref(task))
         return task
 

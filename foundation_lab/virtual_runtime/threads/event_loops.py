@@ -5,6 +5,7 @@ from __future__ import annotations
 import _threading_local
 import asyncio
 import threading
+import warnings
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from functools import cache
 from importlib import import_module
@@ -14,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 from foundation_lab.simulation.asyncio_loop.executor import Inline
 from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
+from foundation_lab.simulation.asyncio_loop.standalone import StandaloneLoop
 from foundation_lab.simulation.asyncio_loop.tasks import Future, Numbered, settle
 from foundation_lab.virtual_runtime.originals import running_thread
 from foundation_lab.virtual_runtime.patches import replaced, undone_by
@@ -59,7 +61,8 @@ def event_loops(sim: Simulation, clocks: VirtualClocks, *, threads: bool) -> Ite
         if kind is not None and is_in_python and not kind.__module__.startswith("asyncio."):
             return kind()  # it waits in virtual time, too: see `real_loops`
         executor: Any = VirtualExecutor() if threads else Inline()
-        loop = VirtualLoop(sim, uptime=(clocks.clock, clocks.uptime), executor=executor, apart=True)
+        uptime = clocks.clock, clocks.uptime
+        loop = StandaloneLoop(sim, Waits.active.block, uptime=uptime, executor=executor)
         _LOOPS.add(loop)
         return loop
 
@@ -160,6 +163,8 @@ class VirtualExecutor:
 
     def __init__(self) -> None:
         self._numbers = count()
+        self._running = 0
+        self._all_ended: asyncio.Future[None] | None = None
 
     def run(
         self, loop: VirtualLoop, executor: Executor | None, function: Any, args: tuple[Any, ...]
@@ -168,10 +173,14 @@ class VirtualExecutor:
         if executor is not None:
             return asyncio.wrap_future(executor.submit(function, *args), loop=loop)
         future = Future(loop=loop)
+        self._running += 1
 
         def settled(value: Any, error: BaseException | None) -> None:
-            if not future.done() and not loop.is_closed():
+            self._running -= 1
+            if not future.done():
                 settle(future, value, error)
+            if not self._running and self._all_ended is not None and not self._all_ended.done():
+                self._all_ended.set_result(None)
 
         def work() -> None:
             value, failure = None, None
@@ -187,6 +196,21 @@ class VirtualExecutor:
         name = f"asyncio_{next(self._numbers)}"
         threading.Thread(target=work, name=name, daemon=True).start()
         return future
+
+    async def join(self, loop: VirtualLoop, seconds: float | None) -> None:
+        """Wait until all functions have returned, also those of ``set_default_executor``."""
+        pool = vars(loop)["_default_executor"]
+        if pool is not None:
+            self.run(loop, None, pool.shutdown, ())
+        if not self._running:
+            return
+        self._all_ended = loop.create_future()
+        try:
+            async with asyncio.timeout(seconds):
+                await self._all_ended
+        except TimeoutError:
+            message = f"The executor did not finish joining its threads within {seconds} seconds."
+            warnings.warn(message, RuntimeWarning, stacklevel=2)
 
     def shutdown(self) -> None:
         """Do nothing: the threads end by themselves."""
