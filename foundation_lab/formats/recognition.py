@@ -18,8 +18,8 @@ from foundation_lab.formats.logs.lines import LINE, lines_of
 from foundation_lab.formats.logs.load_tests import read_gatling_binary, read_jmeter_xml
 from foundation_lab.formats.logs.logfmt import is_logfmt
 from foundation_lab.formats.logs.loki import read_loki
+from foundation_lab.formats.logs.plain_logs import is_plain_log, read_plain_log
 from foundation_lab.formats.logs.structured_logs import (
-    MESSAGES,
     holds_messages,
     read_json_log,
     read_logfmt,
@@ -27,6 +27,8 @@ from foundation_lab.formats.logs.structured_logs import (
 )
 from foundation_lab.formats.logs.text_logs import format_of, read_text_log
 from foundation_lab.formats.logs.w3c import FIELDS, read_w3c
+from foundation_lab.formats.messages.log_tables import with_usual_headings
+from foundation_lab.formats.messages.records import MESSAGES
 from foundation_lab.formats.metrics.exposition import is_exposition, read_exposition
 from foundation_lab.formats.metrics.json_tables import ClickHouse, json_tables, kind_of_tables
 from foundation_lab.formats.metrics.metric_tables import (
@@ -55,7 +57,7 @@ from foundation_lab.tables.files import (
     read_parts,
     read_table,
 )
-from foundation_lab.tables.layout import find_layout
+from foundation_lab.tables.layout import Layout, find_layout
 from foundation_lab.tables.table import Table
 
 if TYPE_CHECKING:
@@ -193,9 +195,9 @@ _TYPE: Final = re.compile(r"(?:U?Int|Float|Date(?:Time)?)\d*|String|Bool|UUID|IP
 """A type of ClickHouse."""
 
 _UNKNOWN: Final = (
-    "not a known format; give an access log, JSON lines, logfmt, HAR, traces (OpenTelemetry, "
-    "Tempo, Jaeger, Zipkin, X-Ray, Elastic APM), results of a load test, metrics of Prometheus, or "
-    "a table with headings"
+    "not a known format; give an access log, a log with a time on each line, JSON lines, logfmt, "
+    "HAR, traces (OpenTelemetry, Tempo, Jaeger, Zipkin, X-Ray, Elastic APM), results of a load "
+    "test, metrics of Prometheus, or a table with headings"
 )
 
 
@@ -231,10 +233,12 @@ def read_any_table(table: Table, options: Options, contents: Contents) -> None:
     """Add the calls or the series in a table to the contents."""
     table = _without_types(table)
     dialect = dialect_of(table.headings)
-    time, message = (find(table.frame.columns, each) for each in (TIME_HEADINGS, MESSAGES))
-    if time and message and holds_messages(table, message, options):
+    log = table if options.holds else with_usual_headings(table)
+    time, message = (find(log.frame.columns, each) for each in (TIME_HEADINGS, MESSAGES))
+    if time and message and holds_messages(log, message, options):
         numbers = [int(table.line(row).split()[-1]) for row in range(len(table.frame))]
-        rows = table.frame.with_columns(pl.Series(LINE, numbers))
+        rows = log.frame.with_columns(pl.Series(LINE, numbers))
+        contents.note(table.path, *log.notes)
         read_messages(table.path, rows, (time, message), options, contents)
     elif options.holds == "series" or (
         not options.holds and dialect is TABLE and holds_series(table)
@@ -282,6 +286,8 @@ def _read_text(path: Path, head: bytes, options: Options, contents: Contents) ->
         # CloudWatch writes ids and periods above the headings, and the times below "Label".
         table = read_table(path, ["Label"], options.parsing)
         read_metric_table(table, replace(options, headings={"time": "Label"}), contents)
+    elif not options.holds and not (known and _has_headings(layout)) and is_plain_log(lines):
+        read_plain_log(path, lines, options, contents)
     elif not is_table and (form := format_of(lines.filter(~objects), int(objects.sum()) // 10 + 1)):
         read_text_log(path, lines_of(path, options.parsing.encoding), form, options, contents)
     elif not is_table and (json or 2 * lines.str.contains(r' \{".*\}$').sum() > len(lines)):
@@ -294,6 +300,11 @@ def _read_text(path: Path, head: bytes, options: Options, contents: Contents) ->
         if not options.holds and not known and (prose or is_other):
             raise InvalidFile(f"{path}: {_UNKNOWN}. It begins with {lines[0][:80]!r}")
         read_any_table(read_table(path, wanted, options.parsing), options, contents)
+
+
+def _has_headings(layout: Layout) -> bool:
+    """Return whether the headings of a text are names, and not parts of a line of a log."""
+    return len(layout.headings) > 1 and not re.search(r"\d:\d\d:\d\d", " ".join(layout.headings))
 
 
 def _read_json(path: Path, head: bytes, options: Options, contents: Contents) -> None:

@@ -42,15 +42,17 @@ def blocks(path: Path, encoding: str | None, size: int = PART) -> Iterator[bytes
         yield b"".join(rest)
 
 
-def lines_of(path: Path, encoding: str | None) -> Iterator[pl.DataFrame]:
+def lines_of(
+    path: Path, encoding: str | None, *, keep_spaces: bool = False
+) -> Iterator[pl.DataFrame]:
     """Yield the lines that are not empty as frames with the columns `LINE` and ``text``.
 
     Invalid bytes are replaced, because servers log whatever their clients send.
     """
-    first = 1
+    first, around = 1, "\r\0\x1a\ufeff" + ("" if keep_spaces else " ")
     for block in _with_last_line(blocks(path, encoding)):
         text = pl.Series("text", block.decode(errors="replace").split("\n"), pl.String)
-        text = text.str.strip_chars(" \r\0\x1a\ufeff")
+        text = text.str.strip_chars(around)
         if b"\x1b" in block:  # colours of a terminal
             text = text.str.replace_all(r"\x1b\[[0-9;]*m", "")
         lines = text.to_frame().with_row_index(LINE, first).filter(text != "")

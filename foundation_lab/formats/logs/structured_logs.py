@@ -21,17 +21,20 @@ from foundation_lab.formats.logs.json_columns import JsonColumns
 from foundation_lab.formats.logs.lines import LINE, table_of
 from foundation_lab.formats.logs.logfmt import ENDS_WITH_PAIRS, columns_of_pairs, logfmt_columns
 from foundation_lab.formats.logs.text_logs import format_of, matching, read_text_log
+from foundation_lab.formats.messages.records import (
+    MESSAGES,
+    OF_RECORDS,
+    read_records,
+    whole_records,
+)
+from foundation_lab.formats.messages.sources import SOURCE_HEADINGS, with_service
 from foundation_lab.formats.options import NO_COLUMN
-from foundation_lab.formats.schema import LOG
 from foundation_lab.formats.tabular.call_tables import (
-    instants_of,
     read_call_table,
-    texts_of,
     without_gaps,
 )
 from foundation_lab.formats.tabular.columns import HEADINGS, KNOWN, TIMES, choose, find, letters
 from foundation_lab.formats.tabular.dialects import TABLE, Dialect, dialect_of
-from foundation_lab.formats.tabular.row_outcomes import NO_ERROR
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -41,21 +44,6 @@ if TYPE_CHECKING:
     from foundation_lab.formats.options import Options
     from foundation_lab.tables.table import Table
 
-MESSAGES: Final = (
-    "message", "msg", "log", "textPayload", "line",
-    "@m", "@mt", "RenderedMessage", "MessageTemplate",
-)  # fmt: skip
-"""The usual headings of the text of a log record."""
-
-_OF_RECORDS: Final = {
-    "message": MESSAGES,
-    "service": (*HEADINGS["service"], "SYSLOG_IDENTIFIER", "_SYSTEMD_UNIT"),
-    "level": ("level", "log.level", "severity", "PRIORITY", "levelname", "@l"),
-    "logger": ("logger", "log.logger", "logger_name"),
-    "error": HEADINGS["error"],
-    "correlation_id": HEADINGS["correlation_id"],
-}
-_PRIORITIES: Final = ("FATAL", "FATAL", "FATAL", "ERROR", "WARN", "INFO", "INFO", "DEBUG")
 _JSON: Final = Dialect("log in JSON", side=None)
 _LOGFMT: Final = Dialect("log in logfmt", side=None)
 _REQUEST_IDS: Final = (
@@ -101,7 +89,7 @@ def holds_messages(table: Table, message: str, options: Options) -> bool:
     if texts.str.strip_chars().str.contains(f"{_OBJECT}|{ENDS_WITH_PAIRS}").any():
         return True
     # A table of metrics may have a text for each sample, too.
-    has_level = find(table.headings, _OF_RECORDS["level"]) is not None
+    has_level = find(table.headings, OF_RECORDS["level"]) is not None
     has_samples = any(_may_be_metric(column.head(_SAMPLE)) for column in table.frame)
     return found.keys() == own and (has_level or not has_samples)
 
@@ -113,6 +101,8 @@ def read_messages(
 
     `rows` has the column `LINE`, and `headings` are those of its times and its messages.
     """
+    rows = _with_service(path, rows, contents)
+    rows = _with_whole_records(path, rows, headings, options, contents)
     texts = rows[headings[1]].cast(pl.String).str.strip_chars()
     objects = JsonColumns(_wanted(options)).of_texts(_numbered(texts, _OBJECT))
     rows = _without_wrapped(
@@ -121,12 +111,40 @@ def read_messages(
     _read_unless_json(path, rows, headings, options, contents)
 
 
+def without_requests(
+    path: Path, rows: pl.DataFrame, message: str, options: Options, contents: Contents
+) -> pl.DataFrame:
+    """Read the messages that are lines of an access log as calls, and return the other rows."""
+    service = find(rows.columns, HEADINGS["service"])
+    services = rows[service] if service else pl.repeat(None, len(rows), eager=True)
+    lines = rows.select(
+        LINE, service=services.cast(pl.String), text=pl.col(message).cast(pl.String)
+    )
+    is_request = pl.repeat(value=False, n=len(rows), eager=True)
+    for (name,), own in lines.with_row_index().group_by("service", maintain_order=True):
+        if form := format_of(own["text"].drop_nulls().head(_SAMPLE)):
+            requests = own.filter(matching(own["text"], form))
+            texts = requests.select(LINE, pl.col("text").str.strip_chars())
+            with contents.of_service(path, name or name_of(path)):
+                read_text_log(path, [texts], form, options, contents)
+            is_request = is_request.scatter(requests["index"], values=True)
+    return rows.filter(~is_request)
+
+
 # -- Private ---------------------------------------------------------------------------------------
 
 
 def _wanted(options: Options) -> tuple[str, ...]:
-    of_records = (name for names in _OF_RECORDS.values() for name in names)
-    return *KNOWN, *of_records, *_REQUEST_IDS, *_PROCESSES, *options.headings.values()
+    of_records = (name for names in OF_RECORDS.values() for name in names)
+    return (
+        *KNOWN,
+        *of_records,
+        *SOURCE_HEADINGS,
+        "stream",
+        *_REQUEST_IDS,
+        *_PROCESSES,
+        *options.headings.values(),
+    )
 
 
 def _read_objects(
@@ -142,6 +160,7 @@ def _read_objects(
         return
     if heading := _missing_key(rows, options):
         raise InvalidFile(f"{path}: there is no key {heading!r}; the first object has: {keys}")
+    rows = _with_service(path, rows, contents)
     dialect = dialect_of(rows.columns, any_log)
     found = choose(rows.columns, dialect, options.headings)
     message = find(rows.columns, MESSAGES)
@@ -159,8 +178,10 @@ def _read_objects(
     if message is None or time is None:
         contents.skip_rows(table, ~is_call, lambda _: "no duration, status or message")
     elif is_call.any():  # pairs in the other messages would describe the same calls again
-        _read_texts(path, rows.filter(~is_call), (time, message), options, contents)
+        rows = _with_whole_records(path, rows.filter(~is_call), (time, message), options, contents)
+        _read_texts(path, rows, (time, message), options, contents)
     else:
+        rows = _with_whole_records(path, rows, (time, message), options, contents)
         _read_unless_json(path, rows, (time, message), options, contents)
 
 
@@ -242,6 +263,25 @@ def _signs_of_calls(found: Mapping[str, str], dialect: Dialect, options: Options
 
 
 # -- Messages --------------------------------------------------------------------------------------
+
+
+def _with_service(path: Path, rows: pl.DataFrame, contents: Contents) -> pl.DataFrame:
+    rows, headings = with_service(rows)
+    if headings:
+        contents.note(path, f"services were taken from {', '.join(headings)}")
+    return rows
+
+
+def _with_whole_records(
+    path: Path, rows: pl.DataFrame, headings: tuple[str, str], options: Options, contents: Contents
+) -> pl.DataFrame:
+    """Return rows in which the lines of each traceback are joined."""
+    found = whole_records(table_of(path, rows, options), *headings)
+    if found is None:
+        return rows
+    begins, messages = found
+    contents.count(path, "lines that continue a record", len(rows) - len(messages))
+    return rows.filter(begins).with_columns(messages.alias(headings[1]))
 
 
 def _may_be_metric(column: pl.Series) -> bool:
@@ -328,32 +368,7 @@ def _read_texts(
     path: Path, rows: pl.DataFrame, headings: tuple[str, str], options: Options, contents: Contents
 ) -> None:
     """Read messages that are lines of an access log as calls, and the others as log records."""
-    time, texts = headings[0], rows[headings[1]].cast(pl.String)
-    if form := format_of(texts.drop_nulls().head(_SAMPLE)):
-        requests = matching(texts, form)
-        lines = rows.select(LINE, text=texts.str.strip_chars()).filter(requests)
-        read_text_log(path, [lines], form, options, contents)
-        rows = rows.filter(~requests)
+    time, message = headings
+    rows = without_requests(path, rows, message, options, contents)
     table = without_gaps(table_of(path, rows, options), {"time": time}, contents)
-    _read_records(table, time, contents)
-
-
-def _read_records(table: Table, time: str, contents: Contents) -> None:
-    if table.frame.is_empty():
-        return
-    headings = [each.name for each in table.frame if each.count()]
-    found = {role: each for role, names in _OF_RECORDS.items() if (each := find(headings, names))}
-    end, dated = instants_of(table, time, "time")
-    rows = pl.DataFrame(
-        {"end": end} | {role: texts_of(table, each, role) for role, each in found.items()}
-    )
-    if found.get("level") == "PRIORITY":
-        rows = rows.with_columns(pl.col("level").replace(list("01234567"), list(_PRIORITIES)))
-    if "error" in found:
-        is_error = ~pl.col("error").str.to_lowercase().is_in(NO_ERROR)
-        rows = rows.with_columns(pl.when(is_error).then("error"))
-    if "service" not in found:
-        rows = rows.with_columns(service=pl.lit(name_of(table.path)))
-    chosen = ", ".join(f"{role}={each}" for role, each in {"time": time, **found}.items())
-    contents.note(table.path, f"log records; columns: {chosen}", *table.notes)
-    contents.add(rows.with_columns(event=pl.lit(LOG)), dated=dated, nested=False)
+    read_records(table, time, contents)

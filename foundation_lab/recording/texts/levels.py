@@ -17,15 +17,16 @@ SPELLINGS: Final = {
 
 _SEVERITIES: Final = {word: name for name, words in SPELLINGS.items() for word in words} | {
     "D": "DEBUG", "V": "DEBUG", "I": "INFO", "W": "WARN", "E": "ERROR", "F": "FATAL",
+    "10": "DEBUG", "20": "DEBUG", "30": "INFO", "40": "WARN", "50": "ERROR", "60": "FATAL",
 }  # fmt: skip
 
 
 def severity(level: pl.Expr) -> pl.Expr:
     """Return DEBUG, INFO, WARN, ERROR or FATAL for a level, and null if it is not known.
 
-    A number is not known, since libraries disagree: 40 is a warning in pino, an error in Python.
+    The numbers 10 to 60 are those of pino and Bunyan, which log no words.
 
-    >>> levels = pl.DataFrame({"level": ["warning", "SEVERE", "ERROR2", "40"]})
+    >>> levels = pl.DataFrame({"level": ["warning", "SEVERE", "ERROR2", "loud"]})
     >>> levels.select(severity(pl.col("level"))).to_series().to_list()
     ['WARN', 'ERROR', 'ERROR', None]
     """

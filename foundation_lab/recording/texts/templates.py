@@ -10,6 +10,7 @@ from typing import Final
 
 import polars as pl
 
+from foundation_lab.recording.texts.headers import headers_of
 from foundation_lab.recording.texts.secrets import column_without_secrets
 
 _CHARACTERS: Final = 300
@@ -59,10 +60,16 @@ def templates_of(messages: pl.Series) -> pl.Series:
     """
     beginnings = messages.cast(pl.String).str.strip_chars_start().str.slice(0, _CHARACTERS)
     distinct = beginnings.drop_nulls().unique()
-    texts = column_without_secrets(distinct.str.replace(r"(?s)[\r\n].*", ""))
+    texts = column_without_secrets(_without_headers(distinct.str.replace(r"(?s)[\r\n].*", "")))
     for pattern, mask in _MASKS.items():
         texts = texts.str.replace_all(pattern, mask)
     return beginnings.replace(distinct, _shortened(texts)).alias("template")
+
+
+def _without_headers(lines: pl.Series) -> pl.Series:
+    """Return lines without a time, a level and a logger; collectors keep them in the message."""
+    headers = headers_of(lines)
+    return headers["message"].zip_with(headers["time"].is_not_null(), lines)
 
 
 def _shortened(texts: pl.Series) -> pl.Series:

@@ -267,8 +267,7 @@ def test_http_statuses_beside_a_status_in_words_are_noted(tmp_path, status, give
 @pytest.mark.parametrize(
     "line",
     [
-        "2026-03-02 12:00:00,123 INFO [main] shop - started job 1",
-        "Mar  2 12:00:00 host cron[1]: ran job, fine",
+        "[main] shop - started job 1, then job 2",
         "web-1  |  * Serving the app",
     ],
 )

@@ -42,4 +42,4 @@ def test_templates_keep_the_order_of_the_messages():
 def test_levels_of_different_libraries_get_the_same_severity():
     levels = pl.DataFrame({"level": ["Warning", "crit", "E", "DEBUG1", "notice", "50", None]})
     found = levels.select(severity(pl.col("level"))).to_series().to_list()
-    assert found == ["WARN", "FATAL", "ERROR", "DEBUG", "INFO", None, None]
+    assert found == ["WARN", "FATAL", "ERROR", "DEBUG", "INFO", "ERROR", None]

@@ -1,0 +1,216 @@
+"""Read the output of applications in plain text, with or without the prefix of a collector.
+
+A line with a time begins a record, and other lines continue it. Lines of an access log, in JSON and
+in logfmt among them are read as in files of their own.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import polars as pl
+
+from foundation_lab.errors import InvalidFile
+from foundation_lab.formats.logs.line_formats import ISO
+from foundation_lab.formats.logs.lines import LINE, lines_of, skip_lines
+from foundation_lab.formats.logs.logfmt import is_logfmt
+from foundation_lab.formats.logs.structured_logs import read_messages, without_requests
+from foundation_lab.formats.logs.text_logs import format_of, matching
+from foundation_lab.formats.messages.collectors import collector_of, pod_of_file, unwrapped
+from foundation_lab.formats.messages.continuations import INSIDE_TRACEBACK, joined
+from foundation_lab.formats.messages.line_times import completed
+from foundation_lab.formats.messages.sources import with_service, writer_headings
+from foundation_lab.recording.texts.headers import CLOCK, headers_of
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from foundation_lab.formats.contents import Contents
+    from foundation_lab.formats.messages.collectors import Collector
+    from foundation_lab.formats.options import Options
+
+_SAMPLE: Final = 1000
+"""The number of lines by which a log is recognised."""
+_LEAST_SHARE: Final = 0.2
+"""The share of lines with a header that makes a log; banners and dumps of data have none."""
+_USUAL_SHARE: Final = 0.9
+"""If so many messages begin with ``name:``, the name is a field of the format."""
+
+_TIME_OF_KEY: Final = (
+    r'^(?:\{(?:.*?, ?)??"|(?:[a-z_]+=.*? )??)(?:time|@?timestamp|ts|@?t|asctime)(?:": ?|=)'
+    rf'"?({ISO}|[0-9]{{10,19}}(?:\.[0-9]+)?)'
+)
+"""The time of a line in JSON or logfmt."""
+_DETAILS: Final = ("DETAIL", "HINT", "QUERY", "CONTEXT", "LOCATION", "STATEMENT")
+"""PostgreSQL repeats the header for the further lines of a message, with these words as levels."""
+_NO_TIMES: Final = (
+    "log the time at the start of each line, or get the lines with the option --timestamps of "
+    "kubectl logs, docker logs or docker compose logs"
+)
+
+
+def is_plain_log(lines: pl.Series) -> bool:
+    """Return whether the first lines of a file are output of applications.
+
+    A file in which one program writes one structured format is not; its own reader is faster.
+    """
+    lines = lines.head(_SAMPLE)
+    collector = collector_of(lines)
+    if collector is None:
+        return _is_text(lines) and _has_headers(lines)
+    rows = unwrapped(lines.to_frame("text"), collector).filter("has_prefix")
+    texts = rows["text"]
+    names_services = "container" in rows or ("service" in rows and rows["service"].n_unique() > 1)
+    if not (names_services or _is_text(texts)):
+        return False
+    has_times = rows["time"].count() or texts.str.contains(_TIME_OF_KEY).any()
+    return bool(has_times) or _has_headers(texts) or format_of(texts) is not None
+
+
+def read_plain_log(path: Path, head: pl.Series, options: Options, contents: Contents) -> None:
+    """Read the log records and the calls of a file whose first lines are `head`.
+
+    Raises:
+        InvalidFile: The lines have no times, or a time is ambiguous.
+    """
+    collector = collector_of(head.head(_SAMPLE))
+    lines = pl.concat(lines_of(path, options.parsing.encoding, keep_spaces=True))
+    if collector:
+        lines = _without_prefixes(path, lines, collector, contents)
+    of_file = {name: pl.lit(each) for name, each in pod_of_file(path).items() if name not in lines}
+    lines, named = with_service(lines.with_columns(**of_file))
+    if named:
+        contents.note(path, f"services were taken from {', '.join(named)}")
+    if "time" in lines and lines["time"].count():
+        rows, message = lines.with_columns(pl.col("time").forward_fill()), "line"
+        skip_lines(path, rows.filter(pl.col("time").is_null()), "no time", contents)
+        rows = rows.drop_nulls("time").rename({"text": message})
+    else:
+        lines = without_requests(path, lines.drop("time", strict=False), "text", options, contents)
+        rows, message = _records(path, lines, contents), "message"
+    if len(rows):
+        times = completed(rows["time"], path, options.parsing.time_zone, contents)
+        read_messages(path, rows.with_columns(times), ("time", message), options, contents)
+
+
+# -- Recognition -----------------------------------------------------------------------------------
+
+
+def _is_text(lines: pl.Series) -> bool:
+    """Return whether many lines are neither JSON, nor logfmt, nor those of an access log."""
+    objects = lines.str.contains(r'^\[?\{|^"[^"]*"\s*:| \{".*\}$')
+    if 2 * objects.sum() > len(lines) or is_logfmt(lines):
+        return False
+    form = format_of(lines)
+    if form is None:
+        return True
+    others = lines.filter(~matching(lines, form) & ~lines.str.contains(form.others))
+    return headers_of(others)["level"].count() >= _LEAST_SHARE * len(lines)
+
+
+def _has_headers(lines: pl.Series) -> bool:
+    headers = headers_of(lines.filter(~lines.str.contains(INSIDE_TRACEBACK)))
+    has_date = ~pl.col("time").str.contains(f"^{CLOCK}$")
+    has_words = pl.col("message").str.contains(r"\p{L}{2}")
+    records = headers.filter(pl.col("level").is_not_null() | (has_date & has_words))
+    begins_with_record = headers.head(1).drop_nulls(["time", "level"]).height == 1
+    return begins_with_record or len(records) >= max(1, _LEAST_SHARE * len(headers))
+
+
+# -- Reading ---------------------------------------------------------------------------------------
+
+
+def _without_prefixes(
+    path: Path, lines: pl.DataFrame, collector: Collector, contents: Contents
+) -> pl.DataFrame:
+    contents.note(path, f"lines with the prefix of {collector.name}")
+    lines = unwrapped(lines, collector)
+    own = "lines left out because they lack the prefix"  # such as "Attaching to web-1"
+    contents.count(path, own, len(lines) - int(lines["has_prefix"].sum()))
+    return lines.filter("has_prefix").drop("has_prefix")
+
+
+def _records(path: Path, lines: pl.DataFrame, contents: Contents) -> pl.DataFrame:
+    """Return the records in lines that have only their own times."""
+    streams = writer_headings(lines)
+    headers = headers_of(lines["text"].str.strip_chars_start(" "))
+    if "service" in lines:
+        headers = headers.drop("service")
+    lines = lines.hstack(headers)
+    if lines.is_empty():
+        return lines
+
+    def in_stream(values: pl.Expr) -> pl.Expr:
+        return values.over(streams) if streams else values
+
+    time, level, text = pl.col("time"), pl.col("level"), pl.col("text")
+    is_detail = level.is_in(_DETAILS).fill_null(value=False)
+    time_of_key = pl.when(time.is_null()).then(text).str.extract(_TIME_OF_KEY)
+    lines = lines.with_columns(
+        time=pl.coalesce(time, time_of_key),
+        message=pl.when(is_detail).then(level + ": " + pl.col("message")).otherwise("message"),
+    )
+    lines = _with_second_lines(lines)
+    # "INFO: started" has no time, but is a record; "Error: no stock" may begin a traceback.
+    has_own_level = (level == level.str.to_uppercase()).fill_null(value=False)
+    begins = (time.is_not_null() | has_own_level) & ~is_detail
+    lines = lines.with_columns(
+        in_stream(time.forward_fill().backward_fill()),
+        message=pl.when(begins | is_detail).then("message").otherwise(text),
+        begins=begins,
+        borrows_time=begins & time.is_null(),
+    )
+    if not lines["time"].count():
+        raise InvalidFile(f"{path}: a log without times; {_NO_TIMES}")
+    skip_lines(
+        path, lines.filter(time.is_null()), f"its program logs no time; {_NO_TIMES}", contents
+    )
+    lines = lines.drop_nulls("time")
+    _explain(path, lines.with_columns(has_begun=in_stream(pl.col("begins").cum_max())), contents)
+    records = lines.filter("begins").with_columns(joined(lines, ~lines["begins"], streams))
+    # Spring Boot names the application only in the lines that it formats itself.
+    records = _with_named_loggers(records).with_columns(
+        pl.col("service").forward_fill().backward_fill()
+    )
+    return records.select(
+        LINE, *dict.fromkeys([*streams, "service"]), "time", "level", "logger", "message"
+    )
+
+
+def _with_second_lines(lines: pl.DataFrame) -> pl.DataFrame:
+    """Join the two lines of java.util.logging: time and method, then level and message."""
+    is_first = (pl.col("layout") == "time") & pl.col("time").str.contains("^[A-Z].* [AP]M$")
+    is_second = (is_first.shift() & (pl.col("layout") == "level")).fill_null(value=False)
+    logger = pl.col("message").shift().str.extract(r"^(\S+)")
+    lines = lines.with_columns(
+        time=pl.when(is_second).then(pl.col("time").shift()).otherwise("time"),
+        logger=pl.when(is_second).then(logger).otherwise("logger"),
+        is_replaced=is_second.shift(-1, fill_value=False),
+    )
+    return lines.filter(~pl.col("is_replaced"))
+
+
+def _with_named_loggers(records: pl.DataFrame) -> pl.DataFrame:
+    """Take ``root`` in ``root: started`` for the logger, if the file has loggers in that place."""
+    is_open = pl.col("logger").is_null() & (pl.col("layout") == "time and level")
+    name = pl.when(is_open).then("message").str.extract(r"^([A-Za-z_][[:word:]-]*): ")
+    logger = pl.coalesce("logger", name)
+    is_field = logger.is_not_null().mean().over("service", "layout") >= _USUAL_SHARE
+    rest = pl.col("message").str.slice((name.str.len_chars() + 2).fill_null(0))
+    return records.with_columns(
+        logger=pl.when(is_field).then(logger).otherwise("logger"),
+        message=pl.when(is_field).then(rest).otherwise("message"),
+    )
+
+
+def _explain(path: Path, lines: pl.DataFrame, contents: Contents) -> None:
+    layouts = lines.filter("begins")["layout"].drop_nulls().unique(maintain_order=True)
+    if len(layouts):
+        contents.note(path, f"application log; headers: {', '.join(layouts)}")
+    has_begun, begins = pl.col("has_begun"), pl.col("begins")
+    for what, kind in (
+        ("lines before the first record, left out", ~has_begun),
+        ("lines that continue a record", has_begun & ~begins),
+        ("records without a time, which got that of the record before", pl.col("borrows_time")),
+    ):
+        contents.count(path, what, lines.select(kind.sum()).item())
