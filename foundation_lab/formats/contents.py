@@ -28,6 +28,9 @@ if TYPE_CHECKING:
 MOST: Final = 100
 """The largest number of unread parts that are listed one by one."""
 
+_FILES_NAMED: Final = 3
+"""A note on more files, such as those of a folder, names only the first."""
+
 _SHOWN: Final = ("service", "client", "operation", "error")
 """The columns that reports show, and that may contain URLs."""
 
@@ -50,6 +53,7 @@ class Contents:
         selection: The period and the sample; other rows are left out as they are added.
         frames: Calls and log records.
         timings: For each frame, how its times were read; ``None`` if the format prescribes it.
+        all_timings: Each timing once, also those of frames that were taken.
         doubts: What was read, but does not fit the rest.
         dated: The values of `dated` that readers gave.
         nested: The values of `nested` that readers gave.
@@ -64,13 +68,14 @@ class Contents:
         self.attributes = AttributeFilter() if attributes is None else attributes
         self.frames: list[pl.DataFrame] = []
         self.timings: list[Timing | None] = []
+        self.all_timings: list[Timing] = []
         self.doubts: list[str] = []
         self.dated: set[bool] = set()
         self.nested: set[bool] = set()
         self.origins: set[int] = set()
         self.unread = 0
         self._listed: list[str] = []
-        self._notes: Counter[str] = Counter()
+        self._notes: Counter[tuple[str, Path]] = Counter()
         self._parts: defaultdict[Key, GrowingPart] = defaultdict(GrowingPart)
 
     def add(
@@ -93,6 +98,8 @@ class Contents:
         """
         rows = self.selection.near(rows if is_sampled else self.selection.sample_of(rows))
         self.timings.append(timing)
+        if timing is not None and timing not in self.all_timings:
+            self.all_timings.append(timing)
         shown = (column_without_secrets(rows[name]) for name in _SHOWN if name in rows)
         self.frames.append(rows.with_columns(shown))
         self.dated.add(dated)
@@ -111,7 +118,7 @@ class Contents:
     def note(self, path: Path, *texts: str) -> None:
         """Add remarks on how a file was read, each once."""
         for text in texts:
-            self._notes.setdefault(f"{path}: {without_secrets(text)}", 0)
+            self._notes.setdefault((_shown(text), path), 0)
 
     def doubt(self, path: Path, text: str) -> None:
         """Add a sign that a file was misread, with the remedy; the user gets a warning."""
@@ -120,12 +127,24 @@ class Contents:
     def count(self, path: Path, what: str, number: int) -> None:
         """Add to a number that the notes state unless it is 0."""
         if number:
-            self._notes[f"{path}: {_shown(what)}"] += number
+            self._notes[_shown(what), path] += number
 
     @property
     def notes(self) -> list[str]:
-        """The remarks and numbers."""
-        return [f"{text}: {number:,}" if number else text for text, number in self._notes.items()]
+        """The remarks and numbers; one that applies to many files is given once."""
+        paths: dict[str, list[Path]] = defaultdict(list)
+        for text, path in self._notes:
+            paths[text].append(path)
+        lines = []
+        for (text, path), own in self._notes.items():
+            subject, number = str(path), own
+            if len(paths[text]) > _FILES_NAMED:
+                if path != paths[text][0]:
+                    continue
+                subject = f"{path} and {len(paths[text]) - 1:,} more files"
+                number = sum(self._notes[text, each] for each in paths[text])
+            lines.append(f"{subject}: {text}: {number:,}" if number else f"{subject}: {text}")
+        return lines
 
     def skip(self, path: Path, position: str, reason: object, count: int = 1) -> None:
         """Add one or more parts that could not be read for the same reason."""
@@ -177,6 +196,11 @@ class Contents:
             part = self._parts[Key(metric, pairs_of(labels), source, **details)]
             for time, value in zip(times, values, strict=True):
                 part.add(time, value)
+
+    def take_frames(self) -> list[pl.DataFrame]:
+        """Remove the calls and log records, and return them."""
+        frames, self.frames, self.timings = self.frames, [], []
+        return frames
 
     def take_samples(self) -> pl.DataFrame:
         """Remove the values of all series, and return them as rows."""

@@ -10,7 +10,7 @@ from zoneinfo import ZoneInfo
 
 import polars as pl
 
-from foundation_lab.formats.schema import SAMPLE, iso, nanoseconds
+from foundation_lab.formats.schema import iso, nanoseconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -102,27 +102,39 @@ class Selection:
         """Return the rows for which `is_near` holds."""
         if not self.is_period or rows.is_empty():
             return rows
-        return rows.filter(self._contains(_beginning(rows), LONGEST_TRACE))
+        return rows.filter(self._contains(_beginning(rows.columns), LONGEST_TRACE))
 
-    def of_period(self, rows: pl.DataFrame) -> pl.Expr:
-        """Return whether each row belongs to the period; all calls of a trace go with its first.
+    def traces_outside(self, rows: pl.LazyFrame) -> pl.Series:
+        """Return the ids of the traces among the rows that began before or after the period."""
+        columns = rows.collect_schema().names()
+        if not self.is_period or "correlation_id" not in columns:
+            return pl.Series(dtype=pl.String)
+        traces = rows.select("correlation_id", began=_beginning(columns)).drop_nulls()
+        is_outside = ~self._contains(pl.col("began"), 0)
+        in_question = traces.filter(is_outside).select("correlation_id").unique()
+        outside = (
+            traces.join(in_question, on="correlation_id", how="semi")
+            .group_by("correlation_id")
+            .agg(pl.min("began"))
+            .filter(is_outside)
+        )
+        return outside.collect(engine="streaming")["correlation_id"]
 
-        The rows must include all calls of their traces that are `near`.
-        """
-        beginning = _beginning(rows)
+    def of_period(self, rows: pl.DataFrame, traces_outside: pl.Series) -> pl.DataFrame:
+        """Return the rows of the period: those of its traces, and others that begin in it."""
+        is_inside = self._contains(_beginning(rows.columns), 0)
         if "correlation_id" in rows:
-            trace = pl.col("correlation_id")
-            is_of_trace = trace.is_not_null() & (pl.col("event") != SAMPLE)
-            beginning = pl.when(is_of_trace).then(beginning.min().over(trace)).otherwise(beginning)
-        return self._contains(beginning, 0)
+            is_of_other = pl.col("correlation_id").is_in(traces_outside.implode())
+            is_inside = (~is_of_other).fill_null(is_inside)
+        return rows.filter(is_inside)
 
     def _contains(self, time: pl.Expr, margin: int) -> pl.Expr:
         after_start = pl.lit(value=True) if self.start is None else time >= self.start - margin
         return after_start if self.end is None else after_start & (time < self.end + margin)
 
 
-def _beginning(rows: pl.DataFrame) -> pl.Expr:
-    return pl.coalesce("start", "end") if "start" in rows else pl.col("end")
+def _beginning(columns: list[str]) -> pl.Expr:
+    return pl.coalesce("start", "end") if "start" in columns else pl.col("end")
 
 
 def _identities(rows: pl.DataFrame) -> list[str]:

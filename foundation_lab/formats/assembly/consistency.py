@@ -93,7 +93,7 @@ def check_nesting(first: Path, rows: pl.DataFrame, contents: Contents) -> None:
     pairs = pairs.filter(pl.col("kind") != "consumer", pl.col("parent_kind") != "producer")
     if len(pairs) < _FEWEST_CHILDREN:
         return
-    timing = next(filter(None, contents.timings), None)
+    timing = next(iter(contents.all_timings), None)
     doubt = (timing and _exchanged_times(pairs, timing)) or _different_clocks(pairs)
     if doubt:
         contents.doubt(first, doubt)

@@ -7,41 +7,52 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.formats.schema import LOG, SAMPLE
+from foundation_lab.formats.schema import CALL, LOG, REQUEST, SAMPLE
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+
+    from foundation_lab.recording.recording import Recording
 
 LISTED: Final = 12
 """The largest number of services or metrics that are named."""
 
 
-def totals(rows: pl.DataFrame, start: str | None) -> Iterator[str]:
+def totals(recording: Recording) -> Iterator[str]:
     """Yield lines on the rows and their period, on services, failures, durations and metrics.
 
-    The rows are in the order of their times; `start` is the wall-clock time at time 0, if any.
+    Only the durations are loaded at once, so the recording may be larger than the memory.
     """
-    calls = rows.select("service", "outcome", "duration").drop_nulls("outcome")
-    samples = rows.select("event", "metric", "alias").filter(event=SAMPLE)
-    services, records = _counts(calls["service"]), int((rows["event"] == LOG).sum())
-    metrics = _counts(samples["alias"].replace("value", None).fill_null(samples["metric"]))
+    counts = recording.counts
+    tables = [recording.lazy_table(name) for name in (REQUEST, CALL) if name in counts]
+    calls = [table.select("service", "outcome", "duration") for table in tables]
+    services = _counts(calls, pl.col("service"))
+    called, records = counts.get(REQUEST, 0) + counts.get(CALL, 0), counts.get(LOG, 0)
+    metrics = {}
+    if SAMPLE in counts:
+        name = pl.col("metric")
+        if "alias" in recording.schema(SAMPLE):
+            name = pl.col("alias").replace("value", None).fill_null(name)
+        metrics = _counts([recording.lazy_table(SAMPLE)], name)
     parts = (
-        services and f"{_count(len(calls), 'call')} of {_count(len(services), 'service')}",
+        services and f"{_count(called, 'call')} of {_count(len(services), 'service')}",
         records and _count(records, "log record"),
-        metrics and f"{_count(len(samples), 'sample')} of {_count(len(metrics), 'metric')}",
-        _period(start, rows["time"][-1]),
+        metrics and f"{_count(counts[SAMPLE], 'sample')} of {_count(len(metrics), 'metric')}",
+        _period(recording.facts.start, recording.facts.until),
     )
     yield ", ".join(str(part) for part in parts if part)
     if services:
         yield f"services: {_listed(services)}"
-        failures = {name: n for name, n in _counts(calls["outcome"]).items() if name != "ok"}
+        failures = _counts(calls, pl.col("outcome"))
+        failures.pop("ok", None)
         failed = sum(failures.values())
-        share = f"failed: {failed:,} of {len(calls):,} ({100 * failed / len(calls):.3g} %)"
+        share = f"failed: {failed:,} of {called:,} ({100 * failed / called:.3g} %)"
         yield f"{share}: {_listed(failures)}" if failed else share
-    if calls["duration"].count():
+        durations = pl.concat(calls).select("duration").collect(engine="streaming")
         duration = pl.col("duration")
-        median, longest = calls.select(duration.median(), longest=duration.max()).row(0)
-        yield f"durations: median {duration_text(median)}, longest {duration_text(longest)}"
+        median, longest = durations.select(duration.median(), longest=duration.max()).row(0)
+        if median is not None:
+            yield f"durations: median {duration_text(median)}, longest {duration_text(longest)}"
     if metrics:
         yield f"metrics: {_listed(metrics)}"
 
@@ -51,8 +62,11 @@ def duration_text(seconds: float) -> str:
     return f"{seconds * 1000:.4g} ms" if seconds < 1 else f"{seconds:,.2f} s"
 
 
-def _counts(names: pl.Series) -> dict[str, int]:
-    counts = names.drop_nulls().value_counts().rows()
+def _counts(tables: list[pl.LazyFrame], name: pl.Expr) -> dict[str, int]:
+    if not tables:
+        return {}
+    names = pl.concat(tables).select(name=name).drop_nulls()
+    counts = names.group_by("name").len().collect(engine="streaming").rows()
     return dict(sorted(counts, key=lambda each: (-each[1], each[0])))
 
 

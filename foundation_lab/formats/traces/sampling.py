@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections import Counter
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
@@ -64,13 +65,26 @@ def trace_state_of(rate: float) -> str:
     return "ot=th:" + (f"{threshold:0{_HEX_DIGITS}x}".rstrip("0") or "0")
 
 
-def sample_rate(path: Path, rows: pl.DataFrame, contents: Contents) -> float | None:
+def stated_rates(rows: pl.DataFrame) -> Counter[float]:
+    """Return the number of traces by the rate that they state: 1 for none, 0 for a rate limiter."""
+    if "span" not in rows:
+        return Counter()
+    spans = rows.lazy().drop_nulls("span")
+    if "sample_rate" not in rows or not rows["sample_rate"].count():
+        return Counter({1.0: spans.select(pl.col("correlation_id").n_unique()).collect().item()})
+    outermost_first = pl.col("sample_rate").sort_by(pl.col("parent_span").is_not_null(), "start")
+    stated = spans.group_by("correlation_id").agg(outermost_first.drop_nulls().first())
+    rates = stated.collect()["sample_rate"].fill_nan(0).fill_null(1)
+    return Counter(dict(rates.value_counts().iter_rows()))
+
+
+def sample_rate(path: Path, rates: Counter[float], contents: Contents) -> float | None:
     """Return the share of all traces that the rows have, or ``None`` if they have all.
 
-    It is the product of the rate that the spans state and the one that the user chose. The notes on
+    It is the product of the rate that the traces state and the one that the user chose. Notes on
     this are given for a file.
     """
-    stated, chosen = _stated_rate(path, rows, contents), contents.selection.sample_rate
+    stated, chosen = _mean_rate(path, rates, contents), contents.selection.sample_rate
     rate = _rounded(stated * chosen)
     if rate == 1:
         return None
@@ -83,18 +97,15 @@ def sample_rate(path: Path, rows: pl.DataFrame, contents: Contents) -> float | N
     return rate
 
 
-def _stated_rate(path: Path, rows: pl.DataFrame, contents: Contents) -> float:
+def _mean_rate(path: Path, stated: Counter[float], contents: Contents) -> float:
     """A trace that was kept with the probability p stands for 1/p traces, any other for itself."""
-    if "sample_rate" not in rows:
-        return 1.0
-    outermost_first = pl.col("sample_rate").sort_by(pl.col("parent_span").is_not_null(), "start")
-    traces = rows.drop_nulls("span").group_by("correlation_id")
-    stated = traces.agg(outermost_first.drop_nulls().first())["sample_rate"]
     limited = "traces that a rate limiter sampled, so that the real traffic is unknown and higher"
-    contents.count(path, limited, int(stated.is_nan().sum()))
-    rates = stated.fill_nan(None).fill_null(1.0).sort()
-    rate = _rounded(len(rates) / float((1 / rates).sum())) if len(rates) else 1.0
-    if rate < 1 and (lowest := _rounded(rates[0])) != (highest := _rounded(rates[-1])):
+    contents.count(path, limited, stated[0])
+    rates = [(rate or 1.0, traces) for rate, traces in stated.items() if traces]
+    if not rates:
+        return 1.0
+    rate = _rounded(stated.total() / math.fsum(traces / rate for rate, traces in rates))
+    if rate < 1 and (lowest := _rounded(min(rates)[0])) != (highest := _rounded(max(rates)[0])):
         uneven = f"sample rates differ, from {lowest:g} to {highest:g} (1 if none is stated)"
         contents.note(path, f"{uneven}; shares of failures and percentiles are not weighted")
     return rate

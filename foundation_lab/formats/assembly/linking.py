@@ -1,0 +1,107 @@
+"""Find the parent, the cause and the client of each imported call."""
+
+from __future__ import annotations
+
+import polars as pl
+
+from foundation_lab.formats.assembly.clock_skew import parents_by_time
+from foundation_lab.formats.assembly.ordering import may_repeat
+from foundation_lab.formats.schema import CALL, REQUEST
+
+
+def linked(rows: pl.DataFrame, *, nested: bool) -> pl.DataFrame:
+    """Return the rows with `parent`, `cause`, `process`, `client` and the final event names.
+
+    Args:
+        rows: A result of `ordering.numbered`, with whole traces.
+        nested: Whether calls name the calls that enclose them. If not, calls with the same
+            correlation id enclose each other by their times.
+    """
+    is_call = pl.col("event") == CALL
+    calls = rows.filter(is_call) if (rows["event"] != CALL).any() else rows
+    if not nested and not _may_enclose(calls):
+        nothing = pl.Series(dtype=pl.Int64).clear(len(rows))
+        return rows.with_columns(
+            event=pl.col("event").replace(CALL, REQUEST)
+            if len(calls) < len(rows)
+            else pl.lit(REQUEST),
+            client=pl.coalesce("client", "service") if rows["client"].count() else "service",
+            parent=nothing,
+            cause=nothing,
+            process=pl.Series(dtype=pl.String).clear(len(rows)),
+        )
+    if nested:
+        parents = _parents_by_span(calls)
+    else:
+        parents = calls.select("sequence", parent=parents_by_time(calls))
+    rows = rows.with_columns(_by_sequence(parents.drop_nulls(), len(rows)))
+    outermost = is_call & pl.col("parent").is_null()
+    clients = (
+        rows.select("event", "parent", "correlation_id", "client", "service")
+        .filter(outermost & pl.col("correlation_id").is_not_null())
+        .select("correlation_id", entry=pl.coalesce("client", "service"))
+        .unique("correlation_id", keep="last", maintain_order=True)
+    )
+    traces = rows.select("correlation_id")  # a join of whole rows would copy every column
+    entry = traces.join(clients, on="correlation_id", how="left", maintain_order="left")["entry"]
+    return rows.with_columns(
+        _by_sequence(_causes(rows), len(rows)),
+        event=pl.when(outermost).then(pl.lit(REQUEST)).otherwise("event"),
+        client=pl.when(is_call).then(pl.coalesce("client", entry, "service")),
+        process=pl.lit(None, pl.String),
+    )
+
+
+def _by_sequence(pairs: pl.DataFrame, height: int) -> pl.Series:
+    """Return a column with the second values of pairs in the rows `sequence`, and else null."""
+    values = pairs.to_series(1)
+    return values.clear(height).scatter(pairs["sequence"], values)
+
+
+def _may_enclose(calls: pl.DataFrame) -> bool:
+    """Return whether different services may share a correlation id, which few access logs have."""
+    if (
+        all(calls[name].min() == calls[name].max() for name in ("service", "kind"))
+        and not calls["client"].count()
+    ):
+        return False
+    return may_repeat(calls["correlation_id"])
+
+
+def _parents_by_span(calls: pl.DataFrame) -> pl.DataFrame:
+    spans = calls.select("correlation_id", "span", parent="sequence").drop_nulls("span")
+    if may_repeat(spans["span"]):
+        spans = spans.unique(["correlation_id", "span"], keep="last")
+    return (
+        calls.select("sequence", "correlation_id", "parent_span")
+        .drop_nulls("parent_span")
+        .join(
+            spans,
+            left_on=["correlation_id", "parent_span"],
+            right_on=["correlation_id", "span"],
+            nulls_equal=True,
+        )
+        .filter(pl.col("sequence") != pl.col("parent"))
+        .select("sequence", "parent")
+    )
+
+
+def _causes(rows: pl.DataFrame) -> pl.DataFrame:
+    """Return the `cause` of calls: the last call that ended inside, else the linked call."""
+    inside = (
+        rows.select("sequence", "parent")
+        .filter(pl.col("sequence") < pl.col("parent"))
+        .group_by(sequence="parent")
+        .agg(cause=pl.col("sequence").max())
+    )
+    if not rows["linked_span"].count():
+        return inside
+    spans = rows.select("span", cause="sequence").drop_nulls().unique("span", keep="last")
+    linked = (
+        rows.select("sequence", "linked_span")
+        .drop_nulls()
+        .join(spans, left_on="linked_span", right_on="span")
+        .filter(pl.col("cause") < pl.col("sequence"))
+        .select("sequence", "cause")
+    )
+    return pl.concat([inside, linked]).unique("sequence", keep="first", maintain_order=True)
