@@ -181,7 +181,7 @@ class Watchdog:
                 if part is not None and part.may_end:
                     if not part.verdict:
                         self._look_at(part)
-                    is_due = part.verdict or part.should_yield or self._is_spinning(part)
+                    is_due = part.verdict or part.should_yield
                     if is_due and part is self._part:
                         signal.pthread_kill(self._main, _SIGNAL)  # interrupts system calls too
         finally:
@@ -213,20 +213,6 @@ class Watchdog:
             most = LONG * self._limit
         if not part.verdict and now - part.began >= most + REPORT * self._strict:
             part.verdict = f"it has taken {most:g} s of real time"
-
-    def _is_spinning(self, part: _Part) -> bool:
-        """Return whether the main program of a suite has kept its threads waiting for long.
-
-        Real threads would interrupt ``while not worker.done: pass``.
-        """
-        scheduler, (instant, since) = VirtualLock.scheduler, part.standstill
-        if instant != self._instant:
-            part.standstill = self._instant, _now()
-            return False
-        if scheduler is None or not poller_of(scheduler.sim).is_of_a_suite:
-            return False
-        is_in_main = scheduler.sim.active_process is None and not scheduler.sim.running
-        return is_in_main and bool(scheduler._processes) and _now() - since >= TURN * self._limit
 
     def _blocked_thread(self) -> str | None:
         """Return which virtual thread blocks the others, or is blocked itself, in words."""
@@ -260,10 +246,6 @@ class Watchdog:
         elif part.should_yield and _is_interruptible(frame):
             part.should_yield, part.has_yielded = False, True
             self._yield_to_others(part)
-        elif not part.has_yielded and self._is_spinning(part) and _is_interruptible(frame):
-            scheduler: Any = VirtualLock.scheduler
-            scheduler.block(GRACE)
-            part.standstill = self._instant, part.standstill[1]
 
     def _yield_to_others(self, part: _Part) -> None:
         """Yield to other threads, as ``time.sleep(0)`` at the current line would.
@@ -323,7 +305,6 @@ class _Part:
         should_yield: Whether the blocked thread must yield.
         has_yielded: Whether it has yielded before; it then yields again after `GRACE` seconds.
         may_skip_time: Whether yielding may advance the clock.
-        standstill: The virtual time, and the real time at which the test reached it.
     """
 
     def __init__(self, name: str, at_most: float, virtual: float, *, closes: bool) -> None:
@@ -336,7 +317,6 @@ class _Part:
         self.is_blocked = False
         self.interrupts = 0
         self.began = _now()
-        self.standstill = virtual, self.began
         self.reset_progress(self.began, 0.0, virtual)
 
     @property

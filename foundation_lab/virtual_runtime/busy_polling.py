@@ -2,7 +2,10 @@
 
 Virtual threads change only where one blocks, and the clock advances only while all code waits. So
 ``while not stopped.is_set(): ...`` and a loop around ``sleep(0)`` would run forever. After many
-polls the caller therefore sleeps for about as long as they take in reality.
+polls the caller therefore sleeps for about as long as they take in reality. If it then continues
+to poll, it sleeps more and more often, so that a long wait takes less time than a real one.
+
+Code that polls without any of these functions is interrupted instead; see `TimeSlices`.
 """
 
 from __future__ import annotations
@@ -13,11 +16,19 @@ import threading
 import weakref
 from collections import Counter
 from concurrent.futures import Future
+from contextlib import contextmanager
+from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.instants import passed
+from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
+from foundation_lab.simulation.asyncio_loop.loop import END_OF_SLEEP
+from foundation_lab.simulation.asyncio_loop.standalone import StandaloneLoop
+from foundation_lab.virtual_runtime.patches import replaced
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock, ident_of_running
 from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler
 from foundation_lab.virtual_runtime.threads.system_waits import Waits, cooperative
+from foundation_lab.virtual_runtime.threads.time_slices import TimeSlices
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -34,69 +45,139 @@ YIELDS: Final = 500
 PAUSE: Final = 0.01
 """Virtual seconds of that sleep."""
 
+HALVING: Final = 20
+"""Number of pauses in a row after which half as many polls lead to the next one."""
+
+MOST_HASTE: Final = 10
+"""Largest factor by which the number of polls falls.
+
+Ordinary work also reads the clock and takes locks, and must not appear to take very long.
+"""
+
+SHORT: Final = MOST_HASTE * PAUSE / YIELDS
+"""Least seconds of a sleep after `YIELDS` shorter ones; a real sleep is never much shorter."""
+
 _sleep: Final = asyncio.sleep
 
 
 def polling_patches(clock: Clock) -> Iterator[Patch]:
     """Yield the replacements of the functions with which threads and tasks poll."""
-    count = _COUNTED.count
-    yield_once = vars(asyncio.tasks)["__sleep0"]
+    is_due = _COUNTED.is_due
+
+    def read_clock(reads: int) -> None:
+        waits = Waits.active
+        if waits is not None and reads >= _COUNTED.allowed(waits, POLLS):
+            _pause(waits)
 
     def poll(waits: Waits, real: Any, polled: object) -> Any:
-        if count(waits) > POLLS:
-            waits.block(PAUSE)
+        if is_due(waits, None, POLLS):
+            _pause(waits)
         return real(polled)
 
     def enter(lock: VirtualLock) -> bool:
         waits, scheduler = Waits.active, VirtualLock.scheduler
-        if waits and scheduler and scheduler.running_body and count(waits, VirtualLock) > POLLS:
-            _pause()  # a thread that spins would keep all others from running
+        if waits and scheduler and scheduler.running_body and is_due(waits, VirtualLock, POLLS):
+            _pause(waits)  # a thread that spins would keep all others from running
         return lock.acquire()
 
-    def sleep(waits: Waits, real: Any, scheduler: object, seconds: float) -> None:
-        is_due = seconds == 0 and count(waits, ident_of_running()) > YIELDS
-        real(scheduler, PAUSE if is_due else seconds)
-
-    def sleep_of_a_task() -> Any:
-        waits, loop = Waits.active, asyncio._get_running_loop()
-        task = loop and asyncio.current_task(loop)
-        is_due = waits and task and waits.can_block() and count(waits, weakref.ref(task)) > YIELDS
-        return _sleep(PAUSE) if is_due else yield_once()
-
-    yield clock, "when_busy", _pause
+    yield clock, "when_busy", read_clock
     yield VirtualLock, "__enter__", enter
-    yield asyncio.tasks, "__sleep0", sleep_of_a_task  # what ``asyncio.sleep(0)`` awaits
-    yield cooperative(ThreadScheduler, "sleep", sleep)
     yield cooperative(threading.Event, "is_set", poll)
     yield cooperative(threading.Thread, "is_alive", poll)
     yield cooperative(queue.Queue, "empty", poll)
     yield cooperative(Future, "done", poll)
+    yield from _patches_of_sleeps()
+
+
+def _patches_of_sleeps() -> Iterator[Patch]:
+    is_due = _COUNTED.is_due
+    yield_once = vars(asyncio.tasks)["__sleep0"]
+    call_later = StandaloneLoop.call_later
+
+    def sleep(waits: Waits, real: Any, scheduler: object, seconds: float) -> None:
+        if seconds == 0 and is_due(waits, ident_of_running(), YIELDS):
+            real(scheduler, _COUNTED.begin_pause(waits))
+        else:
+            real(scheduler, _COUNTED.length_of(seconds))
+
+    def yield_of_a_task() -> Any:
+        waits, loop = Waits.active, asyncio._get_running_loop()
+        task = loop and asyncio.current_task(loop)
+        if waits and task and waits.can_block() and is_due(waits, weakref.ref(task), YIELDS):
+            return _sleep(_COUNTED.begin_pause(waits))
+        return yield_once()
+
+    def sleep_of_a_task(loop: Any, delay: float, callback: Any, *args: Any, **options: Any) -> Any:
+        seconds = _COUNTED.length_of(delay) if callback is END_OF_SLEEP else delay
+        return call_later(loop, seconds, callback, *args, **options)
+
+    yield asyncio.tasks, "__sleep0", yield_of_a_task  # what ``asyncio.sleep(0)`` awaits
+    yield StandaloneLoop, "call_later", sleep_of_a_task
+    yield cooperative(ThreadScheduler, "sleep", sleep)
+
+
+@contextmanager
+def time_slices() -> Iterator[None]:
+    """Interrupt code that computes for long during the block, once there are virtual threads."""
+    scheduler: Any = VirtualLock.scheduler
+    with TimeSlices(scheduler) as slices, replaced([(scheduler, "time_slices", slices)]):
+        if scheduler._processes:
+            slices.start()
+        yield
 
 
 def reset_polls() -> None:
     """Forget the polls of earlier tests, which may have run at the same instant."""
-    _COUNTED.counts.clear()
+    _COUNTED.reset()
 
 
 class _Polls:
-    """The numbers of polls at the present instant."""
+    """The numbers of polls at the present instant, and of the pauses that came just before."""
 
     def __init__(self) -> None:
-        self._instant = 0.0
-        self.counts = Counter[object]()
+        self.reset()
 
-    def count(self, waits: Waits, key: object = None) -> int:
-        """Count a poll under a key, and return the number of polls with that key."""
-        if waits.sim.now != self._instant:
-            self._instant = waits.sim.now
-            self.counts.clear()
-        self.counts[key] += 1
-        return self.counts[key]
+    def reset(self) -> None:
+        """Forget all polls."""
+        self._instant = self._end_of_pause = -inf
+        self._counts = Counter[object]()
+        self._pauses = self._short_sleeps = 0
+
+    def allowed(self, waits: Waits, at_first: int) -> int:
+        """Return the number of polls that the present instant allows."""
+        now = waits.sim.now
+        if now != self._instant:
+            self._instant = now
+            self._counts.clear()
+            if passed(self._end_of_pause, now):  # all code has waited since
+                self._pauses = 0
+        return max(at_first >> self._pauses // HALVING, at_first // MOST_HASTE)
+
+    def is_due(self, waits: Waits, key: object, at_first: int) -> bool:
+        """Count a poll under a key, and return whether there were too many with that key."""
+        allowed = self.allowed(waits, at_first)
+        self._counts[key] += 1
+        return self._counts[key] > allowed
+
+    def begin_pause(self, waits: Waits) -> float:
+        """Count a pause, unless another caller has begun one at this instant; return its length."""
+        MET.add(Limit.POLLING)
+        end = waits.sim.now + PAUSE
+        self._pauses += end != self._end_of_pause
+        self._end_of_pause = end
+        return PAUSE
+
+    def length_of(self, seconds: float) -> float:
+        """Count a sleep if it is shorter than `SHORT`, and return how long it takes."""
+        if not 0 < seconds < SHORT:
+            return seconds
+        self._short_sleeps += 1
+        return SHORT if self._short_sleeps > YIELDS else seconds
 
 
 _COUNTED: Final = _Polls()
 
 
-def _pause() -> None:
-    if Waits.active is not None and Waits.active.can_block():
-        Waits.active.block(PAUSE)
+def _pause(waits: Waits) -> None:
+    if waits.can_block():
+        waits.block(_COUNTED.begin_pause(waits))

@@ -7,10 +7,14 @@ import queue
 import threading
 import time
 from concurrent.futures import Future
+from contextlib import closing
+from itertools import count
+from unittest import mock
 
 import pytest
 
 from foundation_lab import Simulation
+from foundation_lab.virtual_runtime import busy_polling
 from tests.virtual_runtime.blocks import in_a_thread, started, suite
 
 POLLS = {
@@ -109,3 +113,46 @@ def test_each_task_may_sleep_0_seconds_500_times_at_one_instant():
 
     with suite() as sim:
         assert asyncio.run(main()) == (0, 0, 0.01)
+
+
+def test_pauses_come_up_to_ten_times_as_often_while_the_polling_continues():
+    def reads_until_the_next_pause():
+        began = sim.now
+        return next(number for number in count(1) if time.time() is None or sim.now > began)
+
+    with suite() as sim, mock.patch.object(busy_polling, "HALVING", 1):
+        reads = [reads_until_the_next_pause() for _ in range(6)]
+        time.sleep(1)
+        assert reads == [5000, 2500, 1500, 1000, 500, 500]
+        assert reads_until_the_next_pause() == 5000
+
+
+@pytest.mark.parametrize("is_of_a_task", [False, True])
+def test_tiny_sleeps_take_a_fifth_of_a_millisecond_after_500_of_them(is_of_a_task):
+    async def spin():
+        for _ in range(510):
+            await asyncio.sleep(1e-300) if is_of_a_task else time.sleep(1e-300)  # noqa: ASYNC251
+
+    with suite() as sim:
+        asyncio.run(spin())
+    assert sim.now == pytest.approx(10 * 0.0002)
+
+
+def test_busy_wait_on_the_clock_of_a_loop_ends():
+    async def main():
+        loop = asyncio.get_running_loop()
+        end = loop.time() + 0.015
+        while loop.time() < end:
+            pass
+
+    with suite() as sim:
+        asyncio.run(main())
+    assert sim.now == 0.02
+
+
+def test_callback_that_schedules_itself_lets_timers_fire():
+    with suite() as sim, closing(asyncio.new_event_loop()) as loop:
+        loop.call_soon(again := lambda: loop.call_soon(again))
+        loop.call_later(0.005, loop.stop)
+        loop.run_forever()
+    assert sim.now == 0.01

@@ -279,7 +279,7 @@ def test_only_a_signal_in_a_thread_interrupts_the_run(pytester, handler, action,
 
 
 @pytest.mark.slow
-def test_the_watchdog_lets_threads_run_while_the_main_program_spins(pytester):
+def test_threads_run_while_the_main_program_spins(pytester):
     pytester.makepyfile("""
         import threading
 

@@ -26,10 +26,8 @@ class Limit(Enum):
         "servers of asyncio that listen on all addresses or on another host than localhost are in "
         "memory: their sockets have no file descriptors, and other processes cannot reach them"
     )
-    LOOP_TIME = "loop.time was replaced: only timers that are set afterwards follow that clock"
-    LOOP_INTERNALS = (
-        "the event loop does not use asyncio's private _ready, _scheduled and _run_once"
-    )
+    LOOP_TIME = "loop.time was replaced: timers follow that clock, but other waits do not"
+    LOOP_INTERNALS = "the event loop lacks some private attributes of asyncio, or leaves them empty"
     SENT_EXCEPTION = (
         "PyThreadState_SetAsyncExc raises in the main program only after a blocking call, and not "
         "while it runs an event loop"

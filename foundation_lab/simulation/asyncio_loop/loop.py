@@ -53,13 +53,14 @@ from foundation_lab.simulation.asyncio_loop.executor import (
 )
 from foundation_lab.simulation.asyncio_loop.finalizers import is_finalizing
 from foundation_lab.simulation.asyncio_loop.handles import SleepingTasks, SoonHandle, TimerHandle
+from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.network.memory import (
     NO_SERVER,
     MemoryNetwork,
     loop_serving,
 )
 from foundation_lab.simulation.asyncio_loop.network.relay import Relay, other_end, relay_to
-from foundation_lab.simulation.asyncio_loop.peers import INTERNET, is_loopback
+from foundation_lab.simulation.asyncio_loop.peers import INTERNET, describe_file, is_loopback
 from foundation_lab.simulation.asyncio_loop.poller import Watch, poller_of
 from foundation_lab.simulation.asyncio_loop.readings import Exact, Lateness
 from foundation_lab.simulation.asyncio_loop.system import PolledSelector, start_child
@@ -601,6 +602,7 @@ class VirtualLoop(_Loop):
 
         factory = encrypted if options.get("ssl") else protocol_factory
         port = int(port or 0) or (next(poller.ports) if self.apart else 0)
+        MET.add(Limit.MEMORY_SERVERS)
         server = self.network.serve(self, factory, hosts, port)
         if options.get("start_serving", True):
             await server.start_serving()
@@ -739,7 +741,12 @@ class VirtualLoop(_Loop):
                     process_until_stopped(sim)
                 except EmptySchedule:
                     if not self._a_thread_reports(others):
-                        raise sim.deadlock("the event loop was not stopped") from None
+                        raise sim.deadlock(self._why_it_waits()) from None
+
+    def _why_it_waits(self) -> str:
+        files = ", ".join(map(describe_file, poller_of(self.sim).unanswered))
+        silent = f", and nothing came from {files}" if files else ""
+        return f"the event loop was not stopped{silent}"
 
     def _run_in_a_thread(self, block: Callable[[Event], object]) -> None:
         """Run the callbacks in a virtual thread, which may block while others continue."""

@@ -28,9 +28,14 @@ DELIVERY: Final = 0.002
 
 
 class Peers:
-    """The sockets that code of one simulation has used."""
+    """The sockets that code of one simulation has used.
+
+    Attributes:
+        has_started_processes: Whether the code has started a process in this block of virtual time.
+    """
 
     def __init__(self) -> None:
+        self.has_started_processes = False
         self._files: dict[tuple[int, int], int] = {}  # by own port and that of the peer, or 0
         self._pipes: dict[int, bool] = {}
 
@@ -57,7 +62,9 @@ class Peers:
             status = os.fstat(file)
             if not stat.S_ISFIFO(status.st_mode):
                 return os.isatty(file)
-            if status.st_ino not in self._pipes:
+            known = self._pipes.get(status.st_ino)
+            # A parent may close its copy of the child's end only after it has begun to read.
+            if known is None or (not known and self.has_started_processes):
                 self._pipes[status.st_ino] = _open_ends(status) < 2
             return self._pipes[status.st_ino]
         return False
@@ -104,6 +111,17 @@ def is_loopback(host: object) -> bool:
     text = str(host).removeprefix("::ffff:")
     is_address = text.replace(".", "").isdigit()
     return text in {"localhost", "::1"} or (is_address and text.startswith("127."))
+
+
+def describe_file(file: int) -> str:
+    """Return the kind and the number of a file, for a message."""
+    with suppress(OSError, ValueError), _borrowed(file) as sock:
+        port = f", port {sock.getsockname()[1]}" if sock.family in INTERNET else ""
+        return f"a socket (descriptor {file}{port})"
+    with suppress(OSError):
+        if stat.S_ISFIFO(os.fstat(file).st_mode):
+            return f"a pipe (descriptor {file})"
+    return f"a file (descriptor {file})"
 
 
 @contextmanager

@@ -42,7 +42,10 @@ IN_TRANSIT: Final = 0.25
 """Longest wait for data that the kernel has not delivered yet, in real seconds."""
 
 LAST_GRACE: Final = 1.0
-"""Real seconds to wait for any file when nothing is scheduled any more."""
+"""Real seconds to wait for any file when nothing is scheduled any more.
+
+Once the code has started a process, which may have inherited any file, the wait is `PATIENCE`.
+"""
 
 # These are always real in this module; `partial` hides them from freezegun.
 _monotonic, _sleep = partial(time.monotonic), partial(time.sleep)  # noqa: TID251
@@ -79,15 +82,15 @@ class Hold:
         """End the hold after the real duration of a timeout at the latest."""
         self._end = min(self._patience, inf if timeout is None else self.spent + timeout)
 
-    def lasts(self, lead: float, silence: float) -> bool:  # noqa: ARG002  (for subclasses)
+    def lasts(self, lead: float, silence: float) -> bool:
         """Return whether the next step of the clock must still wait.
 
         Args:
             lead: Seconds by which the step is longer than the real time waited for it.
             silence: Real seconds since any code of the simulation ran.
         """
-        if lead == inf and self._patience >= PATIENCE:  # a slow answer is not a deadlock
-            return True
+        if lead == inf:  # a slow answer is not a deadlock
+            return self._patience >= PATIENCE or silence < PATIENCE
         return self.spent < self._end and (self.spent < self._standstill or lead > 0)
 
 
@@ -115,6 +118,8 @@ class Poller:
         ports: Free ports for servers of loops that run side by side.
         current_loop: The main program's current loop between two blocks of virtual time.
         is_of_a_suite: Whether the simulation runs a whole suite that was written for real time.
+        awaited_files: The files that loops watch only while they expect an answer.
+        unanswered: The files that were watched in vain when nothing was scheduled any more.
         is_polling: Whether a watch is being checked.
     """
 
@@ -124,6 +129,8 @@ class Poller:
         self.ports = count(61000)  # above those that Linux assigns
         self.current_loop: Any = None
         self.is_of_a_suite = False
+        self.awaited_files: set[int] = set()
+        self.unanswered: list[int] = []
         self.is_polling = False
         self._sim = sim
         self._watches: dict[Watch, None] = {}
@@ -170,11 +177,18 @@ class Poller:
         """Expect an answer on a file."""
         self._holds[file] = Hold()
 
+    def forget_request(self, file: int) -> None:
+        """Expect nothing more on one of the `awaited_files`, which is no longer watched."""
+        if file in self.awaited_files:
+            self.awaited_files.remove(file)
+            self._holds.pop(file, None)
+
     def note_answers(self, ready: Iterable[tuple[SelectorKey, int]]) -> None:
         """Expect at most the rest of an answer on the files that a selector has found readable."""
         for file in (key.fd for key, events in ready if events & EVENT_READ):
             is_first = file not in self._holds or self._holds[file]._patience == PATIENCE
-            self._holds[file] = Hold(LAST_GRACE, GRACE if is_first else 0.0)
+            patience = PATIENCE if file in self.awaited_files else LAST_GRACE
+            self._holds[file] = Hold(patience, GRACE if is_first else 0.0)
 
     def hold_of(self, files: Iterable[int]) -> Hold | None:
         """Return the longest hold of the files that lead outside."""
@@ -217,6 +231,7 @@ class Poller:
         if self._step != (sim._now, step):
             self._step, self._lead = (sim._now, step), step
         files = [file for watch in self._watches for file in watch.files()]
+        last_grace = PATIENCE if self.peers.has_started_processes else LAST_GRACE
         began = last = _monotonic()
         while True:
             waited = last - began
@@ -225,10 +240,11 @@ class Poller:
             if self._is_busy():
                 return
             holds = [hold for watch in self._watches if (hold := watch.hold()) is not None]
-            is_final = step == inf and files and waited < LAST_GRACE
+            is_final = step == inf and files and waited < last_grace
             if not (
                 in_transit or is_final or any(hold.lasts(self._lead, waited) for hold in holds)
             ):
+                self.unanswered = files if step == inf else []
                 return
             _sleep(min(0.01, 0.00005 + waited / 8, self._lead if self._lead > 0 else inf))
             before, last = last, _monotonic()

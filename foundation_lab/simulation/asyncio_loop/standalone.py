@@ -23,7 +23,7 @@ from simpy.core import StopSimulation
 from foundation_lab.instants import passed
 from foundation_lab.simulation.asyncio_loop.handles import SleepingTasks, SoonHandle, TimerHandle
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
-from foundation_lab.simulation.asyncio_loop.loop import Idle, VirtualLoop
+from foundation_lab.simulation.asyncio_loop.loop import END_OF_SLEEP, Idle, VirtualLoop
 from foundation_lab.simulation.asyncio_loop.system import PolledSelector
 from foundation_lab.simulation.kernel.events import GONE
 
@@ -41,8 +41,8 @@ _TIME_OF_ASYNCIO: Final = asyncio.BaseEventLoop.time
 class StandaloneLoop(VirtualLoop):
     """A virtual loop that runs, stops and closes exactly like one of asyncio.
 
-    It is always `apart`. If a test replaces `time`, timers that are set from then on follow that
-    clock. Code may also run the iterations itself with ``_run_once``, as nest_asyncio does.
+    It is always `apart`. If a test replaces `time`, the timers follow that clock.
+    Code may also run the iterations itself with ``_run_once``, as nest_asyncio does.
 
     Args:
         sim: The simulation.
@@ -61,8 +61,9 @@ class StandaloneLoop(VirtualLoop):
         self._line_up = self._add_to_next_iteration
         self._next_iteration: set[SoonHandle] = set()
         self._overdue: list[TimerHandle | SleepingTasks] = []
-        self._clock_check: TimerHandle | SleepingTasks | None = None
+        self._clock_check: TimerHandle | None = None
         self._stopped_at = sim.now
+        self._iterations = (sim.now, 0)
 
     # -- running -------------------------------------------------------------------------------
 
@@ -148,7 +149,6 @@ class StandaloneLoop(VirtualLoop):
         if is_held:
             timer._when, timer._waiter = when, GONE
             if has_another_clock:
-                MET.add(Limit.LOOP_TIME)
                 heappush(self._scheduled, timer)
             else:
                 self._overdue.append(timer)
@@ -194,6 +194,8 @@ class StandaloneLoop(VirtualLoop):
     def _begin_iteration(self) -> None:
         """Let the timers that are due follow the callbacks that are scheduled."""
         self._next_iteration.clear()
+        if self._has_another_clock():
+            self._move_timers_to_another_clock()
         due, self._overdue = sorted(self._overdue, key=attrgetter("until")), []
         if self._scheduled:
             due += self._due_on_another_clock()
@@ -204,6 +206,16 @@ class StandaloneLoop(VirtualLoop):
                 timer._waiter = GONE if timer.cancelled() else self._due
             self.sim._ready.append(timer)
 
+    def _pause_if_busy(self) -> None:
+        """Count an iteration; in a suite, very many at one instant let the clock advance."""
+        when_busy = getattr(self._lateness, "when_busy", None)
+        if when_busy is not None:
+            now, (instant, number) = self.sim._now, self._iterations
+            self._iterations = now, number + 1 if now == instant else 1
+            when_busy(self._iterations[1])
+            if self.sim._now != now:
+                self._postpone_timers(now)
+
     def _on_event(self, handle: Any, *, here: bool = False) -> None:
         if not (self._here or here):
             self._put_into_inbox(handle)
@@ -212,6 +224,7 @@ class StandaloneLoop(VirtualLoop):
             if self._stopping:
                 self._inbox.appendleft(handle)
                 raise StopSimulation(None)
+            self._pause_if_busy()
             self._begin_iteration()
         if handle._callback is _do_nothing:
             return
@@ -232,8 +245,7 @@ class StandaloneLoop(VirtualLoop):
         """Move the timers that became due after a time to the end of the next iteration."""
 
         def is_late(place: Any) -> bool:
-            is_own = place.__class__ in {TimerHandle, SleepingTasks} and place._loop is self
-            return is_own and hasattr(place, "until") and passed(since, now=place.until)
+            return self._is_timer(place) and passed(since, now=place.until)
 
         late = [*_take_out(self._inbox, is_late), *_take_out(self.sim._ready, is_late)]
         for timer in late:
@@ -241,6 +253,11 @@ class StandaloneLoop(VirtualLoop):
         if late:
             self._overdue[:0] = late  # they were set before any that was overdue from the start
             self._request_iteration()
+
+    def _is_timer(self, place: Any) -> bool:
+        """Return whether an entry of a queue is a timer of this loop, and not of its network."""
+        is_own = place.__class__ in {TimerHandle, SleepingTasks} and place._loop is self
+        return is_own and hasattr(place, "until")
 
     def _callback_cancelled(self, handle: Any, error: BaseException) -> None:
         self._callback_failed(handle, error)
@@ -277,6 +294,21 @@ class StandaloneLoop(VirtualLoop):
         is_own = getattr(self.time, "__func__", None) is _OWN_TIME
         return not is_own or asyncio.BaseEventLoop.time is not _TIME_OF_ASYNCIO
 
+    def _move_timers_to_another_clock(self) -> None:
+        """Take the timers that were set before the clock was replaced out of the simulation."""
+        MET.add(Limit.LOOP_TIME)
+        offset = self._now() - self.sim._now
+        for _, _, timer in sorted(entry for entry in self.sim._later if self._is_timer(entry[2])):
+            if timer._waiter is GONE:
+                continue
+            timer._waiter = GONE
+            self.sim._queue.count_cancelled()
+            if isinstance(timer, SleepingTasks):
+                for future, result in zip(timer[::2], timer[1::2], strict=True):
+                    self.call_at(timer.until + offset, END_OF_SLEEP, future, result)
+            else:
+                heappush(self._scheduled, timer)
+
     def _due_on_another_clock(self) -> list[TimerHandle]:
         """Return the timers that are due on that clock, and check it again when the next one is."""
         timers, now, due = self._scheduled, self.time(), []
@@ -286,10 +318,10 @@ class StandaloneLoop(VirtualLoop):
             due.append(heappop(timers))
         if self._clock_check is not None:
             self._clock_check.cancel()
-            self._clock_check = None
-        if timers:
-            left = timers[0].when() - now
-            self._clock_check = super().call_later(left, self._check_clock, left)
+        left = timers[0].when() - now if timers else inf
+        if left < inf:
+            self._clock_check = TimerHandle(now + left, self._check_clock, (left,), self, None)
+            self._schedule(self._clock_check, self.sim._now + left)
         return due
 
     def _check_clock(self, waited: float) -> None:

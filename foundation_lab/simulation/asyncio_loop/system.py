@@ -12,6 +12,7 @@ import selectors
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch, poller_of
 
 if TYPE_CHECKING:
@@ -27,6 +28,7 @@ async def start_child(loop: Any, *args: Any, **options: Any) -> Any:
     if os.name != "posix":
         message = "the virtual loop starts no subprocesses on Windows: use subprocess.run"
         raise NotImplementedError(message)
+    MET.add(Limit.PROCESSES)
     started, poller, hold = loop.create_future(), poller_of(loop.sim), Hold()
     kind = vars(asyncio.unix_events)["_UnixSubprocessTransport"]
     transport = kind(loop, *args, waiter=started, **options)
@@ -74,18 +76,24 @@ class PolledSelector(_Selector):
         """Watch a file."""
         key = super().register(fileobj, events, data)
         self._poller.peers.note(key.fd)
+        if _expects_an_answer(key):
+            self._poller.awaited_files.add(key.fd)
+            self._poller.note_request(key.fd)
         self._poller.add(self._watch)
         return key
 
     def unregister(self, fileobj: Any) -> selectors.SelectorKey:
         """Stop watching a file."""
         key = super().unregister(fileobj)
+        self._poller.forget_request(key.fd)
         if not self.get_map():
             self._poller.remove(self._watch)
         return key
 
     def close(self) -> None:
         """Stop watching all files."""
+        for file in self.get_map() or ():
+            self._poller.forget_request(file)  # type: ignore[arg-type]
         self._poller.remove(self._watch)
         super().close()
 
@@ -102,6 +110,21 @@ class PolledSelector(_Selector):
             self._is_reported = True
             self._loop._process_events(ready)
             self._loop.call_soon_threadsafe(setattr, self, "_is_reported", False)  # noqa: FBT003  (the value)
+
+
+def _expects_an_answer(key: selectors.SelectorKey) -> bool:
+    """Return whether a file is read by ``add_reader`` or ``connect_read_pipe``.
+
+    Connections and the pipes of subprocesses are read all the time, also while they are idle.
+    """
+    reader = key.data[0] if isinstance(key.data, tuple) else None
+    if reader is None or os.isatty(key.fd):
+        return False
+    owner = getattr(reader._callback, "__self__", None)
+    if not isinstance(owner, asyncio.BaseTransport):
+        return True
+    is_of_a_child = type(owner.get_protocol()).__module__ == "asyncio.base_subprocess"
+    return owner.get_extra_info("pipe") is not None and not is_of_a_child
 
 
 def _is_open(file: int) -> bool:

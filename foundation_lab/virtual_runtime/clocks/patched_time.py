@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 READS_AT_ONCE = 1_000_000
 """Default limit of clock reads at one virtual instant."""
 
-BUSY: Final = 5000
-"""Number of reads at one instant that may be a busy wait."""
+BUSY: Final = 500
+"""Number of reads at one instant between two checks for a busy wait."""
 
 
 @contextmanager
@@ -109,10 +109,10 @@ class Clock(Lateness):
     """The virtual time as patched code reads it; detects busy waits as in `patched_clock`.
 
     Attributes:
-        when_busy: Called after every `BUSY` reads at one instant; it may sleep.
+        when_busy: Called after every `BUSY` reads at one instant, with their number; it may sleep.
     """
 
-    when_busy: Callable[[], None] | None = None
+    when_busy: Callable[[int], None] | None = None
 
     def __init__(self, sim: Simulation, cost: float, at_once: int) -> None:
         super().__init__(cost)
@@ -137,7 +137,7 @@ class Clock(Lateness):
             self._instant, self._reads = now, 0
         self._reads += 1
         if self.when_busy is not None and not self._reads % BUSY:
-            self.when_busy()
+            self.when_busy(self._reads)
             now = self._sim.now
         if self._reads > self._at_once:
             self._reads = 0

@@ -14,6 +14,7 @@ from multiprocessing.synchronize import SemLock
 from subprocess import Popen, TimeoutExpired
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch
 from foundation_lab.virtual_runtime.threads.system_waits import (
     Waits,
@@ -35,6 +36,7 @@ def process_patches() -> Iterator[Patch]:
     """Yield the replacements of the functions that start processes or wait for them."""
     if hasattr(os, "waitid"):
         yield cooperative(os, "waitpid", _waitpid)
+        yield from (cooperative(os, name, _spawn) for name in ("fork", "system", "posix_spawn"))
         yield cooperative(Popen, "_execute_child", _start)
         yield cooperative(Popen, "_wait", _wait)
         yield cooperative(multiprocessing.process.BaseProcess, "start", _start)
@@ -65,9 +67,16 @@ def terminate_pool(thread: Any) -> bool:
     return True
 
 
+def _spawn(waits: Waits, real: Any, *args: Any, **options: Any) -> Any:
+    """Start a process, which may write to any file, also through processes that it starts."""
+    MET.add(Limit.PROCESSES)
+    waits.poller.peers.has_started_processes = True
+    return real(*args, **options)
+
+
 def _start(waits: Waits, real: Any, child: Any, *args: Any, **options: Any) -> None:
     """Start a process, and give it real time while the test sleeps."""
-    real(child, *args, **options)
+    _spawn(waits, real, child, *args, **options)
     pid, hold = child.pid, Hold(BACKGROUND, standstill=0.0)
 
     def check() -> None:

@@ -33,9 +33,19 @@ def wrap_older_locks(waits: Waits) -> None:
     """Wrap the locks of the user's modules until the end of the block, unless that is done."""
     if waits.older_locks is not None or waits.poller.is_of_a_suite:  # its locks are virtual
         return
+    waits.older_locks = ExitStack()
+    waits.older_locks.enter_context(_wrap(_SEARCH.results()))
+
+
+def wrap_locks_of_plugins() -> undone_by:
+    """Wrap the locks of all loaded modules, also of libraries, until the end of the block."""
+    return _wrap(ModuleSearch(_locks_of).results())
+
+
+def _wrap(found: list[tuple[Any, str]]) -> undone_by:
     wrappers: dict[Any, OlderLock] = {}
     changed = []
-    for place, name in _SEARCH.results():
+    for place, name in found:
         lock = _attributes(place).get(name)
         if type(lock) in _WRAPPERS:
             wrapper = wrappers.setdefault(lock, _WRAPPERS[type(lock)](lock))
@@ -47,8 +57,7 @@ def wrap_older_locks(waits: Waits) -> None:
             if _attributes(place).get(name) is wrapper:  # else the program has stored another lock
                 _store(place, name, wrapper.real)
 
-    waits.older_locks = ExitStack()
-    waits.older_locks.enter_context(undone_by(unwrap))
+    return undone_by(unwrap)
 
 
 class OlderLock:
@@ -103,10 +112,15 @@ class OlderRLock(OlderLock):
             self.acquire()
 
 
+def _locks_of_the_user(module: ModuleType, names: dict[str, Any]) -> Iterator[tuple[Any, str]]:
+    if is_user_code(str(names.get("__file__"))):
+        yield from _locks_of(module, names)
+
+
 def _locks_of(module: ModuleType, names: dict[str, Any]) -> Iterator[tuple[Any, str]]:
-    """Yield the names of locks in a module of the user, and in its classes and objects."""
+    """Yield the names of locks in a module, and in its classes and objects."""
     called = str(names.get("__name__"))
-    if not is_user_code(str(names.get("__file__"))) or called.partition(".")[0] in _SPARED:
+    if called.partition(".")[0] in _SPARED:
         return
     owners = [each for each in list(names.values()) if _may_own_locks(each, called)]
     found = [(one, *each) for one in (module, *owners) for each in list(_attributes(one).items())]
@@ -147,4 +161,4 @@ _WRAPPERS: Final[dict[type, type[OlderLock]]] = {
     _thread.RLock: OlderRLock,
 }
 _SPARED: Final = TOOLS | sys.stdlib_module_names | {"foundation_lab"}
-_SEARCH: Final = ModuleSearch(_locks_of)
+_SEARCH: Final = ModuleSearch(_locks_of_the_user)

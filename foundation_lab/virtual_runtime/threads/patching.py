@@ -36,9 +36,14 @@ from foundation_lab.virtual_runtime.threads.locks import (
     VirtualRLock,
     ident_of_running,
 )
-from foundation_lab.virtual_runtime.threads.older_locks import wrap_older_locks
+from foundation_lab.virtual_runtime.threads.older_locks import (
+    wrap_locks_of_plugins,
+    wrap_older_locks,
+)
+from foundation_lab.virtual_runtime.threads.older_queues import queue_patches
 from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT, ThreadScheduler
+from foundation_lab.virtual_runtime.threads.sent_exceptions import sending_patches
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
 
 if TYPE_CHECKING:
@@ -77,6 +82,7 @@ def virtual_threads(
     - A library's daemon thread is not terminated if it is waiting for work without a timeout. It
       resumes in whichever later block gives it work. If it gets work outside any block, it resumes
       at once.
+    - ``PyThreadState_SetAsyncExc`` raises its exception when the thread's present wait has ended.
     - A failed assertion ends only its thread. ``-W
       error::pytest.PytestUnhandledThreadExceptionWarning`` makes it fail the test.
     - An event loop may run in a thread, and block that thread while the others continue.
@@ -137,10 +143,14 @@ def locks_for_all_threads() -> Iterator[None]:
     """Make the locks and queues created in the block work with real and virtual threads.
 
     Modules create locks, queues and thread pools when they are imported, before virtual threads are
-    in use.
+    in use. Those of modules that are loaded already, such as plugins of pytest, are wrapped.
     """
     keep_trio_real()
-    with replaced(_patches_for_all_threads()):
+    with (
+        replaced(_patches_for_all_threads()),
+        replaced(PRIMITIVES.patches()),
+        wrap_locks_of_plugins(),
+    ):
         yield
 
 
@@ -321,6 +331,8 @@ def _patches_for_all_threads() -> Iterator[Patch]:
     yield threading, "local", _threading_local.local
     yield _threading_local, "current_thread", owner_of_values
     yield queue, "SimpleQueue", _PythonQueue
+    yield from queue_patches()
+    yield from sending_patches()
 
 
 def _submit(real: Any, pool: Any, /, *args: Any, **options: Any) -> Any:

@@ -16,6 +16,7 @@ from foundation_lab.simulation.asyncio_loop.blocking import (
     resume_running_loop,
     suspend_running_loop,
 )
+from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.loop import Idle
 from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch, poller_of
 from foundation_lab.simulation.kernel.process import MainProgramError, Process
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.virtual_runtime.threads.time_slices import TimeSlices
 
 FIRST_IDENT = 2**48
 """Identifier of the first virtual thread, far above those of real threads."""
@@ -61,6 +63,10 @@ class ThreadScheduler:
 
     Attributes:
         names: Names of all threads by identifier, also after their end.
+        main_ident: Identifier of the real thread that runs the main program and all virtual ones.
+        sent_exceptions: By identifier, the exception that a thread raises after its present wait.
+        switches: How often a thread was resumed, or has returned control.
+        time_slices: Interrupts code that computes for long; only in a suite.
         pools: Pools that have started threads.
         running_body: The running thread; ``None`` while the main program or the simulation runs.
         is_closing: Whether the remaining threads are being joined or terminated.
@@ -80,8 +86,11 @@ class ThreadScheduler:
         self._blocks_loops = blocks_loops
         self.greenlet = greenlet
         self._idents = filterfalse(parked_threads.PARKED.__contains__, count(FIRST_IDENT))
-        self._main_ident = running_thread()
+        self.main_ident = running_thread()
         self.names: dict[int | None, str] = {}
+        self.sent_exceptions: dict[int, Any] = {}
+        self.switches = 0
+        self.time_slices: TimeSlices | None = None
         self._processes: dict[Process, threading.Thread | None] = {}
         self._lasting: dict[Process, Any] = {}
         self.pools: WeakSet[Any] = WeakSet()
@@ -109,6 +118,7 @@ class ThreadScheduler:
             raise RuntimeError(message)
         scheduler = _SCHEDULERS.pop(sim, None) or cls(sim, blocks_loops=blocks_loops)
         scheduler.is_ending, scheduler.outside = False, None
+        scheduler.sent_exceptions.pop(scheduler.main_ident, None)
         return scheduler
 
     # -- blocking ------------------------------------------------------------------------------
@@ -118,7 +128,14 @@ class ThreadScheduler:
 
         Raises:
             RuntimeError: The caller is a process of the simulation, which cannot block.
+            BaseException: Another thread has sent it to the caller; see `sent_exceptions`.
         """
+        value = self._wait(target)
+        if self.sent_exceptions and (sent := self.sent_exceptions.pop(self.get_ident(), None)):
+            raise sent
+        return value
+
+    def _wait(self, target: Any) -> Any:
         if self.running_body is not None:
             return self._suspend(self.running_body, target)
         running = self.sim.active_process
@@ -201,9 +218,14 @@ class ThreadScheduler:
         body = self.running_body
         return body.ident if body is not None and self.is_here() else running_thread()
 
+    def is_alive(self, ident: object) -> bool:
+        """Return whether an identifier is that of the main program or of a living thread."""
+        living: list[Any] = [each._generator for each in tuple(self._processes) if each.is_alive]
+        return ident == self.main_ident or any(body.ident == ident for body in living)
+
     def is_here(self) -> bool:
         """Return whether the caller is a virtual thread or the main program."""
-        return running_thread() == self._main_ident
+        return running_thread() == self.main_ident
 
     # -- threads -------------------------------------------------------------------------------
 
@@ -229,6 +251,9 @@ class ThreadScheduler:
 
     def _run(self, body: Any, name: str, thread: Any) -> None:
         self.names[body.ident] = name
+        MET.add(Limit.THREADS)
+        if self.time_slices is not None:
+            self.time_slices.start()
         if thread is not None:
             self._expect_end(thread)
             thread._ident = body.ident

@@ -56,6 +56,7 @@ def system_waits(sim: Simulation, block: Callable[[Any], object]) -> Iterator[Wa
         try:
             yield waits
         finally:
+            waits.poller.peers.has_started_processes = False
             for watch in waits.children:
                 waits.poller.remove(watch)
             if waits.older_locks is not None:

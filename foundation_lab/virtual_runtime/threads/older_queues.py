@@ -1,0 +1,114 @@
+"""Waits in virtual time for the `queue.SimpleQueue` that is written in C.
+
+Virtual time replaces that name by a class in Python. But plugins of pytest are imported earlier,
+and keep subclasses, instances and factories of the original, whose `get` would block all virtual
+threads. So the methods of that class are replaced, too. The items stay where they are, and real
+threads wait for them as before.
+"""
+
+from __future__ import annotations
+
+import gc
+import time
+from _queue import Empty, SimpleQueue
+from collections import deque
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.simulation.asyncio_loop.poller import Watch
+from foundation_lab.virtual_runtime.clocks.c_functions import is_supported
+from foundation_lab.virtual_runtime.originals import c_api
+from foundation_lab.virtual_runtime.threads.locks import VirtualLock
+from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
+from foundation_lab.virtual_runtime.threads.system_waits import Waits
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.virtual_runtime.patches import Patch
+
+_real_get: Final[Any] = SimpleQueue.get
+_real_put: Final[Any] = SimpleQueue.put
+
+_WAITERS: Final[dict[int, deque[VirtualLock]]] = {}
+"""The locks for which virtual threads wait, by the `id` of their queue; `put` releases one."""
+
+
+def queue_patches() -> Iterator[Patch]:
+    """Yield the replacements of the methods, if this interpreter allows them."""
+    if is_supported():
+        methods = _MethodsOfTheQueue()
+        yield methods, "get", _get
+        yield methods, "put", _put
+        yield methods, "put_nowait", _put
+
+
+class _MethodsOfTheQueue:
+    """The attributes of the class, which Python does not let programs set directly."""
+
+    def __init__(self) -> None:
+        (attributes,) = gc.get_referents(vars(SimpleQueue))
+        object.__setattr__(self, "__dict__", attributes)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        import ctypes  # noqa: PLC0415  (not in every build of Python)
+
+        # Caches of the interpreter hold methods without a reference, so none may ever be freed.
+        _KEPT.add(vars(self)[name])
+        vars(self)[name] = value
+        ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", c_api))(SimpleQueue)
+
+
+_KEPT: Final[set[object]] = set()
+
+
+def _put(queue: Any, item: object, block: bool = True, timeout: float | None = None) -> None:  # noqa: FBT001, FBT002
+    _real_put(queue, item, block, timeout)
+    _wake_one(queue)
+
+
+def _wake_one(queue: Any) -> None:
+    with suppress(KeyError, IndexError):
+        _WAITERS[id(queue)].popleft().release()
+
+
+def _get(queue: Any, block: bool = True, timeout: float | None = None) -> Any:  # noqa: FBT001, FBT002
+    waits = Waits.active
+    is_virtual = waits is not None and VirtualLock.scheduler is not None and waits.can_block()
+    if not (is_virtual and block) or (timeout is not None and timeout <= 0):
+        return _real_get(queue, block, timeout)
+    end = None if timeout is None else time.monotonic() + timeout  # noqa: TID251  (the virtual one)
+    while True:
+        with suppress(Empty):
+            return _real_get(queue, block=False)
+        left = -1 if end is None else max(0.0, end - time.monotonic())  # noqa: TID251
+        if not _wait_for_put(queue, left):
+            return _real_get(queue, block=False)
+
+
+def _wait_for_put(queue: Any, timeout: float) -> bool:
+    """Wait until an item is put, which a real thread may do; return false after the timeout."""
+
+    def check() -> None:
+        if not SimpleQueue.empty(queue):  # a stored reference to the original `put` wakes nothing
+            _wake_one(queue)
+
+    waits: Any = Waits.active
+    lock, waiters, others = VirtualLock(), _WAITERS.setdefault(id(queue), deque()), OlderLoop()
+    hold = others or None
+    watch = Watch(check, hold=lambda: hold)
+    lock.acquire()
+    waiters.append(lock)
+    waits.poller.add(watch)
+    try:
+        return lock.acquire(timeout=timeout)
+    except BaseException:
+        if lock not in waiters:  # another thread gets the item that has woken this one
+            _wake_one(queue)
+        raise
+    finally:
+        waits.poller.remove(watch)
+        with suppress(ValueError):
+            waiters.remove(lock)
+        if not waiters and _WAITERS.get(id(queue)) is waiters:
+            del _WAITERS[id(queue)]
