@@ -27,26 +27,6 @@ _ATTEMPT = pytest.StashKey[Attempt]()
 LAST_EVENTS = 20
 """Number of events in the report section of a failed test."""
 
-DIFFERENCES = """\
-This test ran in virtual time. If it passes in real time, it may depend on one of these limits:
-  - computing and waiting for other processes take no virtual time
-  - threads switch only where one waits, and not while it waits in C code
-  - all threads share one thread of the operating system
-  - file times, and clocks of C code and of other processes, are real
-  - servers of asyncio that listen on all addresses or on another host than localhost are in
-    memory: their sockets have no file descriptors, and other processes cannot reach them
-To run this test in real time: @pytest.mark.real_time
-For exact times, without a microsecond for each reading of the clock: --lab-read-cost=0"""
-
-OF_THE_FIXTURE = "This test ran in virtual time, because it uses the fixture 'virtual_time'."
-
-MANUAL = "All limits: docs/testing/virtual_time.md in the manual of foundation-lab"
-
-ENDED_THREADS = (
-    "These threads were ended with an earlier test: {}. If this test needs one of them, as a "
-    "shared client or database engine does, create that object in a fixture"
-)
-
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
@@ -101,8 +81,9 @@ def pytest_runtest_makereport(
     if not report.passed and _ATTEMPT in item.stash:
         item.stash[_ATTEMPT].cut_short = True
     if report.failed:
-        report.sections.extend(_refusals(call.excinfo and call.excinfo.value, report.longreprtext))
-        report.sections.extend(_limits(item, report.longreprtext))
+        failure = call.excinfo and call.excinfo.value
+        report.sections.extend(_refusals(failure, report.longreprtext))
+        report.sections.extend(_limits(item, failure, report.longreprtext))
     bench = item.stash.get(BENCH, None)
     if bench is None:
         return report
@@ -156,19 +137,22 @@ def _refusals(failure: BaseException | None, report: str) -> Iterator[tuple[str,
         behind.extend(each for each in more if not any(each is known for known in behind))
 
 
-def _limits(item: pytest.Item, report: str) -> Iterator[tuple[str, str]]:
+def _limits(
+    item: pytest.Item, failure: BaseException | None, report: str
+) -> Iterator[tuple[str, str]]:
     """Yield the limits of virtual time that may explain a failure."""
     is_unchanged = item.config.getoption("--lab-virtual") and not (
         uses_simulation(item) or asks_for_real_time(item)
     )
     if not (is_unchanged or "virtual_time" in getattr(item, "fixturenames", ())):
         return
-    from foundation_lab.virtual_runtime.threads.scheduler import ENDED  # noqa: PLC0415  (heavy)
+    from foundation_lab.testing.plugin.limits import describe_limits  # noqa: PLC0415  (heavy)
 
-    lines = [DIFFERENCES if is_unchanged else OF_THE_FIXTURE]
-    if ENDED and ("DeadlockError" in report or "loop is closed" in report):
-        lines.append(ENDED_THREADS.format(", ".join(dict.fromkeys(ENDED))))
-    yield "limits of virtual time", "\n".join([*lines, MANUAL])
+    test = getattr(item, "function", None)
+    yield (
+        "limits of virtual time",
+        describe_limits(test, failure, report, is_unchanged=is_unchanged),
+    )
 
 
 def _virtual_time(sim: Simulation, test: str) -> str:

@@ -1,0 +1,98 @@
+"""The limits of virtual time that may explain the failure of a test.
+
+A limit is named if the runtime has met it during the test, or if the test, a helper or a
+function in its traceback uses a name that belongs to it.
+"""
+
+from __future__ import annotations
+
+from dis import get_instructions
+from inspect import unwrap
+from traceback import walk_tb
+from types import CodeType, FunctionType
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
+from foundation_lab.simulation.asyncio_loop.tasks import ASYNCIO, OURS
+from foundation_lab.virtual_runtime.originals import TOOLS
+from foundation_lab.virtual_runtime.threads.scheduler import ENDED
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+NAMES: Final = {
+    Limit.COMPUTING: {"time", "monotonic", "perf_counter", "time_ns", "monotonic_ns", "now"},
+    Limit.ONE_THREAD: {"get_native_id", "native_id", "thread_time", "_current_frames"},
+    Limit.REAL_CLOCKS: {
+        *("getmtime", "getctime", "getatime", "st_mtime", "st_mtime_ns", "st_ctime", "st_atime"),
+        *("process_time", "getrusage", "datetime64"),
+    },
+    Limit.LOOP_INTERNALS: {"_scheduled", "_ssock", "_csock", "_signal_handlers"},
+}
+"""The functions and attributes whose use points to a limit."""
+
+SOME: Final = "This test ran in virtual time, and met these limits:"
+NONE: Final = "This test ran in virtual time, and met none of its known limits."
+OF_THE_FIXTURE: Final = "This test ran in virtual time, because it uses the fixture 'virtual_time'."
+
+IN_REAL_TIME: Final = "To run this test in real time: @pytest.mark.real_time"
+EXACT: Final = (
+    "For exact times, without a microsecond for each reading of the clock: --lab-read-cost=0"
+)
+MANUAL: Final = "All limits: docs/testing/virtual_time.md in the manual of foundation-lab"
+
+ENDED_THREADS: Final = (
+    "These threads were ended with an earlier test: {}. If this test needs one of them, as a "
+    "shared client or database engine does, create that object in a fixture"
+)
+
+
+def describe_limits(
+    test: object, failure: BaseException | None, report: str, *, is_unchanged: bool
+) -> str:
+    """Return the section of a report on the limits.
+
+    Args:
+        test: The test function.
+        failure: Its exception.
+        report: The text of the failure.
+        is_unchanged: Whether it ran with ``--lab-virtual``, and not with the fixture.
+    """
+    used = {name for code in _functions(test, failure) for name in _names(code)}
+    met = [limit for limit in Limit if limit in MET or used & NAMES.get(limit, set())]
+    if is_unchanged:
+        lines = [SOME if met else NONE, *(f"  - {limit.value}" for limit in met), IN_REAL_TIME]
+        lines += [EXACT] if Limit.COMPUTING in met else []
+    else:
+        lines = [OF_THE_FIXTURE]
+    if ENDED and ("DeadlockError" in report or "loop is closed" in report):
+        lines.append(ENDED_THREADS.format(", ".join(dict.fromkeys(ENDED))))
+    return "\n".join([*lines, MANUAL])
+
+
+def _functions(test: object, failure: BaseException | None) -> Iterator[CodeType]:
+    """Yield the code of the test, of the helpers that it names, and of its traceback."""
+    if isinstance(test := unwrap(getattr(test, "__func__", test)), FunctionType):  # type: ignore[arg-type]
+        yield test.__code__
+        for name in _names(test.__code__):
+            if isinstance(helper := test.__globals__.get(name), FunctionType):
+                yield helper.__code__
+    for frame, _ in walk_tb(None if failure is None else failure.__traceback__):
+        package = str(frame.f_globals.get("__name__")).partition(".")[0]
+        is_of_a_runner = package in TOOLS | {"pytest_asyncio", "unittest"}
+        if not (is_of_a_runner or frame.f_code.co_filename.startswith((ASYNCIO, OURS))):
+            yield frame.f_code
+
+
+def _names(code: CodeType) -> Iterator[str]:
+    """Yield the names that a function and its inner functions use."""
+    for instruction in get_instructions(code):
+        is_attribute = instruction.opname in {"LOAD_ATTR", "LOAD_METHOD"}
+        is_global = instruction.opname == "LOAD_GLOBAL"
+        if is_attribute or (
+            is_global and instruction.argval != "time"
+        ):  # ``time.sleep`` is harmless
+            yield instruction.argval
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _names(constant)
