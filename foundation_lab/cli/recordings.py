@@ -230,7 +230,8 @@ def read_files(files: list[Path], options: list[str], *, series: bool = False) -
             raise UnknownName.among("key", key, sorted(known))
         if not value:
             refuse(f"--set {option!r}: write KEY=VALUE, such as time=timestamp")
-        given[key] = value
+        is_list = key in {"keep_fields", "drop_fields"} and key in given
+        given[key] = f"{given[key]},{value}" if is_list else value
     if not series and given.keys() <= inspect.signature(formats.read).parameters.keys():
         reader = formats.read
     return reader(*files, **given)

@@ -4,6 +4,9 @@ Recordings and reports are made for sharing. Fields with the addresses of client
 with credentials are therefore left out, unless the user names them. They are recognised by their
 names; a column of a log or a table is also recognised by values that are addresses. The values of
 all other fields pass through `secrets`.
+
+Of logs and tables, only labels are kept by default. Details such as sizes, further times and texts
+differ from line to line; they would double the time and the memory of an import.
 """
 
 from __future__ import annotations
@@ -40,6 +43,8 @@ _CREDENTIAL: Final = re.compile(
     r"|\b(pwd|pass|passphrase|jwt|bearer|csrf\w*|xsrf\w*|otp|cvv|ssn|iban|(credit )?card number)\b"
     r"|(?<!first )(?<!per )token$|\b(auth|signature|sig|sid|session( key)?)$|sess(ion)? ?id$"
     r"|\b(remote user|auth user|cs username|connection string|dsn)$"
+    r"|\b(ur[il] query|query ?(string|params|parameters))\b|^args$"
+    r"|\b(req|request) (query|params|body)\b"
 )
 _ADDRESS: Final = re.compile(
     r"\b(client|remote|peer|source|src|real|user|caller)?ip(v[46])?s?( ?addr(ess)?)?$"
@@ -52,6 +57,21 @@ _OF_SERVER: Final = re.compile(
     r"|(?<!remote )(?<!client )\bhost\b"
 )
 """The address of a server says which replica served a request, and is not personal."""
+
+_DETAIL: Final = re.compile(
+    r"bytes|\b(size|length|len|port|threads|pid|connect|ms|us|ns|msec|seconds|ts|date|at)$"
+    r"|time(stamp)?( (local|iso8601|utc|taken))?$|latenc|duration|elapsed|\breferr?er$"
+    r"|\b(ur[il]|path|request|line|log|msg|body|stack( ?trace)?|sequence|cause)$"
+    r"|message|\bheaders? (?!user agent)"
+)
+"""Fields of logs that measure a request, repeat it, or hold free text."""
+
+_DETAIL_VALUE: Final = (
+    r"^(?:[0-9]+\.[0-9]{3}|[0-9.]+ ?[nuµm]?s$|[0-9]{4}-[0-9]{2}-[0-9]{2}[T ]|[\[{])"
+)
+"""Measurements, times, and JSON, which may hold private keys."""
+
+_VERSION: Final = re.compile(r"\b(version|ver|release|build)$")
 
 _CONVERSATIONS: Final = ("session.id", "langfuse.session.id")
 """These keys of tracing conventions name a conversation, and give no access to it."""
@@ -100,22 +120,45 @@ class AttributeFilter:
         """Return the attributes that are kept; pass their JSON to `json_without_secrets`."""
         return {key: value for key, value in attributes.items() if self.wants(key)}
 
+    def wants_field(self, name: str) -> bool:
+        """Return whether a field of a log or a table may be kept, as far as its name decides."""
+        verdict = self._verdict(name)
+        if verdict == "kept" and not _matches(name, self._keep) and _DETAIL.search(_words(name)):
+            verdict = "detail"
+        if verdict != "kept":
+            self._verdicts.setdefault(name, verdict)
+        return verdict == "kept"
+
+    def wants_column(self, column: pl.Series) -> bool:
+        """Return whether a field of a log or a table is kept, by its name and its values."""
+        name, values = column.name, column.drop_nulls()
+        if values.is_empty() or not self.wants_field(name):
+            return False
+        is_scalar = not (values.dtype.is_nested() or values.dtype in (pl.Object, pl.Binary))
+        searched = values.gather_every(len(values) // _SEARCHED + 1)
+        if is_scalar and _matches(name, self._keep):
+            verdict = "kept"
+        else:
+            verdict = _verdict_on_values(searched) if is_scalar else "detail"
+        if verdict != "kept":
+            self._verdicts.setdefault(name, verdict)
+        return verdict == "kept"
+
+    def wants_surplus(self, name: str) -> bool:
+        """Return whether a field is kept although there are already enough."""
+        is_named = _matches(name, self._keep)
+        if not is_named:
+            self._verdicts.setdefault(name, "surplus")
+        return is_named
+
     def of_columns(self, fields: pl.DataFrame) -> pl.Series | None:
         """Return the column `attributes` for rows with these further fields, if any is kept."""
         kept: list[pl.Series] = []
-        for column in fields.iter_columns():
-            if column.null_count() == len(column) or not self.wants(column.name):
-                continue
-            is_named = _matches(column.name, self._keep)
-            if not is_named and _holds_addresses(column):
-                self._verdicts[column.name] = "private"
-            elif not is_named and len(kept) >= MAX_FIELDS:
-                self._verdicts[column.name] = "surplus"
-            else:
-                kept.append(column_without_secrets(column))
-        if not kept:
-            return None
-        return pl.DataFrame(kept).to_struct("attributes").struct.json_encode()
+        for column in filter(self.wants_column, fields.iter_columns()):
+            if len(kept) < MAX_FIELDS or self.wants_surplus(column.name):
+                self._verdicts[column.name] = "kept"
+                kept.append(column)
+        return _encoded(pl.DataFrame(kept)) if kept else None
 
     @property
     def notes(self) -> list[str]:
@@ -123,8 +166,9 @@ class AttributeFilter:
         headings = {
             "kept": "attributes kept",
             "private": "left out as addresses, cookies or credentials (keep_fields keeps them)",
+            "detail": "left out as measurements or free text (keep_fields keeps them)",
             "dropped": "left out by drop_fields",
-            "surplus": f"left out after {MAX_FIELDS} fields (keep_fields keeps them)",
+            "surplus": "left out as there are too many fields (keep_fields keeps them)",
         }
         notes = []
         for verdict, heading in headings.items():
@@ -179,14 +223,41 @@ def _matches(key: str, patterns: Iterable[str]) -> bool:
     return any(key == each or fnmatchcase(key.lower(), each.lower()) for each in patterns)
 
 
-def _holds_addresses(column: pl.Series) -> bool:
-    """Return whether a column has IP or e-mail addresses that are not those of servers."""
-    words = _words(column.name)
-    if column.dtype != pl.String or _OF_SERVER.search(words) or "version" in words:
-        return False  # a version such as 1.2.0.4 looks like an address
-    values = column.drop_nulls()
-    searched = values.gather_every(len(values) // _SEARCHED + 1)
-    return searched.str.contains(_ADDRESS_VALUE).any()
+def _verdict_on_values(values: pl.Series) -> str:
+    """Return whether some values of a column are private, details, or labels that are kept."""
+    words = _words(values.name)
+    if _VERSION.search(words):  # 1.2.0.4 looks like an address, and 2.125 like a measurement
+        return "kept"
+    texts = values.cast(pl.String) if values.dtype != pl.Duration else pl.Series(["0.000"])
+    if not _OF_SERVER.search(words) and texts.str.contains(_ADDRESS_VALUE).any():
+        return "private"
+    has_fractions = values.dtype.is_float() and (values.fill_nan(0) % 1 != 0).any()
+    is_detail = 2 * texts.str.contains(_DETAIL_VALUE).sum() > len(texts)
+    return "detail" if has_fractions or is_detail else "kept"
+
+
+def _encoded(fields: pl.DataFrame) -> pl.Series:
+    """Return each row as a JSON object. Equal rows share one text, which saves time and memory."""
+    hashes = fields.hash_rows()
+    first = hashes.arg_unique()
+    objects = pl.DataFrame([_cleaned(column) for column in fields[first].iter_columns()])
+    texts = objects.to_struct("attributes").struct.json_encode()
+    if len(first) == len(fields):
+        return texts
+    positions = hashes.replace_strict(hashes.gather(first), pl.int_range(len(first), eager=True))
+    return texts.gather(positions)
+
+
+def _cleaned(column: pl.Series) -> pl.Series:
+    """Return whole numbers, or texts without secrets; null where a value is empty."""
+    if column.dtype.is_float():
+        column = column.fill_nan(None)
+        is_whole = (column % 1 == 0).all()  # as the integers of pandas are if they have gaps
+        return column.cast(pl.Int64, strict=False) if is_whole else column
+    if column.dtype.is_integer():
+        return column
+    texts = column.dt.to_string() if column.dtype.is_temporal() else column.cast(pl.String)
+    return column_without_secrets(texts.str.strip_chars().replace(["", "-"], None))
 
 
 def _texts_in(value: object) -> Iterable[str]:

@@ -5,6 +5,7 @@ import json
 import polars as pl
 import pytest
 
+from foundation_lab import formats
 from foundation_lab.formats.attributes import AttributeFilter, is_private, json_without_secrets
 
 PRIVATE = """client.address http.client_ip net.peer.ip network.peer.address net.sock.peer.addr
@@ -25,10 +26,17 @@ def test_names_of_addresses_cookies_and_credentials_are_private(keys, private):
 def test_columns_are_left_out_by_name_or_by_their_values_and_the_notes_say_so():
     fields = {"pod": "a", "cookie": "x", "who": "ann@shop.test", "from": "::1", "zone": "b"}
     chosen = AttributeFilter(keep=["from", "typo"], drop=["z*"])
-    kept = chosen.of_columns(pl.DataFrame({**fields, "version": "1.2.0.4", "ref": "/a?key=1"}))
-    assert json.loads(kept[0]) == {"pod": "a", "from": "::1", "version": "1.2.0.4", "ref": "/a"}
+    kept = chosen.of_columns(
+        pl.DataFrame({**fields, "version": "1.2.0.4", "from_page": "/a?key=1"})
+    )
+    assert json.loads(kept[0]) == {
+        "pod": "a",
+        "from": "::1",
+        "version": "1.2.0.4",
+        "from_page": "/a",
+    }
     assert [note.split(": ")[-1] for note in chosen.notes] == [
-        "pod, from, version, ref",
+        "pod, from, version, from_page",
         "cookie, who",
         "zone",
         "no further field is named 'typo'",
@@ -43,3 +51,82 @@ def test_json_stays_valid_when_a_secret_ends_at_a_quotation_mark():
         "list": ["password=***"],
         "size": 2,
     }
+
+
+LINE = '198.51.100.7 - ann [02/Mar/2026:12:00:01 +0000] "GET /cart/7 HTTP/1.1" 200 612'
+
+
+def attributes_of(tmp_path, name, lines, **options):
+    path = tmp_path / name
+    path.write_text("".join(f"{line}\n" for line in lines))
+    recording = formats.read(path, **options)
+    rows = recording.with_attributes().drop(*recording.calls.columns, "node")
+    return [
+        {key: value for key, value in row.items() if value} for row in rows.to_dicts()
+    ], recording
+
+
+def test_a_combined_log_keeps_its_user_agent_and_appended_labels(tmp_path):
+    lines = [
+        f'{LINE} "-" "curl/8 pod=fake" rt=0.250 urt="0.249" version=2.4 pod="a b" ip=198.51.100.7',
+        f'{LINE} "/?x=1" "say \\"hi\\"" rt=0.250 urt="0.249" note="x pod=fake" pod=c service=other',
+        f"{LINE} rt=0.250 version=-",
+    ]
+    rows, recording = attributes_of(tmp_path, "shop.log", lines)
+    assert [row.pop("route") for row in rows] == ["GET /cart/{id}"] * 3
+    assert rows == [
+        {"user_agent": "curl/8 pod=fake", "version": "2.4", "pod": "a b"},
+        {
+            "user_agent": 'say \\"hi\\"',
+            "note": "x pod=fake",
+            "pod": "c",
+            "attributes.service": "other",
+        },
+        {},
+    ]
+    assert recording.calls.select("service", "duration").unique().rows() == [("shop", 0.25)]
+    assert "credentials (keep_fields keeps them): ip\n" in recording.describe()
+
+
+@pytest.mark.parametrize("count", [2, 9000])  # long files are decoded in another way
+def test_a_log_in_json_keeps_its_labels_and_a_stated_route(tmp_path, count):
+    line = {
+        "time": "2026-03-02T12:00:01Z",
+        "path": "/u/ann",
+        "route": "/u/:name",
+        "status": 200,
+        "duration_ms": 5,
+        "bytes": 612,
+        "shard": 3,
+        "app": {"release": "2.4", "token": "hidden"},
+        "request": {"headers": {"User-Agent": ["curl"], "X-Own-Key": ["hidden"]}},
+    }
+    rows, recording = attributes_of(tmp_path, "shop.jsonl", [json.dumps(line)] * count)
+    labels = {"shard": 3, "app.release": "2.4", "request.headers.User-Agent": "curl"}
+    assert rows == [{"route": "/u/:name", "http.route": "/u/:name", **labels}] * count
+    assert "free text (keep_fields keeps them): bytes, " in recording.describe()
+
+
+@pytest.mark.parametrize(
+    ("name", "lines"),
+    [
+        (
+            "a.csv",
+            ["time,duration_ms,path,zone,email,bytes", "2026-03-02 12:00:01,5,/a,b,a@b.test,7"],
+        ),
+        (
+            "a.log",
+            ["time=2026-03-02T12:00:01Z duration_ms=5 path=/a zone=b email=a@b.test bytes=7"] * 2,
+        ),
+    ],
+)
+def test_options_keep_or_drop_named_fields(tmp_path, name, lines):
+    assert attributes_of(tmp_path, name, lines)[0][0] == {"route": "/a", "zone": "b"}
+    rows, _ = attributes_of(tmp_path, name, lines, keep_fields="email,b*", drop_fields=["*"])
+    assert rows[0] == {"route": "/a", "email": "a@b.test", "bytes": "7"}
+
+
+def test_attributes_stay_with_their_rows_when_others_are_left_out(tmp_path):
+    lines = ["time,duration_ms,status,zone", "1,5,200,a", "2,5,odd,b", "3,5,200,c", "4,5,200,a"]
+    rows, _ = attributes_of(tmp_path, "a.csv", lines, unknown_outcome="skip")
+    assert [row["zone"] for row in rows] == ["a", "c", "a"]

@@ -19,11 +19,13 @@ from foundation_lab.formats.documents import documents
 from foundation_lab.formats.logs.json_layout import FEW_TEXTS, Layout, Seen
 from foundation_lab.formats.logs.lines import LINE, blocks
 from foundation_lab.formats.tabular.columns import letters
+from foundation_lab.formats.tabular.further_columns import further_heading
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
     from pathlib import Path
 
+    from foundation_lab.formats.attributes import AttributeFilter
     from foundation_lab.formats.contents import Contents
 
 _Record: TypeAlias = dict[str, Any]
@@ -37,6 +39,8 @@ _BLOCK: Final = 1 << 16
 """The bytes in a block; so few that its objects stay in the processor's cache."""
 _BLOCKS_IN_FULL: Final = 16
 """The number of blocks that are decoded in full after one did not fit."""
+_MOST_FURTHER: Final = 60
+"""The number of further keys that are read; some objects have ids as their keys."""
 _ROWS: Final = 10_000
 """The number of rows from which Python's objects become a frame."""
 
@@ -46,12 +50,15 @@ class JsonColumns:
 
     Args:
         wanted: The headings to read, whatever their case and separators.
+        attributes: Selects the further keys that are read.
 
     Attributes:
         first_keys: The keys of the first object, for messages.
     """
 
-    def __init__(self, wanted: Iterable[str]) -> None:
+    def __init__(self, wanted: Iterable[str], attributes: AttributeFilter) -> None:
+        self._attributes = attributes
+        self._further = 0
         self._wanted = set(map(letters, wanted))
         self._prefixes = {name[:n] for name in self._wanted for n in range(1, len(name) + 1)}
         self._seen = Seen()
@@ -104,9 +111,10 @@ class JsonColumns:
     def _columns(self, records: list[_Record], above: str, seen: Seen) -> Iterator[pl.Series]:
         for key in dict.fromkeys(chain.from_iterable(records)):
             name = letters(above + key)
-            is_skipped = not letters(key) or name not in self._prefixes
-            below = seen.keys.setdefault(key, Seen(is_skipped=is_skipped))
-            if is_skipped:
+            if key not in seen.keys:
+                seen.keys[key] = self._first_seen(above, key)
+            below = seen.keys[key]
+            if below.is_skipped:
                 continue
             values = [record.get(key) for record in records]
             types = set(map(type, values)) - {NoneType}
@@ -119,16 +127,38 @@ class JsonColumns:
             if name in self._wanted and (types - {dict} or name == "spanattributes"):
                 below.heading = above + key
                 yield _series(below.heading, values, types)
+            elif below.is_further and types and dict not in below.types:
+                below.heading = further_heading(above + key)
+                yield _series(below.heading, values, types, is_further=True)
+
+    def _first_seen(self, above: str, key: str) -> Seen:
+        """Return whether a new key is read for a role, for an attribute, or not at all."""
+        name = letters(above + key)
+        if not letters(key):
+            return Seen(is_skipped=True)
+        is_further = name not in self._wanted and self._attributes.wants_field(above + key)
+        self._further += is_further
+        if is_further and self._further > _MOST_FURTHER:
+            is_further = self._attributes.wants_surplus(above + key)
+        return Seen(is_skipped=not is_further and name not in self._prefixes, is_further=is_further)
 
 
 def _taken(layout: Layout, first: int) -> pl.DataFrame:
     """Return the rows that a layout has collected, from some line on."""
     lines = pl.int_range(first, first + layout.rows, eager=True).alias(LINE)
-    return _frame(lines, (_series(seen.heading, each, seen.types) for seen, each in layout.take()))
+    columns = (
+        _series(seen.heading, each, seen.types, is_further=seen.is_further)
+        for seen, each in layout.take()
+    )
+    return _frame(lines, columns)
 
 
-def _series(heading: str | None, values: list[Any], types: set[type]) -> pl.Series:
+def _series(
+    heading: str | None, values: list[Any], types: set[type], *, is_further: bool = False
+) -> pl.Series:
     """Return values of some types as numbers if all of them are, else as text."""
+    if is_further and list in types:  # Go writes each header as a list
+        values = [each[0] if type(each) is list and len(each) == 1 else each for each in values]
     with suppress(OverflowError, TypeError):
         if types and types <= {int, float}:
             numbers = pl.Series(heading, values, pl.Float64 if float in types else pl.Int64)

@@ -32,6 +32,7 @@ class Seen:
     Attributes:
         heading: The heading of its column, if it is read.
         is_skipped: Whether neither the key nor one below it is read.
+        is_further: Whether it is read only as an attribute.
         types: The types of its values.
         texts: Its texts; more than `FEW_TEXTS` only show that there are many.
         keys: The keys of the values that were objects, in the order of the file.
@@ -39,6 +40,7 @@ class Seen:
 
     heading: str | None = None
     is_skipped: bool = False
+    is_further: bool = False
     types: set[type] = field(default_factory=set)
     texts: set[str] = field(default_factory=set)
     keys: dict[str, Seen] = field(default_factory=dict)

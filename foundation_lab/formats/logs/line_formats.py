@@ -59,7 +59,9 @@ def _unquoted(*names: str) -> pl.Expr:
 
 def _load_balancer(rows: pl.DataFrame) -> pl.DataFrame:
     """Add up the three processing times; they are -1 if no target answered."""
-    parts = [pl.col(name).cast(pl.Float64, strict=False) for name in ("before", "target", "after")]
+    parts = [
+        pl.col(name).cast(pl.Float64, strict=False) for name in ("before", "upstream", "after")
+    ]
     total = pl.when(pl.min_horizontal(parts) >= 0).then(pl.sum_horizontal(parts))
     status = (
         pl.when(pl.col("method") != "-")
@@ -118,10 +120,10 @@ def _ltsv(rows: pl.DataFrame) -> pl.DataFrame:
 
 
 _AWS = (
-    r" [^ ]+ [^ ]+ (?<before>[-0-9.]+) (?<target>[-0-9.]+) (?<after>[-0-9.]+) (?<status>[-0-9]+) "
-    r'[^ ]+ [-0-9]+ [-0-9]+ "(?<method>[^ ]+) (?<url>[^ ]+) [^"]*"'
+    r" [^ ]+ (?<target>[^ ]+) (?<before>[-0-9.]+) (?<upstream>[-0-9.]+) (?<after>[-0-9.]+) "
+    r'(?<status>[-0-9]+) [^ ]+ [-0-9]+ [-0-9]+ "(?<method>[^ ]+) (?<url>[^ ]+) [^"]*"'
 )
-_HAPROXY = rf"\[(?<accept_date>{_DAY})\] [^ ]+ (?<backend>[^ /]+)/[^ ]+ [-0-9]+/[-0-9]+/"
+_HAPROXY = rf"\[(?<accept_date>{_DAY})\] [^ ]+ (?<backend>[^ /]+)/(?<server>[^ ]+) [-0-9]+/[-0-9]+/"
 _HAPROXY_HTTP = (
     rf"{_HAPROXY}[-0-9]+/[-0-9]+/\+?(?<total_time>[0-9]+) (?<status>[-0-9]+) [^ ]+ [^ ]+ [^ ]+ "
     r'(?<state>[^ ]{4}) [^"]*(?:"(?<method>[^ "]+)(?: (?<url>[^ "]+))?)?'
@@ -129,8 +131,8 @@ _HAPROXY_HTTP = (
 _ENVOY = (
     r'\[(?<start_time>[0-9]{4}-[-0-9]{5}T[0-9:.]+Z)\] "(?<request>[^"]*)" (?<status>[0-9]+) '
     r'(?<flags>[-A-Za-z,]+) (?:(?:[^ "0-9][^ ]* )*(?:"[^"]*" )+)?'  # Istio adds details here
-    r'[0-9]+ [0-9]+ (?<duration>[0-9]+|-) [-0-9]+(?: "[^"]*" "[^"]*" "(?<request_id>[^"]*)" '
-    r'"(?<authority>[^"]*)")?'
+    r'[0-9]+ [0-9]+ (?<duration>[0-9]+|-) [-0-9]+(?: "[^"]*" "(?<user_agent>[^"]*)" '
+    r'"(?<request_id>[^"]*)" "(?<authority>[^"]*)"(?: "(?<upstream_host>[^"]*)")?)?'
 )
 
 COMMON: Final = LineFormat(
@@ -186,13 +188,14 @@ FORMATS: Final = (
         Dialect(
             "access log of an Application Load Balancer",
             columns="duration=processing_time service=elb",
+            parts="before upstream after",
             unit="s",
         ),
         (
             (
                 r"^(?<type>[a-z0-9]+) (?<time>[-0-9]{10}T[0-9:.]+Z) "
                 rf"app/(?<elb>[^ /]+)(?:/[^ ]*)?{_AWS}"
-                rf'(?: {QUOTED} [^ ]+ [^ ]+ [^ ]+ "(?<trace_id>[^"]*)"'
+                r'(?: "(?<user_agent>(?:[^"\\]|\\.)*)" [^ ]+ [^ ]+ [^ ]+ "(?<trace_id>[^"]*)"'
                 r'(?: "[^"]*" "[^"]*" [^ ]+ (?<request_creation_time>[^ ]+))?)?'
             ),
             rf"^(?<type>[a-z0-9]+) (?<time>{ISO}) (?<elb>[^ ]+){_AWS}",
@@ -203,6 +206,7 @@ FORMATS: Final = (
         Dialect(
             "access log of a Classic Load Balancer",
             columns="start=time duration=processing_time service=elb",
+            parts="before upstream after",
             unit="s",
         ),
         (rf"^(?<time>[-0-9]{{10}}T[0-9:.]+Z) (?<elb>[^ ]+){_AWS}",),
@@ -221,7 +225,7 @@ FORMATS: Final = (
         ),
     ),
     LineFormat(
-        Dialect("log of uWSGI", columns="start=time duration=duration", unit="ms"),
+        Dialect("log of uWSGI", columns="start=time duration=duration", unit="ms", parts="unit"),
         (
             (
                 r"bytes\} \[(?<time>[^\]]+)\] (?<method>[^ ]+) (?<uri>[^ ]*) => generated "
@@ -233,7 +237,7 @@ FORMATS: Final = (
         _uwsgi,
     ),
     LineFormat(
-        Dialect("log of Gin", columns="time=time duration=duration"),
+        Dialect("log of Gin", columns="time=time duration=duration", parts="day"),
         (
             (
                 r"\[GIN\] (?<day>[0-9/]{10}) - (?<time>[0-9:]{8}) \| *(?<status>[0-9]{3}) *\| *"
@@ -251,7 +255,12 @@ FORMATS: Final = (
         ),
     ),
     LineFormat(
-        Dialect("access log in LTSV", columns="duration=reqtime|request_time", unit="s"),
+        Dialect(
+            "access log in LTSV",
+            columns="duration=reqtime|request_time",
+            unit="s",
+            parts="labels req",
+        ),
         (
             r"^(?<labels>(?:[\w.-]+:[^\t]*\t)+status:[0-9]{3}(?:\t.*)?)$",
             r"^(?<labels>status:[0-9]{3}(?:\t[\w.-]+:[^\t]*)+)$",

@@ -6,9 +6,11 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.formats.attributes import MAX_FIELDS, AttributeFilter
 from foundation_lab.formats.logs.line_formats import ISO, QUOTED
 from foundation_lab.formats.logs.lines import LINE, lines_of, skip_lines
 from foundation_lab.formats.tabular.columns import HEADINGS, find, letters
+from foundation_lab.formats.tabular.further_columns import further_heading
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -44,24 +46,32 @@ def logfmt_columns(
         skip_lines(path, lines.filter(~has_pairs), "no pairs such as key=value", contents)
         first = pairs.filter(pl.col(LINE) == pl.col(LINE).min())
         first_keys = first_keys or ", ".join(first["key"])[:1000]
-        frames.append(_rows(lines.filter(has_pairs), pairs, wanted))
+        frames.append(_rows(lines.filter(has_pairs), pairs, wanted, contents.attributes))
     return _with_time(pl.concat(frames, how="diagonal")), first_keys
 
 
-def columns_of_pairs(lines: pl.DataFrame, wanted: Iterable[str]) -> pl.DataFrame:
+def columns_of_pairs(
+    lines: pl.DataFrame, wanted: Iterable[str], attributes: AttributeFilter
+) -> pl.DataFrame:
     """Return the rows of `logfmt_columns` for some lines, as `lines_of` yields them."""
-    return _with_time(_rows(lines, _pairs(lines), wanted))
+    return _with_time(_rows(lines, _pairs(lines), wanted, attributes))
 
 
-def _rows(lines: pl.DataFrame, pairs: pl.DataFrame, wanted: Iterable[str]) -> pl.DataFrame:
+def _rows(
+    lines: pl.DataFrame, pairs: pl.DataFrame, wanted: Iterable[str], attributes: AttributeFilter
+) -> pl.DataFrame:
     """Return a column for each wanted key; if a line repeats a key, the last value counts."""
     names = {"t", *map(letters, wanted)}
-    keys = [key for key in pairs["key"].unique() if letters(key) in names]
+    given = pairs["key"].unique(maintain_order=True).to_list()
+    keys = [key for key in given if letters(key) in names]
+    others = [key for key in given if key not in keys and attributes.wants_field(key)]
+    further = others[:MAX_FIELDS] + list(filter(attributes.wants_surplus, others[MAX_FIELDS:]))
     rows = lines.select(LINE, pl.col("text").str.extract(_BEFORE).alias(_TIME_BEFORE))
-    for (key,), own in pairs.filter(pl.col("key").is_in(keys)).group_by("key"):
+    for (key,), own in pairs.filter(pl.col("key").is_in(keys + further)).group_by("key"):
         values = own.select(LINE, _unquoted(pl.col("value")).alias(str(key)))
         rows = rows.join(values.unique(LINE, keep="last"), LINE, "left", maintain_order="left")
-    return rows.select(LINE, _TIME_BEFORE, *sorted(keys))
+    labels = (rows[key].alias(further_heading(key)) for key in further)
+    return rows.select(LINE, _TIME_BEFORE, *sorted(keys), *labels)
 
 
 def _pairs(lines: pl.DataFrame) -> pl.DataFrame:

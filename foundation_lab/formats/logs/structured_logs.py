@@ -64,7 +64,7 @@ def read_json_log(path: Path, head: bytes, options: Options, contents: Contents)
     Raises:
         InvalidFile: The objects have no keys that are known, or a value is ambiguous.
     """
-    reader = JsonColumns(_wanted(options))
+    reader = JsonColumns(_wanted(options), contents.attributes)
     rows = reader.read(path, head, options.parsing.encoding, contents)
     _read_objects(path, (rows, reader.first_keys), _JSON, options, contents)
 
@@ -104,7 +104,7 @@ def read_messages(
     rows = _with_service(path, rows, contents)
     rows = _with_whole_records(path, rows, headings, options, contents)
     texts = rows[headings[1]].cast(pl.String).str.strip_chars()
-    objects = JsonColumns(_wanted(options)).of_texts(_numbered(texts, _OBJECT))
+    objects = JsonColumns(_wanted(options), contents.attributes).of_texts(_numbered(texts, _OBJECT))
     rows = _without_wrapped(
         path, rows, objects, _JSON, headings, options=options, contents=contents
     )
@@ -310,7 +310,7 @@ def _read_unless_json(
     if len(lines) and (form := format_of(lines["text"].head(_SAMPLE))):  # nginx may append pairs
         lines = lines.filter(~matching(lines["text"], form))
     if len(lines):
-        pairs = columns_of_pairs(lines, _wanted(options))
+        pairs = columns_of_pairs(lines, _wanted(options), contents.attributes)
         rows = _without_wrapped(
             path, rows, pairs, _LOGFMT, headings, options=options, contents=contents
         )

@@ -7,10 +7,12 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.formats.logs.appended_fields import with_duration
+from foundation_lab.formats.logs.appended_labels import labels_of
 from foundation_lab.formats.logs.line_formats import COMMON, FORMATS
 from foundation_lab.formats.logs.lines import LINE, skip_lines, table_of
 from foundation_lab.formats.logs.start_or_end import StartOrEnd
 from foundation_lab.formats.tabular.call_tables import read_call_table
+from foundation_lab.formats.tabular.further_columns import further_heading
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -69,13 +71,15 @@ def read_text_log(
             waiting.clear()
 
     # The duration may have been added to the server's format later, so each block is searched.
-    seeks_duration = form is COMMON
+    is_common = seeks_duration = form is COMMON
     for lines in blocks:
         if seeks_duration and (found := with_duration(path, lines["text"], options, contents)):
             form, seeks_duration = found, False
         if form.time_is_open:
             start_or_end.compare(lines["text"])
-        rows, left = _fields(lines, form)
+        labels = labels_of(lines["text"], contents.attributes) if is_common else []
+        further = (each.alias(further_heading(each.name)) for each in labels)
+        rows, left = _fields(lines.with_columns(further), form)
         wrong = left.filter(~pl.col("text").str.contains(form.others))
         skip_lines(path, wrong, "not a request in the format of the others", contents)
         others = len(left) - len(wrong)
@@ -89,12 +93,14 @@ def read_text_log(
 
 
 def _fields(lines: pl.DataFrame, form: LineFormat) -> tuple[pl.DataFrame, pl.DataFrame]:
-    """Return the fields of the lines that match, and the other lines."""
+    """Return the fields of the lines that match, with their other columns, and the other lines."""
     parts = []
     for pattern in form.patterns:
         fields = lines["text"].str.extract_groups(pattern).struct.unnest()
         found = fields.to_series().is_not_null()
-        parts.append(fields.with_columns(lines[LINE]).filter(found))
+        parts.append(
+            fields.with_columns(lines.drop("text", *fields.columns, strict=False)).filter(found)
+        )
         lines = lines.filter(~found)
         if lines.is_empty():
             break

@@ -17,6 +17,7 @@ from foundation_lab.formats.spans import LATEST
 from foundation_lab.formats.tabular import jmeter_samples
 from foundation_lab.formats.tabular.columns import HEADINGS, TIMES, choose, find, letters
 from foundation_lab.formats.tabular.dialects import JMETER, TABLE
+from foundation_lab.formats.tabular.further_columns import further_columns
 from foundation_lab.formats.tabular.row_outcomes import ROLES, Rules, outcomes_of
 from foundation_lab.tables.headings import named_unit
 from foundation_lab.tables.numbers import in_unit
@@ -91,6 +92,9 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
     if dialect is TABLE and not options.holds and _may_be_samples(rows, found):
         table.note(f"the times are at equal distances, as those of samples are. {_IF_METRICS}")
     rows = _with_names(rows, table, found, urls=dialect is not TABLE)
+    attributes = contents.attributes.of_columns(further_columns(table, found, dialect))
+    if attributes is not None:
+        rows = rows.with_columns(attributes)
     rows = _with_outcomes(rows, table, found, dialect=dialect, options=options, contents=contents)
     contents.count(table.path, "calls without a duration", rows["start"].null_count())
     nested = "id" in found and "parent" in found

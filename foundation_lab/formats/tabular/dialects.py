@@ -26,6 +26,7 @@ class Dialect(NamedTuple):
             a client, such as a load test, but not for a server.
         statuses: ``status=outcome`` for the numbers that have a meaning of their own in the tool.
         remark: What the user should know about the tool's files.
+        parts: The headings from which other columns were computed; they are not attributes.
     """
 
     name: str
@@ -37,6 +38,7 @@ class Dialect(NamedTuple):
     side: Literal["server", "client"] | None = "server"
     statuses: str = ""
     remark: str = ""
+    parts: str = ""
 
     def special_statuses(self) -> dict[str, str]:
         """Return the outcomes of `statuses`."""
