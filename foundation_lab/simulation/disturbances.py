@@ -25,8 +25,13 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.asyncio_loop.handles import TimerHandle
     from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
 
-KINDS: Final = ("expire", "stall", "hold", "nap", "reset", "refuse", "delay", "split", "crash")
-"""The kinds of disturbance."""
+KINDS: Final = (
+    *("expire", "stall"),
+    *("hold", "nap"),
+    "overtake",
+    *("reset", "refuse", "delay", "split", "crash"),
+)
+"""The kinds of disturbance: of event loops, of threads, of processes, and of the network."""
 
 
 class Disturber(Protocol):

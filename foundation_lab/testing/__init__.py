@@ -1,7 +1,8 @@
 """Tests in virtual time: expectations, waits, properties, and a pytest plugin.
 
 Start with `expecting/expectations`. `waiting` runs until a condition holds, `monitoring` checks
-properties of whole runs, `exploring` varies schedules, and `plugin` offers them all as fixtures.
+properties of whole runs, `searching` looks for races, also with the schedules of `exploring`, and
+`plugin` offers them all in pytest.
 
 Importing this package is cheap, because pytest does so in every run: the public names listed in
 `__init__.pyi` are loaded on first use.

@@ -11,7 +11,10 @@ from weakref import WeakKeyDictionary
 from foundation_lab.testing.configuration import current
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.testing.exploring.schedules import Schedule
 
 _SPELT = re.compile(
     r"(?P<seed>-?\d+)(:(?P<schedule>[a-z]+)(:(?P<variant>\d+))?)?(~(?P<jitter>.+))?"
@@ -96,18 +99,21 @@ class Trial(NamedTuple):
             text += f":{self.variant}"
         return f"{text}~{self.jitter!r}" if self.jitter else text
 
-    def simulation(self, **options: Any) -> Simulation:
-        """Return a simulation for this trial, with any arguments of `Simulation` but the seed."""
+    def simulation(self, *, order: Schedule | None = None, **options: Any) -> Simulation:
+        """Return a simulation for this trial, with any arguments of `Simulation` but the seed.
+
+        `order` takes the place of the schedule ``fifo``.
+        """
         from foundation_lab.simulation.engine import Simulation  # noqa: PLC0415  (heavy)
 
-        if not self.explores:
+        if not self.explores and order is None:
             sim = Simulation(self.seed, **options)
         else:
             from foundation_lab.testing.exploring.exploration import Exploration  # noqa: PLC0415  (heavy)
 
             sim = Exploration(
                 self.seed,
-                schedule=self.schedule,
+                schedule=order if order and self.schedule == "fifo" else self.schedule,
                 variant=self.variant,
                 jitter=self.jitter,
                 **options,
@@ -116,18 +122,24 @@ class Trial(NamedTuple):
         return sim
 
 
-def command(test: str, trial: Trial | None = None) -> str:
+def command(test: str, trial: Trial | None = None, points: Iterable[object] = ()) -> str:
     """Return the command that repeats a test, given by its node id from the root of the project.
 
-    There is a `trial` if the plugin controls how the test is run.
+    There is a `trial` if the plugin controls how the test is run, and there are `points` if a
+    search disturbs it.
     """
     folders = current().folders
     path, *names = test.split("::", 1)
     if folders is not None:
         root, here = folders
         path = os.path.relpath(root / path, here)
-    how = "" if trial is None else f" --lab-replay={trial}"
+    how = "" if trial is None else f" --lab-replay={'+'.join(map(str, (trial, *points)))}"
     return f"pytest {shlex.quote('::'.join([path, *names]))}{how}"
+
+
+def command_for(test: str, sim: Simulation) -> str:
+    """Return the command that repeats the run of a test with a simulation of the plugin."""
+    return command(test, trial_of(sim), getattr(sim.disturber, "points", ()))
 
 
 def trial_of(sim: Simulation) -> Trial:

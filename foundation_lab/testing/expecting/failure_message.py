@@ -21,7 +21,7 @@ from foundation_lab.testing.formatting import (
     record_lines,
     seconds,
 )
-from foundation_lab.testing.trial import command, trial_of
+from foundation_lab.testing.trial import command, command_for
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -151,7 +151,7 @@ def rerun_command(sim: Simulation) -> list[str]:
     test = os.environ.get("PYTEST_CURRENT_TEST", "").rpartition(" ")[0]
     if not test:
         return []
-    return [f"again: {command(test, trial_of(sim) if sim.name == test else None)}"]
+    return [f"again: {command_for(test, sim) if sim.name == test else command(test)}"]
 
 
 def waiting_processes(sim: Simulation, most: int | None = None) -> list[str]:

@@ -1,9 +1,10 @@
 """Exploration: a simulation that varies the order of steps at one instant.
 
-Processes and tasks that start or resume change places, and so do messages that reach one agent.
-Other function calls, such as those of timers, deadlines and asyncio's ``call_soon``, are never
-overtaken, because asyncio guarantees their order. Time and priority still come first. `Simulation`
-itself contains no code for this and loses no speed.
+Processes and threads that start or resume change places, and so do sleeps of tasks that end
+together, and messages that reach one agent. The ready tasks of a loop keep their order, because
+asyncio guarantees it. Other function calls, such as those of timers, deadlines and ``call_soon``,
+are never overtaken. Time and priority still come first. `Simulation` itself contains no code for
+this and loses no speed.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from simpy.events import NORMAL, Condition
 
 from foundation_lab.quantities import plain
 from foundation_lab.simulation.asyncio_loop.blocking import is_of_a_loop
-from foundation_lab.simulation.asyncio_loop.handles import SleepingTasks
+from foundation_lab.simulation.asyncio_loop.handles import SleepingTasks, SoonHandle
 from foundation_lab.simulation.asyncio_loop.loop import END_OF_SLEEP
 from foundation_lab.simulation.asyncio_loop.tasks import Task
 from foundation_lab.simulation.engine import Simulation
@@ -76,7 +77,9 @@ class Exploration(Simulation):
       Unlike the published algorithm, ``pct`` does not know the length of the run. A change is
       equally likely in each order of magnitude, up to the 10,000th choice.
     - Time and priority are respected. Timers, deadlines, interrupts and ``call_soon`` are never
-      overtaken.
+      overtaken. Ready tasks keep the order that asyncio guarantees; their sleeps that end together
+      change places.
+    - ``pytest --lab-search`` tries such changes one at a time, and shrinks a failure.
     - The same arguments give the same choices; `schedule_digest` identifies them.
     - In pytest, the report of a failed test shows this digest and the first `deviations`.
 
@@ -242,7 +245,11 @@ def starts(queue: Iterable[Any]) -> Iterator[tuple[int, Any]]:
 
 
 def wake_ups(queue: Iterable[Any]) -> Iterator[tuple[int, Any]]:
-    """Yield index and process or task of the wake-ups at the front of a queue."""
+    """Yield index and process or task of the wake-ups at the front of a queue.
+
+    Of the ready tasks of a loop, only the first may come next.
+    """
+    loops_with_a_step = set()
     for place, event in enumerate(islice(queue, LOOKED_AT)):
         waiter = event.event.callbacks if event.__class__ is SimPyEntry else event._waiter
         if waiter is None or waiter is GONE:
@@ -250,6 +257,10 @@ def wake_ups(queue: Iterable[Any]) -> Iterator[tuple[int, Any]]:
         actor = actor_of(event, waiter)
         if actor is None:
             return
+        if event.__class__ is SoonHandle:
+            if event._loop in loops_with_a_step:
+                continue
+            loops_with_a_step.add(event._loop)
         yield place, actor
 
 

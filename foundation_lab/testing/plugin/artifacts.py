@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from foundation_lab.output.reservation import expanded
-from foundation_lab.testing.trial import command, trial_of
+from foundation_lab.testing.trial import command_for
 
 if TYPE_CHECKING:
     import pytest
@@ -41,7 +41,7 @@ def _keep(place: Path, suffix: str, sim: Simulation, nodeid: str) -> list[str]:
 
     recording = sim.recording
     recording.save(place / f"recording{suffix}", force=True)
-    again = command(nodeid, trial_of(sim))
+    again = command_for(nodeid, sim)
     write_report(recording, place / f"report{suffix}.html", command=again)
     return [f"  recording{suffix}/", f"  report{suffix}.html"]
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.testing.plugin.comparison import (
@@ -11,9 +12,15 @@ from foundation_lab.testing.plugin.comparison import (
     suspicion,
     what_differs,
 )
-from foundation_lab.testing.plugin.repetitions import Round, log_reports, report_of, run_round
+from foundation_lab.testing.plugin.plan import runs_unchanged
+from foundation_lab.testing.plugin.repetitions import (
+    Round,
+    command_of,
+    failure_of,
+    log_reports,
+    run_round,
+)
 from foundation_lab.testing.plugin.subprocess_run import subprocess_run_of
-from foundation_lab.testing.trial import command
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -39,12 +46,13 @@ def check(item: Any, plan: Plan, nextitem: Any) -> None:
     first = run_round(item, trial, plan, item.parent)
     one = outcome(first), recordings(first)
     suspects: dict[str, None] = {}
-    with suspicion(suspects):
+    # The patches of an unchanged test outlive its round, so no others may enclose them.
+    with nullcontext() if runs_unchanged(item) else suspicion(suspects):
         second = run_round(item, trial, plan, nextitem)
     other = outcome(second), recordings(second)
     if one[0] != "skipped" and (complaint := compared(item, one, other, suspects)) is not None:
         second.reports[:] = [r for r in second.reports if r.when != "call"]
-        second.reports.insert(1, _failure(item, NotDeterministic(complaint)))
+        second.reports.insert(1, failure_of(item, NotDeterministic(complaint)))
     log_reports(item, second.reports)
 
 
@@ -68,17 +76,6 @@ def compared(item: Any, one: Any, other: Any, suspects: dict[str, None]) -> str 
         difference,
         [*hashes, OTHER_HASHES, *others],
     )
-
-
-def _failure(item: Any, error: AssertionError) -> Any:
-    """Return the report of a call that failed with an error, without a traceback."""
-
-    def fail() -> None:
-        raise error
-
-    report = report_of(item, fail)
-    report.longrepr = str(error)
-    return report
 
 
 def _message(headline: str, difference: str, suspects: list[str]) -> str:
@@ -118,8 +115,8 @@ def examine(item: Any, plan: Plan, nextitem: Any) -> None:
     explored = [run_round(item, trial, plan, item.parent) for trial in trials]
     last = run_round(item, plain, plan, nextitem)
     verdict, why = judged(item, [first, second, last], explored)
-    if verdict not in {"stable", "skipped"} and not last.failed:
-        report = _failure(item, Flaky(f"{verdict}: {why}"))
+    if verdict not in {"stable", "skipped", "orders not varied"} and not last.failed:
+        report = failure_of(item, Flaky(f"{verdict}: {why}"))
         last.reports[:] = [report if one.when == "call" else one for one in last.reports]
     for report in last.reports:
         report.user_properties.append((VERDICT, verdict))
@@ -148,6 +145,8 @@ def judged(item: Any, same: list[Round], explored: list[Round]) -> tuple[str, st
         return "schedule-dependent", (
             f"{len(different)} of {len(explored)} orders have another outcome: "
             f"{outcome(different[0])}\n"
-            f"again: {command(item.nodeid, trial)}"
+            f"again: {command_of(item, trial)}"
         )
+    if runs_unchanged(item) and not all(done.bench.has_own_clock for done in explored):
+        return "orders not varied", "it shares an event loop or threads with other tests"
     return "stable", f"{len(same)} runs, {len(explored)} orders, other hashes: {first[0]}"

@@ -27,7 +27,10 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
     from foundation_lab.testing.expecting.pending import collecting_monitors  # noqa: PLC0415  (as the others)
 
     bench = bench_of(request.node)
-    simulation = bench.trial.simulation(name=request.node.nodeid, failures=bench.plan.failures)
+    order = None if bench.run is None else bench.run.order
+    name, failures = request.node.nodeid, bench.plan.failures
+    simulation = bench.trial.simulation(order=order, name=name, failures=failures)
+    bench.use(simulation)
     simulation.remembers = True
     bench.sims.append(simulation)
     watch(request.config, simulation)

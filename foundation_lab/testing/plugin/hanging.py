@@ -43,6 +43,17 @@ def watch(config: pytest.Config, sim: Simulation) -> Watchdog:
     return guard.watchdog  # type: ignore[no-any-return]
 
 
+def restart_timeout(item: pytest.Item) -> None:
+    """Give a test the whole limit of pytest-timeout again, if it has one."""
+    settings = item.stash.get(_TIMEOUT, None)
+    if settings is not None and not settings.func_only:
+        item.config.hook.pytest_timeout_cancel_timer(item=item)
+        item.config.hook.pytest_timeout_set_timer(item=item, settings=settings)
+
+
+_TIMEOUT = pytest.StashKey[Any]()
+
+
 class Guard:
     """Watches all parts of tests that use `sim` or `virtual_time`."""
 
@@ -84,6 +95,11 @@ class Guard:
         finally:
             if uses_simulation(item):
                 self.watchdog.sim = None
+
+    @pytest.hookimpl(optionalhook=True, tryfirst=True)
+    def pytest_timeout_set_timer(self, item: pytest.Item, settings: Any) -> None:
+        """Keep the settings of pytest-timeout for `restart_timeout`."""
+        item.stash[_TIMEOUT] = settings
 
     def _watching(self, item: pytest.Item) -> AbstractContextManager[None]:
         return self.watchdog.guarding(item.nodeid) if uses_simulation(item) else nullcontext()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -10,13 +11,20 @@ if TYPE_CHECKING:
 
     import pytest
 
+    from foundation_lab.testing.searching.points import Point
     from foundation_lab.testing.trial import Trial
 
-KEYS = ("seed", "seeds", "schedule", "jitter", "leaks", "failures")
+KEYS = ("seed", "seeds", "schedule", "jitter", "leaks", "failures", "search", "without")
 """The arguments of ``@pytest.mark.lab``."""
 
 LAB = ("sim", "virtual_time")
 """The fixtures whose tests the plugin runs itself."""
+
+RUNS = 500
+"""Default number of runs of a search. Most races of small tests show in the first 100."""
+
+BEFORE_A_POINT = re.compile(r"\+(?=[a-z])")
+"""Separates the trial and the disturbances in the argument of ``--lab-replay``."""
 
 
 @dataclass(frozen=True)
@@ -27,17 +35,36 @@ class Plan:
         trials: The trials in order; the first failure ends the test.
         leaks: The leaks that fail the test; see `foundation_lab.testing.leaks`.
         failures: Exceptions that are failures of the simulated world; see `Simulation`.
+        search: The number of runs of a search of the first trial; 0 for no search.
+        without: The kinds of disturbance that the search leaves out.
+        points: The disturbances to replay.
     """
 
     trials: list[Trial]
     leaks: Any
     failures: Any
+    search: int = 0
+    without: tuple[str, ...] = ()
+    points: tuple[Point, ...] = ()
 
 
 def uses_simulation(item: pytest.Item) -> bool:
     """Return whether a test uses a simulation of the plugin."""
     names = getattr(item, "fixturenames", ())
     return any(name in names for name in LAB)
+
+
+def runs_unchanged(item: pytest.Item) -> bool:
+    """Return whether a test runs in virtual time without a fixture of the plugin."""
+    is_wanted = item.config.getoption("--lab-virtual") or any(
+        marker.kwargs.get("search") for marker in item.iter_markers("lab")
+    )
+    return bool(is_wanted) and not (uses_simulation(item) or asks_for_real_time(item))
+
+
+def is_virtual(item: pytest.Item) -> bool:
+    """Return whether the plugin runs a test in virtual time, so that it can repeat the test."""
+    return uses_simulation(item) or runs_unchanged(item)
 
 
 def asks_for_real_time(item: pytest.Item) -> bool:
@@ -79,12 +106,38 @@ def plan_of(item: Any) -> Plan:
     failures = said.get("failures", ())
     replay = config.getoption("--lab-replay")
     if replay is not None:
-        return Plan([Trial.parse(replay)], leaks, failures)
+        trial, points = replayed(replay)
+        return Plan([trial], leaks, failures, points=points)
     first = said.get("seed", config.getoption("--lab-seed"))
     seeds = said.get("seeds", config.getoption("--lab-seeds"))
     plain = Trial(first, said.get("schedule", "fifo"), 0, said.get("jitter", 0.0)).checked()
     trials = [plain._replace(seed=seed) for seed in range(first, first + seeds)]
-    return Plan(trials, leaks, failures)
+    search = _runs(said.get("search"), config.getoption("--lab-search"))
+    return Plan(trials, leaks, failures, search, _kinds(said.get("without", ())))
+
+
+def replayed(text: str) -> tuple[Trial, tuple[Point, ...]]:
+    """Return the trial and the disturbances in the argument of ``--lab-replay``.
+
+    Raises:
+        ValueError: The text has another format.
+    """
+    from foundation_lab.testing.searching.points import Point  # noqa: PLC0415  (as everywhere)
+    from foundation_lab.testing.trial import Trial  # noqa: PLC0415  (as everywhere)
+
+    trial, *points = BEFORE_A_POINT.split(text.strip())
+    return Trial.parse(trial), tuple(map(Point.parse, points))
+
+
+def _runs(of_marker: int | None, of_option: str | None) -> int:
+    """Return the number of runs of a search: the larger one, unless the marker forbids a search."""
+    if of_marker == 0:
+        return 0
+    return max(RUNS if of_marker is True else of_marker or 0, int(of_option or 0))
+
+
+def _kinds(without: Any) -> tuple[str, ...]:
+    return tuple(without) if isinstance(without, list | tuple | set | frozenset) else (without,)
 
 
 def _said(item: Any) -> Iterator[tuple[str, Any]]:
@@ -109,15 +162,29 @@ def _checked(marker: pytest.Mark) -> Iterator[tuple[str, Any]]:
         f"{_written(marker)}: give some of {', '.join(KEYS)}, "
         "as @pytest.mark.lab(seed=7, seeds=200)",
     )
+    runs = said.get("search", 0)
     for is_valid, what, example in (
         (_is_whole(said.get("seed", 0)), "a whole number", "seed=7"),
         (_is_count(said.get("seeds", 1)), "a number of seeds", "seeds=200"),
         (isinstance(said.get("jitter", 0.0), int | float), "a fraction", "jitter=0.05"),
+        (isinstance(runs, int) and runs >= 0, "a number of runs", "search=500"),
     ):
         _check(is_valid, f"{_written(marker)}: give {what} as @pytest.mark.lab({example})")
+    if "without" in said:
+        _check_kinds(marker)
     if "failures" in said:
         _check_failures(marker)
     yield from said.items()
+
+
+def _check_kinds(marker: pytest.Mark) -> None:
+    from foundation_lab.simulation.disturbances import KINDS  # noqa: PLC0415  (as everywhere)
+
+    _check(
+        all(kind in KINDS for kind in _kinds(marker.kwargs["without"])),
+        f"{_written(marker)}: give some of {', '.join(KINDS)}, "
+        "as @pytest.mark.lab(without=['stall', 'nap'])",
+    )
 
 
 def _check_failures(marker: pytest.Mark) -> None:

@@ -2,22 +2,35 @@
 
 from __future__ import annotations
 
+import shlex
+from contextlib import ExitStack
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, Literal
 
 import pytest
 from _pytest.runner import runtestprotocol
 
+from foundation_lab.testing.plugin.plan import plan_of, runs_unchanged
+
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.plugin.plan import Plan
+    from foundation_lab.testing.searching.hangs import HangWatch
+    from foundation_lab.testing.searching.run import Run
     from foundation_lab.testing.trial import Trial
 
 
 _BEGAN = pytest.StashKey[int]()
 """The time of day at virtual time 0, which is the same in all rounds of a test."""
+
+_FIRST = pytest.StashKey["HangWatch"]()
+"""The watch of a test's first round."""
+
+_OWN_CLOCK = pytest.StashKey[bool]()
+"""Whether the later rounds of an unchanged test have simulations of their own."""
 
 
 @dataclass
@@ -51,20 +64,77 @@ class Round:
         return any(report.skipped for report in self.reports)
 
 
-def run_round(item: Any, trial: Trial, plan: Plan, nextitem: Any) -> Round:
+def run_round(item: Any, trial: Trial, plan: Plan, nextitem: Any, run: Run | None = None) -> Round:
     """Run a test once, with its own fixtures, without reporting it.
 
     If the same test follows, `nextitem` is its parent, which keeps the fixtures of modules and
-    classes.
+    classes. A search passes the `run` that disturbs the round.
     """
+    bench = Bench(trial, plan, is_a_round=True, run=run)
+    if runs_unchanged(item):
+        bench.has_own_clock = _can_have_own_clock(item, trial, plan)
+    return _run_on(bench, item, nextitem)
+
+
+def _run_on(bench: Bench, item: Any, nextitem: Any) -> Round:
     from foundation_lab.testing.expecting.pending import gathering  # noqa: PLC0415  (as the others)
     from foundation_lab.virtual_runtime.clocks.readings import same_start  # noqa: PLC0415  (heavy)
 
-    bench = item.stash[BENCH] = Bench(trial, plan)
-    with gathering(bench.verdicts), same_start(item.stash.get(_BEGAN, None)) as began:
-        item.stash[_BEGAN] = began
-        reports = runtestprotocol(item, log=False, nextitem=nextitem)
-    return Round(bench, reports)
+    item.stash[BENCH] = bench
+    item._report_sections.clear()  # the output of earlier rounds
+    with ExitStack() as block:
+        block.enter_context(gathering(bench.verdicts))
+        if not runs_unchanged(item):  # whose modules may have stored a time; its clocks continue
+            item.stash[_BEGAN] = block.enter_context(same_start(item.stash.get(_BEGAN, None)))
+        done = Round(bench, runtestprotocol(item, log=False, nextitem=nextitem))
+    item.stash.setdefault(_FIRST, bench.watch)
+    return done
+
+
+def _can_have_own_clock(item: Any, trial: Trial, plan: Plan) -> bool:
+    """Return whether a round of an unchanged test can have a new simulation, as makes rounds alike.
+
+    The first round runs on the clock that all tests share, and sets up the fixtures of wider scopes
+    there. Later rounds stay on it if they need a loop or a thread that lives on it.
+    """
+    from foundation_lab.testing.plugin.virtual_session import session_of  # noqa: PLC0415
+
+    if _FIRST not in item.stash:
+        if not trial.explores:
+            return False
+        _run_on(Bench(trial, plan, is_a_round=True), item, item.parent)
+    if _OWN_CLOCK not in item.stash:
+        session = session_of(item.config)
+        has_lasting_loop = any(not loop.is_closed() for loop in item.stash[_FIRST].loops)
+        is_free = not (has_lasting_loop or session.has_lasting_threads)
+        if is_free and session.has_idle_threads:  # only a round shows whether the test needs them
+            bench = Bench(plan.trials[0], plan, is_a_round=True, has_own_clock=True)
+            is_free = not _run_on(bench, item, item.parent).broken
+        item.stash[_OWN_CLOCK] = is_free
+    return item.stash[_OWN_CLOCK]  # type: ignore[no-any-return]
+
+
+def command_of(item: Any, trial: Trial, points: Iterable[object] = ()) -> str:
+    """Return the command that repeats a round, with the options that it depends on."""
+    from foundation_lab.testing.trial import command  # noqa: PLC0415  (as the others)
+
+    words = [command(item.nodeid, trial, points)]
+    if runs_unchanged(item) and not points:  # disturbances imply it
+        words.append("--lab-virtual")
+    values = {name: item.config.getoption(name) for name in ("--lab-start", "--lab-read-cost")}
+    words += [shlex.quote(f"{name}={value}") for name, value in values.items() if value is not None]
+    return " ".join(words)
+
+
+def failure_of(item: Any, error: AssertionError) -> pytest.TestReport:
+    """Return the report of a call that failed with an error, without a traceback."""
+
+    def fail() -> None:
+        raise error
+
+    report = report_of(item, fail)
+    report.longrepr = str(error)
+    return report
 
 
 def report_of(
@@ -101,6 +171,11 @@ class Bench:
         passed: Whether the test function passed.
         verdicts: The verdicts of monitors and of `judge`.
         notes: Titles and texts of more report sections.
+        is_a_round: Whether the plugin runs the test itself, as one of several rounds.
+        has_own_clock: Whether an unchanged test gets a new simulation, and not the shared one.
+        run: What disturbs the test, in a search.
+        clock: The simulation in whose time the test runs.
+        report_count: The number of reports so far; subtests have their own.
     """
 
     trial: Trial
@@ -109,6 +184,27 @@ class Bench:
     passed: bool = False
     verdicts: list[Any] = field(default_factory=list)
     notes: list[tuple[str, str]] = field(default_factory=list)
+    is_a_round: bool = False
+    has_own_clock: bool = False
+    run: Run | None = None
+    clock: Simulation | None = None
+    report_count: int = 0
+
+    @cached_property
+    def watch(self) -> HangWatch:
+        """The disturber of the simulation; outside of a search it only watches for hangs."""
+        from foundation_lab.testing.searching.hangs import HangWatch  # noqa: PLC0415  (heavy)
+
+        return self.run or HangWatch()
+
+    @property
+    def is_silent(self) -> bool:
+        """Whether this is a round of a search whose reports are discarded."""
+        return self.run is not None and self.run.story is None
+
+    def use(self, sim: Simulation) -> None:
+        """Run the test in the time of a simulation."""
+        self.clock, sim.disturber = sim, self.watch
 
 
 BENCH = pytest.StashKey[Bench]()
@@ -123,8 +219,6 @@ def bench_of(item: Any) -> Bench:
     """
     bench = item.stash.get(BENCH, None)
     if bench is None:
-        from foundation_lab.testing.plugin.plan import plan_of  # noqa: PLC0415
-
         plan = plan_of(item)
         bench = item.stash[BENCH] = Bench(plan.trials[0], plan)
     return bench  # type: ignore[no-any-return]

@@ -11,16 +11,21 @@ from foundation_lab.testing.expecting.pending import Attempt, begin_attempt
 from foundation_lab.testing.plugin.long_tracebacks import put_reason_first
 from foundation_lab.testing.plugin.plan import (
     asks_for_real_time,
+    is_virtual,
     plan_of,
     refuse_seeds,
+    runs_unchanged,
     uses_simulation,
 )
 from foundation_lab.testing.plugin.repetitions import BENCH, bench_of
+from foundation_lab.testing.plugin.search_summary import summary_lines
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
 
     from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.testing.plugin.plan import Plan
+    from foundation_lab.testing.plugin.repetitions import Bench
 
 _ATTEMPT = pytest.StashKey[Attempt]()
 
@@ -30,9 +35,13 @@ LAST_EVENTS = 20
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
-    """Run a test that uses a fixture of the plugin as its plan says; leave others to pytest."""
-    if not uses_simulation(item):
+    """Run a test in virtual time as its plan says; leave others to pytest."""
+    if not is_virtual(item):
         return None
+    if runs_unchanged(item):
+        from foundation_lab.testing.plugin.virtual_session import session_of  # noqa: PLC0415
+
+        session_of(item.config)
     try:
         plan = plan_of(item)
     except ValueError:
@@ -51,7 +60,11 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
         from foundation_lab.testing.plugin.determinism import examine  # noqa: PLC0415
 
         examine(item, plan, nextitem)
-    elif len(plan.trials) > 1:
+    elif (plan.search or plan.points) and isinstance(item, pytest.Function):
+        from foundation_lab.testing.plugin.searches import replay, search  # noqa: PLC0415
+
+        (replay if plan.points else search)(item, plan, nextitem)
+    elif len(plan.trials) > 1 or _needs_a_round(item, plan):
         from foundation_lab.testing.plugin.sweeps import sweep  # noqa: PLC0415
 
         sweep(item, plan, nextitem)
@@ -60,11 +73,17 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
     return True
 
 
+def _needs_a_round(item: pytest.Item, plan: Plan) -> bool:
+    """Return whether an unchanged test has another seed or schedule than the shared clock."""
+    is_other = plan.trials[0] != (item.config.getoption("--lab-seed"), "fifo", 0, 0.0)
+    return runs_unchanged(item) and (is_other or item.config.getoption("--lab-replay") is not None)
+
+
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Fail a test with invalid markers."""
     item.stash[_ATTEMPT] = begin_attempt()
     try:
-        if uses_simulation(item):
+        if is_virtual(item):
             bench_of(item)
         else:
             refuse_seeds(item)
@@ -80,46 +99,73 @@ def pytest_runtest_makereport(
     report = yield
     if not report.passed and _ATTEMPT in item.stash:
         item.stash[_ATTEMPT].cut_short = True
-    if report.failed:
-        failure = call.excinfo and call.excinfo.value
+    bench = item.stash.get(BENCH, None)
+    failure = None if call.excinfo is None else call.excinfo.value
+    if report.failed and (bench is None or bench.run is None):  # else the plain run has passed
         report.sections.extend(_refusals(failure, report.longreprtext))
         report.sections.extend(_limits(item, failure, report.longreprtext))
-    bench = item.stash.get(BENCH, None)
     if bench is None:
         return report
+    bench.report_count += 1
     if report.when == "call":
         bench.passed = report.passed
-    if report.failed:
-        for sim in bench.sims:
-            has_command = "again: pytest " in report.longreprtext or len(plan_of(item).trials) > 1
-            test = "" if has_command else item.nodeid
-            report.sections.append(("virtual time", _virtual_time(sim, test)))
-        report.sections.extend(bench.notes)
-        folder = item.config.getoption("--lab-artifacts")
-        if folder is not None:
-            from foundation_lab.testing.plugin.artifacts import keep_failure  # noqa: PLC0415
-
-            keep_failure(folder, item.nodeid, report, bench.sims)
-        if call.excinfo is not None:
-            put_reason_first(report, call.excinfo.value)
+    if report.failed and not bench.is_silent:
+        _explain(item, bench, report, failure)
     if report.when == "teardown":
         del item.stash[BENCH]  # a rerun starts afresh, and the simulation can be freed
     return report
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Print the results of ``--lab-flaky``."""
-    if not terminalreporter.config.getoption("--lab-flaky"):
+    """Print the results of ``--lab-search`` and ``--lab-flaky``."""
+    config = terminalreporter.config
+    reports = list(chain.from_iterable(terminalreporter.stats.values()))
+    lines = list(summary_lines(reports, names_all=config.get_verbosity() > 0))
+    if lines:
+        terminalreporter.section("search for races")
+    for line in lines:
+        terminalreporter.write_line(line)
+    if not config.getoption("--lab-flaky"):
         return
     from foundation_lab.testing.plugin.determinism import verdicts  # noqa: PLC0415  (as the others)
 
-    found = verdicts(chain.from_iterable(terminalreporter.stats.values()))
+    found = verdicts(reports)
     if found:
         terminalreporter.section("what tests depend on")
     for nodeid, verdict, why in found:
         terminalreporter.write_line(f"{verdict:18} {nodeid}")
         for line in why.splitlines() if verdict != "stable" else ():
             terminalreporter.write_line(f"{'':18} {line}")
+
+
+def _explain(
+    item: pytest.Item, bench: Bench, report: pytest.TestReport, error: BaseException | None
+) -> None:
+    """Add the state of the simulations to the report of a failure, and keep their recordings."""
+    if error is not None and bench.run is None:  # a search shows the waits in its story
+        report.sections.extend(_hang(bench, error))
+    for sim in bench.sims:
+        has_command = "again: pytest " in report.longreprtext or len(plan_of(item).trials) > 1
+        test = "" if has_command or bench.run is not None else item.nodeid
+        report.sections.append(("virtual time", _virtual_time(sim, test)))
+    report.sections.extend(bench.notes)
+    folder = item.config.getoption("--lab-artifacts")
+    if folder is not None and uses_simulation(item):
+        from foundation_lab.testing.plugin.artifacts import keep_failure  # noqa: PLC0415
+
+        keep_failure(folder, item.nodeid, report, bench.sims)
+    if error is not None and uses_simulation(item):
+        put_reason_first(report, error)
+
+
+def _hang(bench: Bench, error: BaseException) -> Iterator[tuple[str, str]]:
+    """Yield where tasks and threads waited, if a time limit has ended the test."""
+    from foundation_lab.testing.searching.hangs import waits_at  # noqa: PLC0415  (heavy)
+    from foundation_lab.testing.searching.story import wait_lines  # noqa: PLC0415  (as the others)
+
+    waits = waits_at(error, bench.watch.hang)
+    if waits:
+        yield "waits at the failure", "\n".join(wait_lines(waits))
 
 
 def _refusals(failure: BaseException | None, report: str) -> Iterator[tuple[str, str]]:

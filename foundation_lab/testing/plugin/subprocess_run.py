@@ -82,6 +82,8 @@ class SubprocessRun:
             value = config.getoption(f"--lab-{option}")
             if value is not None:
                 yield f"--lab-{option}={value}"
+        if config.getoption("--lab-virtual"):
+            yield "--lab-virtual"
         for nodeid in self._nodeids:
             yield str(config.rootpath / nodeid)
 
@@ -113,10 +115,10 @@ def subprocess_run_of(session: Any, nodeid: str) -> SubprocessRun:
     """Return the results of all tests of a session, or of one test in a worker of pytest-xdist."""
     if hasattr(session.config, "workerinput"):
         return SubprocessRun(session.config, [nodeid])
-    from foundation_lab.testing.plugin.plan import uses_simulation  # noqa: PLC0415
+    from foundation_lab.testing.plugin.plan import is_virtual  # noqa: PLC0415
 
     found = getattr(session, "_foundation_lab_subprocess_run", None)
     if found is None:
-        nodeids = [item.nodeid for item in session.items if uses_simulation(item)]
+        nodeids = [item.nodeid for item in session.items if is_virtual(item)]
         found = session._foundation_lab_subprocess_run = SubprocessRun(session.config, nodeids)
     return found

@@ -4,16 +4,25 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.testing.plugin.repetitions import Round, log_reports, report_of, run_round
-from foundation_lab.testing.trial import command
+from foundation_lab.testing.plugin.repetitions import (
+    Round,
+    command_of,
+    log_reports,
+    report_of,
+    run_round,
+)
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from foundation_lab.testing.plugin.plan import Plan
     from foundation_lab.testing.seeds import Sweep
 
 
-def sweep(item: Any, plan: Plan, nextitem: Any) -> None:
-    """Run a test in all trials of its plan, and report it."""
+def sweep(
+    item: Any, plan: Plan, nextitem: Any, properties: Iterable[tuple[str, object]] = ()
+) -> None:
+    """Run a test in all trials of its plan, and report it, with `properties` at its teardown."""
     from foundation_lab.testing.seeds import Sweep  # noqa: PLC0415  (as the others)
 
     gathered, reported = Sweep(item.nodeid), None
@@ -25,7 +34,7 @@ def sweep(item: Any, plan: Plan, nextitem: Any) -> None:
         done = run_round(item, trial, plan, after)
         if done.broken or done.failed_as_expected:
             _add_command(item, plan, done, number - len(skipped))
-            finish(item, done, nextitem)
+            finish(item, done, nextitem, properties)
             return
         time += sum(report.duration for report in done.reports if report.when == "call")
         if done.skipped:
@@ -43,6 +52,7 @@ def sweep(item: Any, plan: Plan, nextitem: Any) -> None:
             report.user_properties.append(("lab_seeds", len(plan.trials)))
             if skipped:
                 report.sections.append(("sweep", f"skipped: seeds {', '.join(map(str, skipped))}"))
+    reported.reports[-1].user_properties.extend(properties)
     log_reports(item, reported.reports)
 
 
@@ -56,12 +66,15 @@ def run_and_keep(item: Any, plan: Plan, nextitem: Any, folder: str) -> None:
     log_reports(item, done.reports)
 
 
-def finish(item: Any, done: Round, nextitem: Any) -> None:
+def finish(
+    item: Any, done: Round, nextitem: Any, properties: Iterable[tuple[str, object]] = ()
+) -> None:
     """Report a round that ended a sweep early, and tear down fixtures that are no longer needed."""
     state = item.session._setupstate
     down = report_of(item, lambda: state.teardown_exact(nextitem), "teardown")
     if down.failed:
         done.reports[-1:] = [down]
+    done.reports[-1].user_properties.extend(properties)
     log_reports(item, done.reports)
 
 
@@ -84,7 +97,7 @@ def _add_command(item: Any, plan: Plan, done: Round, passed: int) -> None:
     trial = done.bench.trial
     before = f"{passed} passed before it" if passed else "none passed before it"
     text = f"seed {trial.seed} failed, of {len(plan.trials)}: {before}"
-    text += f"\nagain: {command(item.nodeid, trial)}"
+    text += f"\nagain: {command_of(item, trial)}"
     for report in done.reports:
         if report.failed:
             report.sections.append(("sweep", text))

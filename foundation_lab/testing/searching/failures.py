@@ -1,0 +1,86 @@
+"""Failures of runs: what tells one from another, and which are only the injected error."""
+
+from __future__ import annotations
+
+from traceback import walk_tb
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from foundation_lab.errors import DeadlockError, LivelockError
+from foundation_lab.simulation.asyncio_loop.places import file_name
+from foundation_lab.testing.searching.tracing import is_under_test
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.testing.searching.hangs import Hang
+
+CONNECTION_FAULTS: Final = frozenset({"reset", "refuse", "crash"})
+"""The kinds of disturbance that break a connection."""
+
+_CONNECTION_WORDS: Final = ("connect", "closed", "broken", "network", "transport", "protocol")
+"""Parts of the names of the classes with which libraries report a broken connection."""
+
+
+class Failure(NamedTuple):
+    """How a run failed. Runs with equal failures are one group.
+
+    Attributes:
+        error: The name of the exception's class.
+        line: The innermost line of the code under test in its traceback.
+        is_hang: Whether the test waited forever, or until a time limit ran out.
+        waits: The lines at which tasks waited then.
+    """
+
+    error: str
+    line: str
+    is_hang: bool = False
+    waits: frozenset[str] = frozenset()
+
+    @classmethod
+    def of(cls, error: BaseException, hang: Hang | None) -> Failure:
+        """Return the failure for an exception, given the waits at the last limit that ran out."""
+        while isinstance(error, BaseExceptionGroup):
+            error = error.exceptions[0]
+        lines = [
+            f"{file_name(frame.f_code.co_filename)}:{number}"
+            for frame, number in walk_tb(error.__traceback__)
+            if is_under_test(frame.f_code.co_filename)
+        ]
+        name, line = type(error).__name__, lines[-1] if lines else ""
+        if hang is not None and has_timed_out(error):
+            return cls(name, line, is_hang=True, waits=frozenset(one.place for one in hang.waits))
+        return cls(name, line, is_hang=isinstance(error, DeadlockError | LivelockError))
+
+    def is_like(self, other: Failure | None) -> bool:
+        """Return whether another failure has the same error at the same line."""
+        return other is not None and (self.error, self.line) == (other.error, other.line)
+
+    def __str__(self) -> str:
+        """Return error and line."""
+        where = f" at {self.line}" if self.line else ""
+        return f"a hang ({self.error}{where})" if self.is_hang else f"{self.error}{where}"
+
+
+def chain_of(error: BaseException) -> Iterator[BaseException]:
+    """Yield an exception, its causes and contexts, and the members of groups."""
+    chain = [error]
+    for link in chain:  # the list grows during the loop
+        yield link
+        members = link.exceptions if isinstance(link, BaseExceptionGroup) else ()
+        for other in (link.__cause__, link.__context__, *members):
+            if other is not None and not any(other is known for known in chain):
+                chain.append(other)
+
+
+def has_timed_out(error: BaseException) -> bool:
+    """Return whether an exception is a timeout, also of a library, or follows from one."""
+    return any("timeout" in type(link).__name__.lower() for link in chain_of(error))
+
+
+def reports_broken_connection(error: BaseException) -> bool:
+    """Return whether an exception says that a connection broke.
+
+    Libraries often raise such an error later, without a link to the one that the socket raised.
+    """
+    names = " ".join(cls.__name__.lower() for cls in type(error).__mro__)
+    return isinstance(error, EOFError) or any(word in names for word in _CONNECTION_WORDS)

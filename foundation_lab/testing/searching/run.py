@@ -1,0 +1,270 @@
+"""A run: the plain run of a test, but for a few named disturbances."""
+
+from __future__ import annotations
+
+import math
+import threading
+from contextlib import contextmanager, nullcontext
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from foundation_lab.errors import LivelockError
+from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.testing.searching.failures import (
+    CONNECTION_FAULTS,
+    Failure,
+    chain_of,
+    reports_broken_connection,
+)
+from foundation_lab.testing.searching.hangs import HangWatch, Wait, waits_at
+from foundation_lab.testing.searching.loops import LoopDisturbances
+from foundation_lab.testing.searching.orders import Overtaking
+from foundation_lab.testing.searching.points import Point, Site
+from foundation_lab.testing.searching.story import Step
+from foundation_lab.testing.searching.threads import ThreadDisturbances
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator
+
+    from foundation_lab.simulation.asyncio_loop.handles import TimerHandle
+    from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
+    from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.testing.searching.tracing import Monitoring, TraceFunction
+
+
+class Taken(NamedTuple):
+    """A disturbance that has happened: its point, its `Site.subject`, and the actor."""
+
+    point: Point
+    subject: tuple[object, ...]
+    actor: str
+
+
+class Outcome(NamedTuple):
+    """The result of a run, which refers to none of its objects.
+
+    Attributes:
+        taken: The disturbances that have happened.
+        failure: How the test failed, if it did.
+        is_excused: Whether it failed only with an error that a disturbance injected.
+        beyond_the_gil: The lines of holds at which Python with the GIL does not switch threads.
+    """
+
+    taken: tuple[Taken, ...]
+    failure: Failure | None
+    is_excused: bool
+    beyond_the_gil: tuple[str, ...]
+
+    @property
+    def points(self) -> tuple[Point, ...]:
+        """The points of the disturbances."""
+        return tuple(one.point for one in self.taken)
+
+    @property
+    def finding(self) -> Failure | None:
+        """The failure, unless it is excused."""
+        return None if self.is_excused else self.failure
+
+
+class Run(HangWatch):
+    """The `Disturber` of one run. It disturbs the planned points, and lists all that are offered.
+
+    Args:
+        points: The planned points.
+        tracer: Reports the lines of threads.
+        traces_threads: Whether the test has threads; a test without them pays nothing for tracing.
+        threads_may_fail: Whether an exception that ends a thread is normal for the test.
+        most_steps: Callbacks and lines after which the run counts as endless.
+        tells: Whether to keep the story.
+
+    Attributes:
+        sites: The sites offered so far.
+        taken: The disturbances so far.
+        steps: The callbacks and lines so far.
+        story: The steps in words, if they are kept.
+        error: The first exception of the test's setup, call or teardown.
+        thread_error: The first exception that ended a thread.
+        elapsed: The virtual seconds that the test function took.
+        is_endless: Whether the run has taken more than `most_steps`.
+        waits: Where tasks and threads waited when the test failed, if the story is kept.
+        order: The schedule for a simulation of the fixture `sim`.
+    """
+
+    def __init__(
+        self,
+        points: Iterable[Point],
+        tracer: TraceFunction | Monitoring,
+        *,
+        traces_threads: bool,
+        threads_may_fail: bool,
+        most_steps: float = math.inf,
+        tells: bool = False,
+    ) -> None:
+        super().__init__()
+        self.points = tuple(points)
+        self.sites: dict[tuple[str, tuple[object, ...], str], Site] = {}
+        self.taken: list[Taken] = []
+        self.steps = 0
+        self.story: list[Step] | None = [] if tells else None
+        self.error: BaseException | None = None
+        self.thread_error: BaseException | None = None
+        self.waits: list[Wait] = []
+        self.elapsed = self.began = 0.0
+        self.is_endless = False
+        self.loop_points = LoopDisturbances(self)
+        self.thread_points = ThreadDisturbances(self, tracer)
+        self.order = Overtaking(self)
+        self._tracer = tracer if traces_threads else None
+        self._threads_may_fail = threads_may_fail
+        self._planned_sites = {point.site for point in self.points}
+        self._most_steps = self._step_limit = most_steps
+        self._excuses: list[Callable[[BaseException], bool]] = []
+        self._has_overlap = False
+        self._sim: Simulation | None = None
+
+    @contextmanager
+    def disturbing(self, sim: Simulation) -> Iterator[None]:
+        """Disturb the simulation in the block, which is the test function; fixtures run plainly.
+
+        Raises:
+            Exception: The exception that has ended a thread, which pytest would only warn of.
+        """
+        __tracebackhide__ = True
+        self._sim, self.began = sim, sim.now
+        tracer, excepthook = self._tracer, threading.excepthook
+
+        def note_thread_error(arguments: Any) -> None:
+            if self.thread_error is None and isinstance(arguments.exc_value, Exception):
+                self.thread_error = arguments.exc_value
+            excepthook(arguments)
+
+        threading.excepthook = note_thread_error
+        try:
+            with nullcontext() if tracer is None else tracer.reporting_to(self.thread_points):
+                if self.has_threads or sim._living:  # a fixture may have started threads
+                    self.thread_points.follow()
+                yield
+        finally:
+            threading.excepthook = excepthook
+            self._sim, self.elapsed = None, sim.now - self.began
+        if self.thread_error is not None and not self._threads_may_fail:
+            raise self.thread_error
+
+    def fail(self, error: BaseException) -> None:
+        """Note an exception of the test, and where its tasks and threads waited."""
+        if self.error is not None:
+            return
+        self.error = error
+        if self.story is not None:
+            self.waits = waits_at(error, self.hang)
+
+    def outcome(self) -> Outcome:
+        """Return the result of the run."""
+        error = self.error
+        failure = None if error is None else Failure.of(error, self.hang)
+        is_excused = error is not None and any(
+            excuse(link) for link in chain_of(error) for excuse in self._excuses
+        )
+        beyond_the_gil = tuple(self.thread_points.beyond_the_gil)
+        return Outcome(tuple(self.taken), failure, is_excused, beyond_the_gil)
+
+    # -- points --------------------------------------------------------------------------------
+
+    def site(self, kind: str, place: tuple[object, ...], actor: str) -> Site:
+        """Return the site of a kind of disturbance at a place for an actor."""
+        site = self.sites.get((kind, place, actor))
+        if site is None:
+            site = self.sites[kind, place, actor] = Site(kind, place, actor)
+        return site
+
+    def offer(self, site: Site) -> bool:
+        """Count an offer of a site, and return whether the run is disturbed there."""
+        if self._sim is None:
+            return False
+        site.offers += 1
+        if site.name not in self._planned_sites or (site.name, site.offers) not in self.points:
+            return False
+        for (_, _, actor), other in self.sites.items():
+            other.open_after = other.offers
+            if other is site:
+                self.taken.append(Taken(Point(site.name, site.offers), site.subject, actor))
+        self._has_overlap = False
+        if site.kind in CONNECTION_FAULTS:
+            self.excuse(reports_broken_connection)
+        return True
+
+    def end_overlap(self) -> None:
+        """Note that a held thread continues."""
+        if not self._has_overlap:
+            self._has_overlap = True
+            for site in self.sites.values():
+                site.overlap_until = site.offers
+
+    def count_step(self) -> None:
+        """Count a callback or a line, and end a run that polls forever."""
+        self.steps += 1
+        if self.steps > self._step_limit and self._sim is not None:
+            self._step_limit += self._most_steps  # for the code that cleans up
+            self.is_endless = True
+            Timer(self._sim, self._sim.now, self._end_endless_run)
+
+    def _end_endless_run(self) -> None:
+        for loop in self.loops:
+            self._note_waits(loop)
+        message = f"the test has not ended after {self.steps:,} steps, far more than its plain run"
+        raise LivelockError(message)
+
+    def tell(
+        self, actor: str, words: str, *, source: str = "", mark: str = " ", about: object = None
+    ) -> None:
+        """Add a step to the story, if it is kept; see `Step`."""
+        if self.story is not None and self._sim is not None:
+            self.story.append(Step(self._sim.now - self.began, actor, words, source, mark, about))
+
+    # -- what the simulation reports; see `Disturber` --------------------------------------------
+
+    def disturbs(
+        self, kind: str, place: tuple[object, ...], actor: str, story: str | Callable[[], str]
+    ) -> bool:
+        """Offer a point, and return whether the run is disturbed there."""
+        is_taken = self.offer(self.site(kind, place, actor))
+        if is_taken and self.story is not None:
+            self.tell(actor, story if isinstance(story, str) else story(), mark=">")
+        return is_taken
+
+    def excuse(self, error: BaseException | Callable[[BaseException], bool]) -> None:
+        """Declare an injected error, or a function that recognises it."""
+        if isinstance(error, BaseException):
+            self._excuses.append(lambda seen: seen is error)
+        else:
+            self._excuses.append(error)
+
+    def note(self, actor: str, story: str | Callable[[], str]) -> None:
+        """Add a step to the story."""
+        if self.story is not None:
+            self.tell(actor, story if isinstance(story, str) else story(), mark="<")
+
+    def timer_set(self, loop: VirtualLoop, handle: TimerHandle) -> None:
+        """Keep a timer that is a limit of the user's code."""
+        self.loop_points.timer_set(loop, handle)
+
+    def before_callback(self, loop: VirtualLoop, handle: Any) -> None:
+        """Offer the points before a callback."""
+        super().before_callback(loop, handle)
+        if self._sim is not None:
+            self.loop_points.before_callback(loop, handle)
+
+    def after_callback(self, loop: VirtualLoop, handle: Any) -> None:
+        """Offer the points after a callback."""
+        if self._sim is not None:
+            self.count_step()
+            self.loop_points.after_callback(loop, handle)
+
+    def thread_added(self) -> None:
+        """Trace the code that has started a thread."""
+        super().thread_added()
+        self.thread_points.follow()
+
+    def thread_runs(self) -> None:
+        """Trace a thread."""
+        super().thread_runs()
+        self.thread_points.follow()

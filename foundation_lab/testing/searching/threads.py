@@ -1,0 +1,220 @@
+"""Disturbances of threads: one is held before a line until all others wait, or naps there."""
+
+from __future__ import annotations
+
+import dis
+import weakref
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.simulation.asyncio_loop.places import file_name
+from foundation_lab.simulation.asyncio_loop.poller import poller_of
+from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.testing.searching.hangs import source_of
+from foundation_lab.testing.searching.tracing import outside_tracing
+from foundation_lab.virtual_runtime.originals import running_thread
+from foundation_lab.virtual_runtime.threads.locks import VirtualLock
+from foundation_lab.virtual_runtime.threads.system_waits import Waits
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from types import CodeType, FrameType
+
+    from foundation_lab.testing.searching.points import Site
+    from foundation_lab.testing.searching.run import Run
+    from foundation_lab.testing.searching.tracing import Monitoring, TraceFunction
+    from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler
+
+NAP: Final = 0.05
+"""Seconds for which a busy machine may not run a thread."""
+
+LONGEST_TURN: Final = 5000
+"""Lines after which a thread yields to a held one, for which it may be spinning."""
+
+_GIL_SWITCHES: Final = ("CALL", "JUMP_BACKWARD", "WITH", "FOR_ITER", "RESUME", "SEND")
+"""Parts of the names of the instructions during which Python with the GIL can switch threads."""
+
+
+@dataclass(slots=True)
+class _Line:
+    """A line as run by one thread: its two sites, and how often it has run."""
+
+    code: CodeType
+    number: int
+    hold: Site
+    nap: Site
+    count: int = 0
+
+
+@dataclass(slots=True)
+class _Owner:
+    """An object whose methods have run: the threads that ran them, and the ids of their code."""
+
+    reference: Callable[[], object]
+    threads: set[object] = field(default_factory=set)
+    methods: set[int] = field(default_factory=set)
+
+
+class ThreadDisturbances:
+    """Offers the lines of virtual threads, and of the main program beside them, to a run.
+
+    Attributes:
+        has_short_waits: Whether something was due within a nap; else a nap equals a hold.
+        beyond_the_gil: The lines of holds at which Python with the GIL does not switch threads.
+        first_lines: The site of each thread's first hold, in the order of their start.
+    """
+
+    def __init__(self, run: Run, tracer: TraceFunction | Monitoring) -> None:
+        self.has_short_waits = False
+        self.beyond_the_gil: list[str] = []
+        self.first_lines: dict[str, Site] = {}
+        self._run = run
+        self._tracer = tracer
+        self._home = running_thread()
+        self._actors: dict[object, str] = {None: "main"}
+        self._lines: dict[tuple[int, int, object], _Line] = {}
+        self._owners: dict[int, _Owner] = {}
+        self._owners_of_frames: dict[int, _Owner] = {}
+        self._previous: _Line | None = None
+        self._held = self._turn = 0
+
+    def follow(self) -> None:
+        """Trace the caller, which is a thread or has started one."""
+        self._previous = None
+        self._turn = 0
+        self._tracer.follow()
+
+    def on_call(self, frame: FrameType) -> None:
+        """Note which thread uses which object."""
+        scheduler = VirtualLock.scheduler
+        if scheduler is None or not scheduler._processes:
+            return
+        code = frame.f_code
+        # Only here may `f_locals` be read. Before Python 3.13 it is written back when the trace
+        # function returns, which after a hold would undo what other threads stored in closures.
+        is_method = code.co_argcount and code.co_varnames[0] == "self"
+        subject = frame.f_locals.get("self") if is_method else code
+        owner = self._owners.get(id(subject))
+        if owner is None or owner.reference() is not subject:
+            owner = self._new_owner(subject)
+        owner.threads.add(scheduler.running_body)
+        owner.methods.add(id(code))
+        if self._run.story is not None:
+            self._owners_of_frames[id(frame)] = owner
+
+    def on_line(self, frame: FrameType, number: int) -> None:
+        """Offer to hold the running thread before a line, if another could run meanwhile."""
+        scheduler = VirtualLock.scheduler
+        if scheduler is None or not scheduler._processes or running_thread() != self._home:
+            return
+        key = id(frame.f_code), number, scheduler.running_body
+        line = self._lines.get(key) or self._new_line(key, frame.f_code)
+        line.count += 1
+        previous, self._previous = self._previous, line
+        run, sim = self._run, scheduler.sim
+        run.count_step()
+        self._turn += 1
+        due_in = sim._later[0][0] - sim._now if sim._later else NAP * 2
+        can_switch = sim._ready or sim._urgent or due_in <= 0 or poller_of(sim)._watches
+        self.has_short_waits |= 0 < due_in <= NAP
+        if can_switch and run.offer(line.hold):
+            self._hold(scheduler, frame, line, previous)
+        elif (can_switch or due_in <= NAP) and run.offer(line.nap):
+            self._hold(scheduler, frame, line, previous, NAP)
+        elif self._turn > LONGEST_TURN and (self._held or run.is_endless):
+            self._pause(scheduler, NAP)
+        elif run.story is not None:
+            self._tell(scheduler, frame, f"runs {line.hold.place[0]}")
+
+    def mark_shared_lines(self) -> None:
+        """Set `Site.is_shared`: two threads have used the object of the line."""
+        owners = self._owners.values()
+        shared = {code for owner in owners if len(owner.threads) > 1 for code in owner.methods}
+        for line in self._lines.values():
+            line.hold.is_shared = line.nap.is_shared = id(line.code) in shared
+
+    def repeated_lines(self) -> tuple[set[object], set[object]]:
+        """Return the lines that have run more than once, and those run by more than one thread."""
+        seen, repeated, by_several = set(), set(), set()
+        for line in self._lines.values():
+            place = line.hold.place
+            if place in seen:
+                by_several.add(place)
+            if place in seen or line.count > 1:
+                repeated.add(place)
+            seen.add(place)
+        return repeated, by_several  # type: ignore[return-value]
+
+    def _new_owner(self, subject: object) -> _Owner:
+        """Return the record of an object without keeping the object alive."""
+        try:
+            owner = self._owners[id(subject)] = _Owner(weakref.ref(subject))
+        except TypeError:  # it has no weak references, so its class stands for it
+            cls = type(subject)
+            return self._owners.setdefault(id(cls), _Owner(weakref.ref(cls)))
+        return owner
+
+    def _new_line(self, key: tuple[int, int, object], code: CodeType) -> _Line:
+        _, number, body = key
+        is_new_thread = body not in self._actors
+        actor = self._actors.setdefault(body, f"thread {len(self._actors)}")
+        place = (f"{file_name(code.co_filename)}:{number}",)
+        hold, nap = self._run.site("hold", place, actor), self._run.site("nap", place, actor)
+        if is_new_thread:
+            self.first_lines[actor] = hold
+        line = self._lines[key] = _Line(code, number, hold, nap)
+        return line
+
+    def _hold(
+        self,
+        scheduler: ThreadScheduler,
+        frame: FrameType,
+        line: _Line,
+        previous: _Line | None,
+        seconds: float = 0.0,
+    ) -> None:
+        place = line.hold.place[0]
+        if previous is not None and previous.code is line.code and not _gil_switches_in(previous):
+            self.beyond_the_gil.append(str(place))
+        how_long = f"for {seconds:g} s" if seconds else "until the others wait,"
+        self._tell(scheduler, frame, f"is held {how_long} before {place}", mark=">")
+        self._held += 1
+        try:
+            self._pause(scheduler, seconds)
+        finally:
+            self._held -= 1
+        self._previous = line
+        self._run.end_overlap()
+        self._tell(scheduler, frame, f"continues with {place}", mark="<")
+
+    def _pause(self, scheduler: ThreadScheduler, seconds: float) -> None:
+        self._turn = 0
+        if scheduler.is_ending or Waits.active is None or not Waits.active.can_block():
+            return
+        sim = scheduler.sim
+        turn = sim.wait("its turn")
+        Timer(sim, sim.now + seconds, turn.succeed, last=True)
+        outside_tracing(self._block, scheduler, turn)
+
+    def _block(self, scheduler: ThreadScheduler, turn: Any) -> None:
+        self._tracer.follow()
+        scheduler.block(turn)
+
+    def _tell(
+        self, scheduler: ThreadScheduler, frame: FrameType, words: str, mark: str = " "
+    ) -> None:
+        if self._run.story is not None:
+            body = scheduler.running_body
+            name = "MainThread" if body is None else scheduler.names[body.ident]
+            about = self._owners_of_frames.get(id(frame), frame.f_code)
+            self._run.tell(name, words, source=source_of(frame), mark=mark, about=about)
+
+
+def _gil_switches_in(line: _Line) -> bool:
+    """Return whether Python with the GIL can switch threads during a line: at calls and loops."""
+    return any(
+        part in instruction.opname
+        for instruction in dis.get_instructions(line.code)
+        if instruction.positions is not None and instruction.positions.lineno == line.number
+        for part in _GIL_SWITCHES
+    )
