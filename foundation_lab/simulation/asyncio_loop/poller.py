@@ -120,7 +120,7 @@ class Poller:
         is_of_a_suite: Whether the simulation runs a whole suite that was written for real time.
         awaited_files: The files that loops watch only while they expect an answer.
         unanswered: The files that were watched in vain when nothing was scheduled any more.
-        has_virtual_locks: Whether modules were imported with the locks of virtual threads.
+        has_real_locks: Whether the modules of that suite were imported with real locks.
         is_polling: Whether a watch is being checked.
     """
 
@@ -132,7 +132,7 @@ class Poller:
         self.is_of_a_suite = False
         self.awaited_files: set[int] = set()
         self.unanswered: list[int] = []
-        self.has_virtual_locks = False
+        self.has_real_locks = False
         self.is_polling = False
         self._sim = sim
         self._watches: dict[Watch, None] = {}

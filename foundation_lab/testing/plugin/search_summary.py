@@ -56,8 +56,8 @@ def summary_lines(reports: Iterable[Any], *, names_all: bool) -> Iterator[str]:
     idle = sum(not (verdict.runs or verdict.problem) for verdict in verdicts.values())
     if idle:
         yield (
-            f"{_count(idle, 'test')} with nothing to disturb: no concurrent threads, time limit, short "
-            "timer or connection"
+            f"{_count(idle, 'test')} with nothing to disturb: no concurrent threads, time limit, "
+            "short timer or connection"
         )
     problems = sorted((test, one.problem) for test, one in verdicts.items() if one.problem)
     shown = problems if names_all else problems[:MOST_NAMED]

@@ -31,7 +31,8 @@ if TYPE_CHECKING:
 
 def wrap_older_locks(waits: Waits) -> None:
     """Wrap the locks of the user's modules until the end of the block, unless that is done."""
-    if waits.older_locks is not None or waits.poller.has_virtual_locks:
+    has_virtual_locks = waits.poller.is_of_a_suite and not waits.poller.has_real_locks
+    if waits.older_locks is not None or has_virtual_locks:
         return
     waits.older_locks = ExitStack()
     waits.older_locks.enter_context(_wrap(_SEARCH.results()))
