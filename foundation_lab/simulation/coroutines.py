@@ -102,6 +102,8 @@ class Coroutines:
         self.ended_tasks = tuple(task.get_name() for task in loop.pending_tasks())
         loop.close()
         loop.raise_unhandled()
+        if loop.network.remote_loop is None:  # else a block of virtual time does it at its end
+            loop.network.fault_check.raise_unapplied()
         return result
 
     async def do(self, generator: Generator[Any, Any, Any], name: str | None) -> Any:

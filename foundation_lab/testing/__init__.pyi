@@ -76,6 +76,7 @@ from foundation_lab.testing.waiting.waits import (
     assert_condition as assert_condition,
     wait_for as wait_for,
 )
+from foundation_lab.virtual_runtime.hosts.host import Host as Host
 from foundation_lab.virtual_runtime.loop_factory import LoopFactory as LoopFactory
 from foundation_lab.virtual_runtime.threads.patching import virtual_threads as virtual_threads
 from foundation_lab.virtual_runtime.virtual_time import (

@@ -2,4 +2,5 @@
 
 Start with `virtual_time`. It installs the `patches` of three layers: `clocks`, `threads` that wait
 on these clocks, and blocking `io` of these threads. `originals` keeps the real functions.
+`hosts` runs programs on these layers that can crash.
 """

@@ -138,7 +138,7 @@ class HttpConnection(asyncio.Protocol):
         link = self.transport.loop.network.link_between(
             self.transport.host, self.transport.other.host
         )
-        if not (link.latency or link.loss):
+        if not (link.latency or link.jitter or link.loss):
             lines.append("connection: close")
         self.transport.write("\r\n".join([*lines, "", ""]).encode("latin-1"))
 

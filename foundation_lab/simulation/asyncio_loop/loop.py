@@ -57,10 +57,15 @@ from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.network.memory import (
     NO_SERVER,
     MemoryNetwork,
-    loop_serving,
+    network_of,
 )
-from foundation_lab.simulation.asyncio_loop.network.relay import Relay, other_end, relay_to
-from foundation_lab.simulation.asyncio_loop.peers import INTERNET, describe_file, is_loopback
+from foundation_lab.simulation.asyncio_loop.network.relay import Relay, other_end
+from foundation_lab.simulation.asyncio_loop.peers import (
+    INTERNET,
+    describe_file,
+    is_loopback,
+    stands_in_for_tcp,
+)
 from foundation_lab.simulation.asyncio_loop.poller import Watch, poller_of
 from foundation_lab.simulation.asyncio_loop.readings import Exact, Lateness
 from foundation_lab.simulation.asyncio_loop.system import PolledSelector, start_child
@@ -119,7 +124,7 @@ class VirtualLoop(_Loop):
         sim: The simulation.
         executor: Runs the functions of `run_in_executor` and `asyncio.to_thread`: `Inline`, the
             default, calls them at once; `Workers` uses real threads, for which the clock waits.
-        network: Network for connections and servers; by default one without latency.
+        network: Replaces the network of the simulation, which at first has no latency.
         reads_at_once: Maximum number of clock readings by one callback; more are a busy wait.
         callbacks_at_once: Maximum number of callbacks at one instant, likewise.
         read_cost: Seconds by which each call of `time` advances the clock reading. Use it for code
@@ -132,6 +137,7 @@ class VirtualLoop(_Loop):
     Attributes:
         is_remote: Whether the loop is that of other machines, and continues while a coroutine
             blocks its own loop.
+        program: The program of a host that has created the loop, if any.
         has_run: Whether `run_forever` or `run_until_complete` was called.
         unhandled: Contexts of unhandled exceptions; see `raise_unhandled`.
     """
@@ -190,7 +196,10 @@ class VirtualLoop(_Loop):
         self.apart = apart
         self.has_run = False
         self.executor = Inline() if executor is None else executor
-        self.network = MemoryNetwork(sim) if network is None else network
+        self.network = network_of(sim, network)
+        self.program = self.network.running_program() if apart else None
+        if self.program is not None:
+            self.program.add_loop(self)
         self.hold = ClockHold(self)
         self.woken = threading.Event()
         self._halt: Event | None = None
@@ -220,7 +229,7 @@ class VirtualLoop(_Loop):
         asyncio._set_running_loop(self)
         poller_of(self.sim).wake()
         try:
-            with as_completed_in_order():
+            with as_completed_in_order(self):
                 yield
         finally:
             resume_running_loop(outer)
@@ -282,12 +291,19 @@ class VirtualLoop(_Loop):
     def abandon(self) -> None:
         """Close the loop without running it again: its tasks never continue."""
         if not self._closed:
-            for handle in self.scheduled_handles():
-                if handle.__class__ is SleepingTasks:
-                    handle.clear()
-                handle.cancel()
+            self.network.close(self)
+            self._cancel_callbacks()
             self.executor.shutdown()
             self._close_now()
+
+    def freeze(self) -> None:
+        """Withdraw the loop from the simulation, because its thread never continues.
+
+        It stays open: other code may still complete futures that its tasks waited for.
+        """
+        self._cancel_callbacks()
+        self._stop_watching()
+        _stop_ordering(self)
 
     def scheduled_handles(self) -> list[Any]:
         """Return the callbacks and sleeps of this loop in the queue of the simulation."""
@@ -565,7 +581,7 @@ class VirtualLoop(_Loop):
 
     async def sock_connect(self, sock: socket.socket, address: Any) -> None:
         """Connect a socket, also to a server in memory."""
-        if sock.family not in INTERNET:
+        if sock.family not in INTERNET or stands_in_for_tcp(sock):
             await super().sock_connect(sock, address)
             return
         host, port = self.network.name_of(address[0]), int(address[1])
@@ -574,10 +590,9 @@ class VirtualLoop(_Loop):
             _, relay = await self.network.connect(self, Relay, host, port)
             relay.join(other_end(self.sim, sock), self.sim.telemetry.running)
             self._relays[sock] = relay
-        elif is_stream and (loop := loop_serving(self.sim, host, port)) is not None:
-            relay_to(loop, sock, host, port)
         else:
             if not host or is_loopback(host):
+                self.network.before_real_connection(host)
                 with suppress(ConnectionRefusedError):
                     await super().sock_connect(sock, address)
                     poller_of(self.sim).peers.note(sock.fileno())
@@ -593,7 +608,7 @@ class VirtualLoop(_Loop):
         poller = poller_of(self.sim)
         if options.get("sock") is not None:
             return await super().create_server(protocol_factory, host, port, **options)
-        if poller.is_of_a_suite and all(map(is_loopback, hosts)):
+        if poller.is_of_a_suite and self.program is None and all(map(is_loopback, hosts)):
             with suppress(PermissionError):  # in memory any port is allowed
                 return await super().create_server(protocol_factory, host, port, **options)
 
@@ -841,10 +856,19 @@ class VirtualLoop(_Loop):
         asyncio.BaseEventLoop.close(self)
         for number in list(self._replaced_handlers):
             self.remove_signal_handler(number)
+        self._stop_watching()
+
+    def _stop_watching(self) -> None:
         for watch in self._children:
             poller_of(self.sim).remove(watch)
         if "_selector" in vars(self):
             self._selector.close()
+
+    def _cancel_callbacks(self) -> None:
+        for handle in self.scheduled_handles():
+            if handle.__class__ is SleepingTasks:
+                handle.clear()
+            handle.cancel()
 
     # -- private: callbacks --------------------------------------------------------------------
 
@@ -862,7 +886,7 @@ class VirtualLoop(_Loop):
         if sim.disturber is not None:
             sim.disturber.timer_set(self, handle)
 
-    def _on_event(self, handle: Any, *, here: bool = False) -> None:  # noqa: C901  (the hot path)
+    def _on_event(self, handle: Any, *, here: bool = False) -> None:  # noqa: C901, PLR0912  (the hot path)
         """Run a callback on behalf of the task that it belongs to."""
         if not (self._here or here):
             if self.apart:
@@ -904,6 +928,8 @@ class VirtualLoop(_Loop):
         sim._active_proc = None
         if disturber is not None:
             disturber.after_callback(self, handle)
+            if self.program is not None:
+                self.program.offer_crash(owner)
 
     def _wake(self, sleepers: SleepingTasks, *, here: bool = False) -> None:
         """Wake the tasks whose sleep has ended."""
@@ -1004,14 +1030,14 @@ class VirtualLoop(_Loop):
         return WeakKeyDictionary()
 
     def _is_elsewhere(self, host: str, port: int) -> bool:
-        """Return whether an address may be that of a real server, or of one of another loop."""
+        """Return whether an address may be that of a real server."""
         name = self.network.name_of(host)
-        is_local = not name or is_loopback(name)
-        if is_local and poller_of(self.sim).peers.listens(port):
-            return True
-        if self.network.server_at(name, port) is not None or (name, port) in self.sim.hosts:
+        if name and not is_loopback(name):
             return False
-        return self.apart and (is_local or loop_serving(self.sim, name, port) is not None)
+        is_served = self.network.serves(name, port)
+        if is_served and self.program is not None:
+            return False
+        return poller_of(self.sim).peers.listens(port) or (self.apart and not is_served)
 
     async def _start(self, end: Any, protocol_factory: Any, options: dict[str, Any]) -> Any:
         """Start the client's protocol of a connection in memory; return transport and protocol."""
@@ -1055,26 +1081,36 @@ class Idle(Wait):
 
 _original: Any = asyncio.as_completed
 
-_USERS: dict[object, None] = {}
-"""The active blocks of `as_completed_in_order`; those of virtual threads overlap."""
+_USERS: dict[object, object] = {}
+"""The loop of each active block of `as_completed_in_order`; those of virtual threads overlap."""
 
 
 @contextmanager
-def as_completed_in_order() -> Iterator[None]:
+def as_completed_in_order(loop: object = None) -> Iterator[None]:
     """Make `asyncio.as_completed` start coroutines in the order of its arguments.
 
     Python puts them into a set, and starts them in the order of their memory addresses. A name that
     was imported before, as by ``from asyncio import as_completed``, is not replaced.
     """
     token = object()
-    _USERS[token] = None
+    _USERS[token] = loop
     asyncio.as_completed = asyncio.tasks.as_completed = _as_completed
     try:
         yield
     finally:
+        _end_ordering([token])
+
+
+def _stop_ordering(loop: object) -> None:
+    """End the blocks of a loop that never leaves them."""
+    _end_ordering([token for token, user in _USERS.items() if user is loop])
+
+
+def _end_ordering(tokens: list[object]) -> None:
+    for token in tokens:
         del _USERS[token]
-        if not _USERS:
-            asyncio.as_completed = asyncio.tasks.as_completed = _original
+    if not _USERS:
+        asyncio.as_completed = asyncio.tasks.as_completed = _original
 
 
 def _as_completed(fs: Any, **options: Any) -> Any:

@@ -37,11 +37,12 @@ class Peers:
     def __init__(self) -> None:
         self.has_started_processes = False
         self._files: dict[tuple[int, int], int] = {}  # by own port and that of the peer, or 0
+        self._relayed: set[tuple[int, int]] = set()
         self._pipes: dict[int, bool] = {}
 
     def note(self, file: int) -> None:
         """Record that the simulation uses a file."""
-        with suppress(OSError, ValueError), _borrowed(file) as sock:
+        with suppress(OSError, ValueError), borrowed(file) as sock:
             if sock.family in INTERNET:
                 self._files[_ports(sock)] = file
 
@@ -49,9 +50,26 @@ class Peers:
         """Return whether a real socket of the simulation listens on a port."""
         return self._open_file((port, 0)) is not None
 
+    def has_local_connection(self) -> bool:
+        """Return whether a real socket of the simulation is connected on the loopback interface.
+
+        The two sockets of a relay are left out: what they carry travels through memory.
+        """
+        connected = (ports for ports in self._files if ports[1] and ports not in self._relayed)
+        for file in filter(None, map(self._open_file, connected)):
+            with suppress(OSError), borrowed(file) as sock:
+                if is_loopback(sock.getpeername()[0]):
+                    return True
+        return False
+
+    def note_relayed(self, sock: Any) -> None:
+        """Record that the simulation uses a socket as one end of a relay."""
+        self.note(sock.fileno())
+        self._relayed.add(_ports(sock))
+
     def is_outside(self, file: int) -> bool:
         """Return whether another process, or a real thread, is at the other end of a file."""
-        with suppress(OSError, ValueError), _borrowed(file) as sock:
+        with suppress(OSError, ValueError), borrowed(file) as sock:
             if sock.family in INTERNET:
                 self._files[_ports(sock)] = file
                 return self._leads_outside(sock)
@@ -80,7 +98,7 @@ class Peers:
             return bool(files) and waited < DELIVERY
         in_transit = False
         for file in files:
-            with suppress(OSError, ValueError), _borrowed(file) as sock:
+            with suppress(OSError, ValueError), borrowed(file) as sock:
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 1)
                 sender = self._open_file(_ports(sock)[::-1])
                 in_transit |= sender is not None and any(ioctl(sender, TIOCOUTQ, bytes(4)))
@@ -100,7 +118,7 @@ class Peers:
         """Return the file with these ports, unless it was closed since."""
         file = self._files.get(ports)
         if file is not None:
-            with suppress(OSError), _borrowed(file) as sock:
+            with suppress(OSError), borrowed(file) as sock:
                 if sock.family in INTERNET and _ports(sock) == ports:
                     return file
         return None
@@ -115,7 +133,7 @@ def is_loopback(host: object) -> bool:
 
 def describe_file(file: int) -> str:
     """Return the kind and the number of a file, for a message."""
-    with suppress(OSError, ValueError), _borrowed(file) as sock:
+    with suppress(OSError, ValueError), borrowed(file) as sock:
         port = f", port {sock.getsockname()[1]}" if sock.family in INTERNET else ""
         return f"a socket (descriptor {file}{port})"
     with suppress(OSError):
@@ -124,8 +142,14 @@ def describe_file(file: int) -> str:
     return f"a file (descriptor {file})"
 
 
+def stands_in_for_tcp(sock: Any) -> bool:
+    """Return whether the file of an internet socket has been replaced by one in memory."""
+    is_possible = sys.platform == "linux" and isinstance(sock, _socket.socket)
+    return is_possible and not isinstance(_socket.socket.getsockname(sock), tuple)
+
+
 @contextmanager
-def _borrowed(file: int) -> Iterator[Any]:
+def borrowed(file: int) -> Iterator[Any]:
     """Yield a socket for a descriptor, which stays open and keeps its mode."""
     blocks = socket.getdefaulttimeout() is not None and os.name == "posix" and os.get_blocking(file)
     sock = _socket.socket(fileno=file)

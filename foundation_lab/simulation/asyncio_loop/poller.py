@@ -20,13 +20,13 @@ from typing import TYPE_CHECKING, Any, Final
 from simpy.events import NORMAL
 
 from foundation_lab.simulation.asyncio_loop.peers import Peers
-from foundation_lab.simulation.asyncio_loop.tasks import Numbered
 from foundation_lab.simulation.kernel.event_queue import PRIORITIZED, PRIORITY
 from foundation_lab.simulation.kernel.timer import Timer
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
+    from foundation_lab.simulation.asyncio_loop.network.memory import MemoryNetwork
     from foundation_lab.simulation.engine import Simulation
 
 STANDSTILL: Final = 2.0
@@ -114,7 +114,8 @@ class Poller:
 
     Attributes:
         peers: Its sockets.
-        networks: The in-memory networks of its loops.
+        network: Its in-memory network, once there is one; see `network_of`.
+        endpoints: Its sockets in memory, once virtual time has made one.
         ports: Free ports for servers of loops that run side by side.
         current_loop: The main program's current loop between two blocks of virtual time.
         is_of_a_suite: Whether the simulation runs a whole suite that was written for real time.
@@ -126,7 +127,8 @@ class Poller:
 
     def __init__(self, sim: Simulation) -> None:
         self.peers = Peers()
-        self.networks = Numbered()
+        self.network: MemoryNetwork | None = None
+        self.endpoints: Any = None
         self.ports = count(61000)  # above those that Linux assigns
         self.current_loop: Any = None
         self.is_of_a_suite = False

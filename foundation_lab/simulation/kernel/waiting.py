@@ -22,7 +22,13 @@ if TYPE_CHECKING:
 
 
 class Wait(Event):
-    """An event with a description for deadlock messages."""
+    """An event with a description for deadlock messages.
+
+    Attributes:
+        on_abandon: Undoes the wait of a virtual thread that never continues, as after a crash.
+    """
+
+    on_abandon: Callable[[], None] | None = None
 
     def __init__(self, env: object, description: str) -> None:
         super().__init__(env)  # type: ignore[arg-type]

@@ -1,9 +1,8 @@
-"""Connections of blocking code to servers in memory, such as scripted models.
+"""Connections of blocking code to the network in memory.
 
-`socket.create_connection`, with which synchronous HTTP clients connect, returns an in-memory
-connection for the hosts of the simulation. These run on an event loop of their own, which continues
-while a coroutine blocks its loop. A socket that connects by itself is relayed, to these hosts and
-to the servers of any loop.
+`socket.create_connection`, with which synchronous HTTP clients connect, returns a `BlockingSocket`
+for scripted servers such as models. These run on an event loop of their own, which continues while
+a coroutine blocks its loop. All other connections are made by `memory_sockets`.
 """
 
 from __future__ import annotations
@@ -11,22 +10,51 @@ from __future__ import annotations
 import asyncio
 import io
 import socket
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
-from foundation_lab.simulation.asyncio_loop.network.memory import loop_serving
-from foundation_lab.simulation.asyncio_loop.network.relay import relay_to
-from foundation_lab.simulation.asyncio_loop.peers import INTERNET, Socket, is_loopback
-from foundation_lab.virtual_runtime.threads.system_waits import Waits, cooperative
+from foundation_lab.simulation.asyncio_loop.network.memory import network_of
+from foundation_lab.simulation.asyncio_loop.poller import poller_of
+from foundation_lab.virtual_runtime.io.endpoints import endpoints_of
+from foundation_lab.virtual_runtime.io.lookups import lookup_patches
+from foundation_lab.virtual_runtime.io.memory_sockets import memory_socket_patches
+from foundation_lab.virtual_runtime.threads.system_waits import Waits
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.virtual_runtime.patches import Patch
 
 _DEFAULT_TIMEOUT: Final = vars(socket)["_GLOBAL_DEFAULT_TIMEOUT"]
 """The value of ``timeout`` that stands for `socket.getdefaulttimeout`."""
+
+
+@contextmanager
+def network_of_a_block(sim: Simulation) -> Iterator[None]:
+    """Let blocking code use the network during the block, and check its faults at the end.
+
+    Raises:
+        TaskFailed: At the end of the block: a scripted server has failed.
+        ValueError: At the end of the block: a fault of the network could not apply.
+    """
+    poller = poller_of(sim)
+    network_of(sim).remote_loop = lambda: endpoints_of(sim).loop
+    try:
+        yield
+    except BaseException as error:
+        for line in network_of(sim).fault_check.explanations():
+            error.add_note(line)
+        raise
+    finally:
+        network_of(sim).remote_loop, endpoints = None, poller.endpoints
+        # In a suite, the sockets of fixtures outlive a test.
+        if endpoints is not None and not (poller.is_of_a_suite and endpoints.members):
+            endpoints.close()
+    if endpoints is not None:
+        endpoints.loop.raise_unhandled()
+    network_of(sim).fault_check.raise_unapplied()
 
 
 def connection_patches() -> Iterator[Patch]:
@@ -42,38 +70,12 @@ def connection_patches() -> Iterator[Patch]:
             timeout = socket.getdefaulttimeout()
         client = BlockingSocket(waits.sim, waits.block)
         client.settimeout(timeout if isinstance(timeout, int | float) else None)
-        client.connect(_loop_at(waits, *address), address)
+        client.connect(endpoints_of(waits.sim).loop, address)
         return client
 
     yield socket, "create_connection", create_connection
-    yield cooperative(socket, "getaddrinfo", _look_up)
-    yield cooperative(Socket, "connect", _connect)
-
-
-def _loop_at(waits: Waits, host: Any, port: Any) -> Any:
-    """Return the event loop of a server in memory; ``None`` if there is no such server."""
-    if (host, port) not in waits.sim.hosts:
-        return loop_serving(waits.sim, host, port)
-    if waits.loop_of_hosts is None:
-        waits.loop_of_hosts = VirtualLoop(waits.sim)
-        waits.loop_of_hosts.is_remote = True
-    return waits.loop_of_hosts
-
-
-def _look_up(waits: Waits, real: Any, host: Any, port: Any, *args: Any, **options: Any) -> Any:
-    """Replace `socket.getaddrinfo`: the name of a server in memory is its own address."""
-    if not host or is_loopback(host) or _loop_at(waits, host, port) is None:
-        return real(host, port, *args, **options)
-    return [(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP, "", (host, port))]
-
-
-def _connect(waits: Waits, real: Any, sock: Any, address: Any) -> None:
-    is_tcp = sock.family in INTERNET and sock.type == socket.SOCK_STREAM
-    serving = _loop_at(waits, *address[:2]) if is_tcp and isinstance(address, tuple) else None
-    if serving is None:
-        real(sock, address)
-    else:
-        relay_to(serving, sock, *address[:2])
+    yield from lookup_patches()
+    yield from memory_socket_patches()
 
 
 class BlockingSocket(asyncio.Protocol):
@@ -103,7 +105,8 @@ class BlockingSocket(asyncio.Protocol):
             OSError: It cannot be reached, or not in time.
         """
         host, port = address
-        task = loop.create_task(loop.create_connection(lambda: self, host, port))
+        local = (loop.network.source(), 0)
+        task = loop.create_task(loop.create_connection(lambda: self, host, port, local_addr=local))
         task.add_done_callback(self._notify)
         try:
             self._wait_until(task.done, f"a connection to {host!r}")

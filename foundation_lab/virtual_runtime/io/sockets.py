@@ -179,11 +179,16 @@ def _connect(waits: Waits, real: Any, sock: Any, address: Any) -> None:
             return
         with suppress(BlockingIOError):
             _at_once(sock, partial(real, sock, address))
-        _wait(waits, sock, timeout, "timed out", writing=True)
-        if code := sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
-            raise OSError(code, os.strerror(code))
+        wait_until_connected(waits, sock)
     finally:
         waits.poller.peers.note(sock.fileno())
+
+
+def wait_until_connected(waits: Waits, sock: Any) -> None:
+    """Wait for the end of a socket's handshake; raise `OSError` if it fails or takes too long."""
+    _wait(waits, sock, sock.gettimeout(), "timed out", writing=True)
+    if code := sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+        raise OSError(code, os.strerror(code))
 
 
 def _connect_ex(_waits: Waits, _real: Any, sock: Any, address: Any) -> int:

@@ -90,6 +90,11 @@ def loops_of(sim: Simulation) -> list[VirtualLoop]:
     return [loop for loop in _LOOPS if loop.sim is sim and not loop.is_closed()]
 
 
+def forget_loop(loop: VirtualLoop) -> None:
+    """Leave out from `loops_of` a loop that stays open but never runs again."""
+    _LOOPS.discard(loop)
+
+
 @cache
 def _uvloop() -> Any:
     """Import uvloop, if installed: servers import it late, and its own loop waits in C."""

@@ -116,16 +116,22 @@ class VirtualLock:
         timer = None
         if timeout > 0:
             timer = Timer(sim, sim.now + timeout, lambda: _give_up(waiter), last=True)
-        try:
-            self._hand_over_if_free()
-            scheduler.block(waiter)
-        except BaseException:
+
+        def withdraw() -> None:
             if not waiter.triggered:
                 _give_up(waiter)
             elif waiter.value:
                 self.release()
+
+        waiter.on_abandon = withdraw
+        try:
+            self._hand_over_if_free()
+            scheduler.block(waiter)
+        except BaseException:
+            withdraw()
             raise
         finally:
+            waiter.on_abandon = None  # it refers to the waiter
             if timer is not None:
                 timer.cancel()
         if waiter.value:

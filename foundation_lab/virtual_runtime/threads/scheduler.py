@@ -181,6 +181,8 @@ class ThreadScheduler:
         sim = self.sim
         if self.is_ending:
             target = self._refuse_to_wait()
+        elif body.program is not None and sim.disturber is not None:
+            body.program.offer_crash_before_wait(target)
         coroutines, process, own = sim._coroutines, sim._active_proc, body.process
         loop, running = coroutines.loop, suspend_running_loop()
         try:

@@ -47,9 +47,6 @@ def system_waits(sim: Simulation, block: Callable[[Any], object]) -> Iterator[Wa
     """Let the `cooperative` functions run the simulation while they wait, during the block.
 
     `block` blocks the caller until an event.
-
-    Raises:
-        TaskFailed: At the end of the block: a host of the simulation has failed.
     """
     waits = Waits(sim, block)
     with replaced([(Waits, "active", waits)]):
@@ -61,10 +58,6 @@ def system_waits(sim: Simulation, block: Callable[[Any], object]) -> Iterator[Wa
                 waits.poller.remove(watch)
             if waits.older_locks is not None:
                 waits.older_locks.close()
-            if waits.loop_of_hosts is not None:
-                waits.loop_of_hosts.close()
-    if waits.loop_of_hosts is not None:
-        waits.loop_of_hosts.raise_unhandled()
 
 
 class Waits:
@@ -73,7 +66,6 @@ class Waits:
     Attributes:
         active: The instance of the present block.
         children: A watch for each process that the block has started.
-        loop_of_hosts: The event loop on which hosts serve blocking code, once there is one.
         older_locks: Restores the locks of modules, once they are wrapped; see `older_locks`.
     """
 
@@ -84,7 +76,6 @@ class Waits:
         self.block = block
         self.poller = poller_of(sim)
         self.children: list[Watch] = []
-        self.loop_of_hosts: Any = None
         self.older_locks: ExitStack | None = None
         self._thread = running_thread()
         self._unanswered: dict[tuple[int, ...], Hold] = {}
@@ -159,13 +150,18 @@ class Waits:
 
         watch = Watch(check, **parts)
         timer = None if timeout is None else Timer(sim, sim.now + timeout, wake, last=True)
+
+        def stop_waiting() -> None:
+            self.poller.remove(watch)
+            if timer is not None:
+                timer.cancel()
+
+        woken.on_abandon = stop_waiting
         self.poller.add(watch)
         try:
             self.block(woken)
         finally:
-            self.poller.remove(watch)
-            if timer is not None:
-                timer.cancel()
+            stop_waiting()
         return result or ask()
 
 

@@ -1,4 +1,4 @@
-"""An in-memory network for asyncio connections in virtual time.
+"""The in-memory network of a simulation, which all its event loops and threads share.
 
 Connecting takes the latency in both directions, like a TCP handshake. Each piece of data then takes
 the latency, plus its size divided by the bandwidth. Acknowledgements take no time.
@@ -10,14 +10,19 @@ import asyncio
 import errno
 from contextvars import Context
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
 import msgspec
 
+from foundation_lab.simulation.asyncio_loop.network.disturbed import disturbs_connection
+from foundation_lab.simulation.asyncio_loop.network.fault_check import Fault, FaultCheck
+from foundation_lab.simulation.asyncio_loop.network.names import ANY, LOCAL, Names, canonical
 from foundation_lab.simulation.asyncio_loop.network.pipe import Link
-from foundation_lab.simulation.asyncio_loop.network.server import MemoryServer
+from foundation_lab.simulation.asyncio_loop.network.server import SERVED_NAME, MemoryServer
 from foundation_lab.simulation.asyncio_loop.network.transport import Address, MemoryTransport
+from foundation_lab.simulation.asyncio_loop.peers import is_loopback
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
+from foundation_lab.telemetry.context import DEFAULT_NODE
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -28,11 +33,6 @@ if TYPE_CHECKING:
 CONNECT_TIMEOUT: Final = 127.0
 """Seconds after which Linux stops connecting: 1 + 2 + 4 + … + 64, with tcp_syn_retries = 6."""
 
-ANY: Final = ""
-LOCAL: Final = "localhost"
-_SAME: Final = {"0.0.0.0": ANY, "::": ANY, "127.0.0.1": LOCAL, "::1": LOCAL}  # noqa: S104
-
-
 NO_SERVER: Final = (
     "no server listens there. asyncio connections in virtual time are made in memory or on the "
     "loopback interface; other machines are not reached"
@@ -40,25 +40,53 @@ NO_SERVER: Final = (
 """Reason for refusing a connection."""
 
 
-def loop_serving(sim: Simulation, host: str, port: int) -> Any:
-    """Return the event loop of a simulation that has a server in memory at an address, if any."""
-    name = _name(host)
-    for network in poller_of(sim).networks:
-        # For other loops and threads, a server on all interfaces is one on localhost.
-        if (name, port) in network._servers or name in {LOCAL, ANY}:
-            server = network.server_at(name, port)
-            if server is not None and not server.get_loop().is_closed():
-                return server.get_loop()
-    return None
+_WITHIN_A_HOST: Final = Link()
+
+_IPV6: Final = " (IPv6)"
+"""Marks the place of a socket for IPv6 only, which may share its port with one for IPv4."""
+
+
+def network_of(sim: Simulation, replacement: MemoryNetwork | None = None) -> MemoryNetwork:
+    """Return the network of a simulation, which is `replacement` from now on if that is given."""
+    poller = poller_of(sim)
+    if replacement is not None and poller.network is not None:
+        replacement.running_program = poller.network.running_program
+        replacement.remote_loop = poller.network.remote_loop
+    poller.network = replacement or poller.network or MemoryNetwork(sim)
+    return poller.network
+
+
+class Program(Protocol):
+    """One run of the program of a `foundation_lab.testing.Host`, from its start to its crash.
+
+    Attributes:
+        name: The name of the host.
+    """
+
+    name: str
+
+    def add_loop(self, loop: VirtualLoop) -> None:
+        """Take note of an event loop that the program has created."""
+
+    def offer_crash(self, task: object) -> None:
+        """Let a search crash the host after a callback, which may have been a step of a task."""
 
 
 class MemoryNetwork:
-    """Hosts, the links between them, and their servers.
+    """Hosts, the links between them, and their servers. A simulation has one network.
 
     A connection to a host without a server is refused. A lost chunk of data delays the data after
     it; losses are drawn from the random stream ``memory_network.loss``. A writer is paused while it
     writes faster than the link's bandwidth allows, or while the link's flow-control window is full.
     Acknowledgements take no time.
+
+    A connection comes from the first of these that exists: the `foundation_lab.testing.Host` whose
+    program opens it, the name in ``local_addr``, a node set with ``sim.telemetry.context``, the
+    named server whose handler opens it, and ``lab``.
+
+    Faults apply only to connections in memory. `part` and `reset` raise `ValueError` if they would
+    miss real sockets on the loopback interface. If `part` names a host that never appears, the end
+    of `Simulation.run_async` or of `virtual_time` raises it; `reset` and `set_link` warn there.
 
     Args:
         sim: The simulation.
@@ -68,12 +96,18 @@ class MemoryNetwork:
     def __init__(self, sim: Simulation, link: Link | None = None) -> None:
         self.sim = sim
         self.link = Link() if link is None else link
+        self.names = Names()
+        self.fault_check = FaultCheck()
+        self.running_program: Callable[[], Program | None] = lambda: None
+        self.remote_loop: Callable[[], VirtualLoop] | None = None
+        self._hosts: set[str] = set()
         self._links: dict[tuple[str, str], Link] = {}
-        self._parted: dict[tuple[str, str], asyncio.Future[None]] = {}
+        self._parted: dict[tuple[str, str], Fault] = {}  # by source and target
+        self._held_resets: list[MemoryTransport] = []
+        self._held_handshakes: dict[asyncio.Event, VirtualLoop] = {}
         self._servers: dict[Address, MemoryServer] = {}
+        self._scripted: dict[tuple[VirtualLoop, str, int], MemoryServer] = {}
         self._ends: dict[MemoryTransport, None] = {}
-        self._addresses: dict[str, str] = {}
-        self._names: dict[str, str] = {}
         self._ports = count(49152)
 
     # -- how it behaves ------------------------------------------------------------------------
@@ -84,61 +118,134 @@ class MemoryNetwork:
         Data in transit is not affected.
 
         Args:
-            a: A host: the name of a server, or the node of a client (``lab``).
+            a: The name of a host; the test itself is ``lab``.
             b: The other host.
             changes: Fields of `Link`.
 
         Raises:
             ValueError: A number is out of range, or only one host is given.
         """
-        if (a is None) != (b is None):
-            message = f"a={a!r}, b={b!r}; give two hosts, or none"
-            raise ValueError(message)
+        _require_both_or_none(a, b)
         if a is None or b is None:
             self.link = _changed(self.link, changes)
             return self.link
+        a, b = self.name_of(a), self.name_of(b)
         link = self._links[_pair(a, b)] = _changed(self.link_between(a, b), changes)
+        self.fault_check.add(Fault("set_link", a, b))
         return link
 
     def link_between(self, a: str, b: str) -> Link:
         """Return the link between two hosts."""
-        return self._links.get(_pair(a, b), self.link)
+        is_within_a_host = a == b and a in self._hosts
+        return self._links.get(_pair(a, b), _WITHIN_A_HOST if is_within_a_host else self.link)
 
-    def part(self, a: str, b: str) -> None:
+    def part(self, a: str, b: str, *, one_way: bool = False) -> None:
         """Disconnect two hosts from each other until `heal`.
 
-        Data in transit arrives. Data sent meanwhile waits; connecting fails after 127 s.
-        That is the limit of Linux with ``tcp_syn_retries = 6``.
-        """
-        self._parted.setdefault(_pair(a, b), asyncio.Future(loop=self.sim.event_loop()))
+        Data in transit arrives. Data sent meanwhile waits, and so does the news that a connection
+        was closed or reset. Connecting fails after 127 s, which is the limit of Linux with
+        ``tcp_syn_retries = 6``.
 
-    def heal(self, a: str, b: str) -> None:
-        """Connect two hosts again, and send the waiting data."""
-        healed = self._parted.pop(_pair(a, b), None)
-        if healed is not None:
-            healed.set_result(None)
-            for end in list(self._ends):
-                end.out.pump()
+        Args:
+            a: The name of a host; the test itself is ``lab``.
+            b: The other host.
+            one_way: Whether data from `b` to `a` still arrives. Neither host can connect to the
+                other, because a handshake needs both directions.
+
+        Raises:
+            ValueError: The names are those of one host, or real sockets would not be affected.
+        """
+        a, b = self.name_of(a), self.name_of(b)
+        if a == b:
+            message = f"part({a!r}, {b!r}): a host always reaches itself; give two different hosts"
+            raise ValueError(message)
+        self._parted[a, b] = fault = self._accepted(Fault("part", a, b))
+        if not one_way:
+            self._parted[b, a] = fault
+
+    def heal(self, a: str | None = None, b: str | None = None) -> None:
+        """Connect two hosts again in both directions, or all hosts, and send the waiting data.
+
+        Raises:
+            ValueError: Only one host is given.
+        """
+        _require_both_or_none(a, b)
+        if a is None or b is None:
+            self._parted.clear()
+        else:
+            a, b = self.name_of(a), self.name_of(b)
+            self._parted.pop((a, b), None)
+            self._parted.pop((b, a), None)
+        for healed, loop in self._held_handshakes.items():
+            if not loop.is_closed():
+                loop.call_soon_threadsafe(healed.set)
+        for end in list(self._ends):
+            end.out.pump()
+            end.other.out.pump()  # the other end may be closed, and its last data still waiting
+        held, self._held_resets = self._held_resets, []
+        for end in held:
+            self.reset_end(end)
 
     def is_parted(self, a: str, b: str) -> bool:
-        """Return whether two hosts are disconnected from each other."""
-        return _pair(a, b) in self._parted
+        """Return whether data from `a` to `b` is held up by a partition."""
+        return bool(self._parted) and (self.name_of(a), self.name_of(b)) in self._parted
 
     def reset(self, a: str, b: str) -> int:
-        """Reset all connections between two hosts, and return their number."""
-        pair = _pair(a, b)
+        """Reset all connections between two hosts, and return their number.
+
+        Raises:
+            ValueError: Real sockets would not be affected.
+        """
+        fault = self._accepted(Fault("reset", self.name_of(a), self.name_of(b)))
+        pair = _pair(fault.a, fault.b)
         ends = [end for end in self._ends if _pair(end.host, end.other.host) == pair]
         for end in ends:
             end.break_off(_reset())
         return len(ends) // 2
 
+    # -- the end of a loop or host ---------------------------------------------------------------
+
     def close(self, loop: VirtualLoop) -> int:
-        """Drop a loop's connections without notifying the other ends; return their number."""
+        """Drop a loop's servers and connections; return the number of its ends of connections.
+
+        The other end of a connection is notified only if it belongs to another loop.
+        """
         ends = [end for end in self._ends if end.loop is loop]
         for end in ends:
-            end.break_off(None)
+            self._forget(end)
+            if end.other.loop is loop:
+                end.break_off(None)
+            else:
+                end.leave()
         self._servers = {key: one for key, one in self._servers.items() if one._loop is not loop}
+        self._scripted = {key: one for key, one in self._scripted.items() if key[0] is not loop}
         return len(ends)
+
+    def add_host(self, name: str) -> None:
+        """Register a host that runs a program: it has its own ports and its own loopback."""
+        self._hosts.add(name)
+        self.names.fix_address(name)
+        self.fault_check.clients.add(name)
+
+    def drop_host(self, name: str, *, loses_data: bool) -> list[object]:
+        """Free the ports of a host that has crashed, and reset its connections.
+
+        Args:
+            name: The host.
+            loses_data: Whether the data that is in transit on its open connections is lost.
+
+        Returns:
+            The servers and transports that the network does not refer to any more.
+        """
+        servers = [server for server in self._servers.values() if server.owner == name]
+        ends = [end for end in self._ends if end.host == name]
+        for server in servers:
+            self.unlisten(server)
+        for end in ends:
+            self._forget(end)
+            end.out.is_cut = loses_data and not end._closed
+            end._force_close(None)
+        return [*servers, *ends]
 
     # -- connections ---------------------------------------------------------------------------
 
@@ -168,18 +275,22 @@ class MemoryNetwork:
         self, loop: VirtualLoop, host: str, port: int, local: Address | None = None
     ) -> MemoryTransport:
         """Connect to a server as `connect` does; return a transport without a protocol."""
-        there = self.name_of(host)
-        here = _name(local[0]) if local else self.sim.telemetry.running.context.node
-        address = (self.address_of(here), next(self._ports))
+        here, name = self.source(local), self.name_of(host)
+        is_own = self._own_server(here, name, port) is not None
+        there = here if is_own else name
+        address = (self.address_of(here), (local and local[1]) or self.free_port())
+        self.fault_check.clients.add(here)
+        self.fault_check.servers.add(there)
         began = self.sim.now
         await self._trip(here, there, began)
-        server = self._started_server(loop, there, port)
-        if server is None:
+        server = self._own_server(here, name, port) or self._started_server(loop, name, port)
+        if server is None or self._is_refused(here, there):
             await self._trip(there, here, began)
-            words = f"Connect call failed {(host, port)!r}: {NO_SERVER}"
+            reason = NO_SERVER if server is None else "refused by --lab-search"
+            words = f"Connect call failed {(host, port)!r}: {reason}"
             raise ConnectionRefusedError(errno.ECONNREFUSED, words)
-        end = MemoryTransport(loop, self, here, address, (self.address_of(there), port))
-        server.accept(end, there, (self.address_of(there), port), address)
+        end = MemoryTransport(loop, self, here, address, (self.address_of(name), port))
+        server.accept(end, there, (self.address_of(name), port), address)
         self._ends[end] = None
         end.on_close = self._forget
         try:
@@ -189,9 +300,46 @@ class MemoryNetwork:
             raise
         return end
 
+    def source(self, local: Address | None = None) -> str:
+        """Return the host from which the running code connects; see the class."""
+        program = self.running_program()
+        if program is not None:
+            return program.name
+        if local:
+            return self.name_of(local[0])
+        node = self.sim.telemetry.running.context.node
+        return SERVED_NAME.get(node) if node == DEFAULT_NODE else node
+
+    def free_port(self) -> int:
+        """Return a port that has not been given out."""
+        return next(self._ports)
+
+    def serves(self, host: str, port: int) -> bool:
+        """Return whether the running code finds a server in memory at an address."""
+        name = self.name_of(host)
+        server = self._own_server(self.source(), name, port) or self.server_at(name, port)
+        return server is not None or (name, port) in self.sim.hosts
+
+    def knows(self, host: str) -> bool:
+        """Return whether a name or address is that of a host in memory, other than localhost."""
+        name = self.name_of(host)
+        if name == ANY or is_loopback(name):
+            return False
+        servers = (*self._servers, *self.sim.hosts)
+        is_served = any(name == served for served, _ in servers)
+        return name in self._hosts or is_served or self.fault_check.names(name)
+
+    def before_real_connection(self, host: str) -> None:
+        """Raise `ValueError` if a real socket connects to the loopback interface in a partition."""
+        here = self.source()
+        for fault in self._parted.values() if is_loopback(self.name_of(host) or LOCAL) else ():
+            if fault.names_loopback and here in {fault.a, fault.b}:
+                raise self.fault_check.refuse_real_connection(fault)
+
     def server_at(self, host: str, port: int) -> MemoryServer | None:
         """Return the server that listens at an address, if any."""
-        return self._servers.get((host, port)) or self._servers.get((ANY, port))
+        server = self._listening(host, port)
+        return server if server or host in self._hosts else self._servers.get((ANY, port))
 
     def serve(
         self, loop: VirtualLoop, protocol_factory: Callable[[], Any], hosts: list[Any], port: int
@@ -204,20 +352,46 @@ class MemoryNetwork:
             hosts: Names of the server; ``None`` and ``0.0.0.0`` stand for any name.
             port: The port; 0 for any free one.
         """
-        port = port or next(self._ports)
-        return MemoryServer(loop, self, protocol_factory, [_name(host) for host in hosts], port)
+        names = list(dict.fromkeys(map(canonical, hosts)))
+        server = MemoryServer(loop, self, protocol_factory, names, port or self.free_port())
+        program = self.running_program()
+        server.owner = None if program is None else program.name
+        return server
 
-    def listen(self, server: MemoryServer, host: str, port: int) -> None:
+    def listen(
+        self, server: MemoryServer, host: str, port: int, *, ipv6_only: bool = False
+    ) -> None:
         """Make a server reachable at an address.
 
         Raises:
-            OSError: The address is in use.
+            OSError: The address is in use, or is not one of the server's host.
         """
-        if (host, port) in self._servers:
-            words = f"error while attempting to bind on address {(host, port)!r}: in use"
-            raise OSError(errno.EADDRINUSE, words)
-        self._servers[host, port] = server
-        poller_of(self.sim).networks.add(self)
+        for place in self.free_places(server.owner, host, port, ipv6_only=ipv6_only):
+            self._servers[place] = server
+            self.fault_check.servers.add(server.owner or place[0] or LOCAL)
+
+    def free_places(
+        self, owner: str | None, host: str, port: int, *, ipv6_only: bool
+    ) -> list[Address]:
+        """Return where a server of a host, or of none, is found if it binds to an address.
+
+        Raises:
+            OSError: The address is in use, or is not one of that host.
+        """
+        name = self.name_of(host)
+        failure = f"error while attempting to bind on address {(host, port)!r}"
+        if owner is None or name == owner:
+            names = [name]
+        elif name == ANY:
+            names = [owner, _loopback_of(owner)]
+        elif is_loopback(name):
+            names = [_loopback_of(owner)]
+        else:
+            raise OSError(errno.EADDRNOTAVAIL, f"{failure}: this host is {owner!r}")
+        places = [(each + _IPV6 if ipv6_only else each, port) for each in names]
+        if any(place in self._servers for place in places):
+            raise OSError(errno.EADDRINUSE, f"{failure}: in use")
+        return places
 
     def unlisten(self, server: MemoryServer) -> None:
         """Make a server unreachable."""
@@ -227,19 +401,11 @@ class MemoryNetwork:
 
     def address_of(self, host: str) -> str:
         """Return the address of a host; an address is returned unchanged."""
-        name = _name(host)
-        if name == LOCAL or host in self._names or host.replace(".", "").isdigit():
-            return "127.0.0.1" if name == LOCAL else host
-        if name not in self._addresses:
-            number = len(self._addresses) + 1
-            address = f"10.0.{number // 256}.{number % 256}"
-            self._addresses[name] = address
-            self._names[address] = name
-        return self._addresses[name]
+        return self.names.address_of(host)
 
     def name_of(self, host: str) -> str:
         """Return the name of the host with an address."""
-        return self._names.get(host, _name(host))
+        return self.names.name_of(host)
 
     # -- for pipes and transports --------------------------------------------------------------
 
@@ -252,6 +418,14 @@ class MemoryNetwork:
                 lost += 1
         return lost
 
+    def latency(self, source: str, target: str) -> float:
+        """Return the seconds that the next piece takes from one host to another."""
+        link = self.link_between(source, target)
+        if not link.jitter:
+            return link.latency
+        stream = self.sim.stream(f"memory_network.jitter {source} {target}")
+        return link.latency + link.jitter * stream.random()
+
     def break_off(self, source: MemoryTransport, target: MemoryTransport) -> None:
         """Reset a connection at both ends at once."""
         source.break_off(_reset())
@@ -259,8 +433,11 @@ class MemoryNetwork:
 
     def reset_end(self, end: MemoryTransport) -> None:
         """Reset an end after a latency, because the other one is closed."""
-        latency = self.link_between(end.host, end.other.host).latency
-        end.loop.call_later(latency, end.break_off, _reset(), context=end.variables)
+        if self.is_parted(end.other.host, end.host):
+            self._held_resets.append(end)
+        else:
+            arrival = self.sim.now + self.latency(end.other.host, end.host)
+            end.call_at(arrival, end.break_off, _reset())
 
     def accepted(self, end: MemoryTransport, on_close: Callable[[MemoryTransport], None]) -> None:
         """Register a server's end of a connection."""
@@ -274,45 +451,82 @@ class MemoryNetwork:
 
     # -- private -------------------------------------------------------------------------------
 
+    def _accepted(self, fault: Fault) -> Fault:
+        """Return a fault after noting it; raise `ValueError` if it would miss real sockets."""
+        if fault.names_loopback and poller_of(self.sim).peers.has_local_connection():
+            raise fault.misses_real_sockets()
+        self.fault_check.add(fault)
+        return fault
+
+    def _own_server(self, here: str, name: str, port: int) -> MemoryServer | None:
+        """Return the server that a host reaches on its own loopback interface."""
+        is_local = name == ANY or is_loopback(name)
+        return self._listening(_loopback_of(here), port) if is_local else None
+
+    def _listening(self, name: str, port: int) -> MemoryServer | None:
+        return self._servers.get((name, port)) or self._servers.get((name + _IPV6, port))
+
     def _started_server(self, loop: VirtualLoop, host: str, port: int) -> MemoryServer | None:
-        """Return the server at an address; start it if it belongs to the simulation's `hosts`."""
-        server = self.server_at(host, port)
+        """Return the server at an address; start it if it belongs to the simulation's `hosts`.
+
+        Such a server runs on the loop of its clients, unless that loop may crash.
+        """
         factory = self.sim.hosts.get((host, port))
-        if server is not None or factory is None:
-            return server
-        caller, self.sim._active_proc = self.sim._active_proc, None  # it does not own the server
-        try:
-            server = Context().run(self.serve, loop, factory, [host], port)
-        finally:
-            self.sim._active_proc = caller
-        self.listen(server, host, port)
-        return server
+        if factory is None or (host, port) in self._servers:
+            return self.server_at(host, port)
+        if loop.program is not None and self.remote_loop is not None:
+            loop = self.remote_loop()
+        if (loop, host, port) not in self._scripted:
+            caller, self.sim._active_proc = (
+                self.sim._active_proc,
+                None,
+            )  # it does not own the server
+            try:
+                server = Context().run(MemoryServer, loop, self, factory, [host], port)
+            finally:
+                self.sim._active_proc = caller
+            self._scripted[loop, host, port] = server
+        return self._scripted[loop, host, port]
+
+    def _is_refused(self, here: str, there: str) -> bool:
+        """Offer a search to refuse a connection; return whether it does."""
+        story = f"{here} -> {there}: the connection is refused"
+        return disturbs_connection(self.sim, "refuse", ((here, there),), story)
 
     def _forget(self, end: MemoryTransport) -> None:
         self._ends.pop(end, None)
 
     async def _trip(self, here: str, there: str, began: float) -> None:
         """Wait for the latency between two hosts, and before that until they are connected."""
-        while (healed := self._parted.get(_pair(here, there))) is not None:
+        while self.is_parted(here, there):
+            healed = asyncio.Event()
+            self._held_handshakes[healed] = cast("VirtualLoop", asyncio.get_running_loop())
             try:
                 async with asyncio.timeout(began + CONNECT_TIMEOUT - self.sim.now):
-                    await asyncio.shield(healed)
+                    await healed.wait()
             except TimeoutError:
                 words = f"Connection to {there!r} timed out"
                 raise TimeoutError(errno.ETIMEDOUT, words) from None
+            finally:
+                del self._held_handshakes[healed]
         link = self.link_between(here, there)
         late = link.retransmit_after * (2 ** self.losses(link) - 1)
-        await asyncio.sleep(link.latency + late)
+        await asyncio.sleep(self.latency(here, there) + late)
 
 
-def _name(host: Any) -> str:
-    """Return the canonical name of a host."""
-    name = ANY if host is None else str(host)
-    return _SAME.get(name, name)
+def _require_both_or_none(a: str | None, b: str | None) -> None:
+    if (a is None) != (b is None):
+        message = f"a={a!r}, b={b!r}; give two hosts, or none"
+        raise ValueError(message)
+
+
+def _loopback_of(host: str) -> str:
+    """Return the name under which a host's servers on its loopback interface are kept."""
+    return f"{LOCAL} of {host}"
 
 
 def _pair(a: str, b: str) -> tuple[str, str]:
-    first, second = sorted((_name(a), _name(b)))
+    first, second = sorted((canonical(a), canonical(b)))
     return first, second
 
 

@@ -9,6 +9,7 @@ import msgspec
 
 from foundation_lab.instants import reached
 from foundation_lab.quantities import PositiveSeconds, Seconds, convert_fields
+from foundation_lab.simulation.asyncio_loop.network.disturbed import DELAY, GAP, disturbs_data
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.asyncio_loop.network.memory import MemoryNetwork
@@ -32,6 +33,8 @@ class Link(msgspec.Struct, frozen=True):
             and so on. ``reset`` resets the connection.
         retransmit_after: Seconds; Linux waits at least 0.2 (RFC 6298 says 1).
         window: Maximum number of bytes in transit or unread; the sender keeps the rest.
+        jitter: Each piece takes a random time longer, uniform from 0 to this many seconds. The
+            data of one connection stays in order.
     """
 
     latency: Seconds = 0.0
@@ -40,6 +43,7 @@ class Link(msgspec.Struct, frozen=True):
     on_loss: str = "delay"
     retransmit_after: PositiveSeconds = 0.2
     window: int = 2**22
+    jitter: Seconds = 0.0
 
     def __post_init__(self) -> None:
         """Check the values.
@@ -50,6 +54,8 @@ class Link(msgspec.Struct, frozen=True):
         convert_fields(self)
         if not 0 <= self.latency < float("inf"):
             message = f"latency={self.latency!r}; give seconds, 0 or more"
+        elif not 0 <= self.jitter < float("inf"):
+            message = f"jitter={self.jitter!r}; give seconds, 0 or more"
         elif self.bandwidth is not None and not self.bandwidth > 0:
             message = f"bandwidth={self.bandwidth!r}; give bytes a second, or None for no limit"
         elif not 0 <= self.loss < 1:
@@ -70,7 +76,12 @@ class Link(msgspec.Struct, frozen=True):
 
 
 class Pipe:
-    """One direction of a connection, from `source` to `target`."""
+    """One direction of a connection, from `source` to `target`.
+
+    Attributes:
+        size: Number of bytes that have not been sent.
+        is_cut: Whether the data in transit never arrives.
+    """
 
     def __init__(
         self, network: MemoryNetwork, source: MemoryTransport, target: MemoryTransport
@@ -83,15 +94,18 @@ class Pipe:
         self._arrived_at = 0.0  # when the last piece sent arrives
         self._under_way = 0
         self.size = 0
+        self.is_cut = False
 
     def put(self, data: bytes) -> None:
         """Send data, or `END`."""
-        if data == END:
-            self._waiting.append(END)
-        for start in range(0, len(data), PIECE):
-            self._waiting.append(data[start : start + PIECE])
-        self.size += len(data)
-        self.pump()
+        if self._is_disturbed("delay", data):
+            self._hold_back(DELAY)
+        elif len(data) > 1 and self._is_disturbed("split", data):
+            half = len(data) // 2
+            self._put(data[:half])
+            self._hold_back(GAP)
+            data = data[half:]
+        self._put(data)
 
     def clear(self) -> None:
         """Discard data that has not been sent."""
@@ -101,9 +115,8 @@ class Pipe:
     def pump(self) -> None:
         """Send the pieces that can be sent now."""
         network, source, target = self._network, self._source, self._target
-        loop = source.loop
         while self._waiting and not network.is_parted(source.host, target.host):
-            now = loop.sim.now
+            now = network.sim.now
             link = network.link_between(source.host, target.host)
             if self._under_way >= link.window or not reached(self._free_at, now):
                 return  # until data is read, or the previous piece is sent
@@ -114,10 +127,11 @@ class Pipe:
                 network.break_off(source, target)
                 return
             late = link.retransmit_after * (2**lost - 1)
-            self._arrived_at = max(self._arrived_at, sent + link.latency + late)
+            latency = network.latency(source.host, target.host)
+            self._arrived_at = max(self._arrived_at, sent + latency + late)
             self._under_way += len(piece)
-            loop.call_at_instant(sent, self._sent, len(piece), context=source.variables)
-            loop.call_at_instant(self._arrived_at, self._arrive, piece, context=target.variables)
+            source.call_at(sent, self._sent, len(piece))
+            target.call_at(self._arrived_at, self._arrive, piece)
 
     def taken(self, size: int) -> None:
         """Note that the receiver has read `size` bytes."""
@@ -125,13 +139,39 @@ class Pipe:
         if self._waiting:
             self.pump()
 
+    def resume_without_loop(self) -> None:
+        """Continue to send, although the loop of the source drops its callbacks."""
+        if self._waiting:
+            self._source.call_at(self._free_at, self.pump)
+
+    def _put(self, data: bytes) -> None:
+        if data == END:
+            self._waiting.append(END)
+        for start in range(0, len(data), PIECE):
+            self._waiting.append(data[start : start + PIECE])
+        self.size += len(data)
+        self.pump()
+
+    def _is_disturbed(self, kind: str, data: bytes) -> bool:
+        return disturbs_data(self._network.sim, kind, (self._source.host, self._target.host), data)
+
+    def _hold_back(self, seconds: float) -> None:
+        """Let the next piece arrive later than it would."""
+        network = self._network
+        latency = network.link_between(self._source.host, self._target.host).latency
+        self._arrived_at = max(self._arrived_at, network.sim.now + latency) + seconds
+
     def _sent(self, size: int) -> None:
         self.size -= size
         self._source.has_sent()
         self.pump()
 
     def _arrive(self, piece: bytes) -> None:
+        if self.is_cut:
+            return
         if piece == END:
             self._target.receive_end()
+        elif self._is_disturbed("reset", piece):
+            self._network.break_off(self._source, self._target)
         else:
             self._target.receive(piece)

@@ -22,7 +22,8 @@ def other_end(sim: Simulation, sock: Any) -> Any:
     """Connect a socket to a new one, and return that."""
     timeout = sock.gettimeout()
     with Socket(sock.family) as listener:
-        listener.bind(("127.0.0.1" if sock.family == socket.AF_INET else "::1", 0))
+        loopback = "127.0.0.1" if sock.family == socket.AF_INET else "::1"
+        _socket.socket.bind(listener, (loopback, 0))  # the real one, also in the program of a host
         listener.listen()
         sock.settimeout(None)
         try:
@@ -31,17 +32,18 @@ def other_end(sim: Simulation, sock: Any) -> Any:
             sock.settimeout(timeout)
         other = listener.accept()[0]
     for end in (sock, other):
-        poller_of(sim).peers.note(end.fileno())
+        poller_of(sim).peers.note_relayed(end)
     return other
 
 
 def relay_to(loop: Any, sock: Any, host: str, port: int) -> None:
-    """Connect a socket to a server of a loop, which may run in another thread, or later."""
+    """Connect a socket to a server in memory, through a loop that runs later."""
     other, client = other_end(loop.sim, sock), loop.sim.telemetry.running
+    local = (loop.network.source(), 0)
 
     async def connect() -> None:
         try:
-            _, relay = await loop.network.connect(loop, Relay, host, port)
+            _, relay = await loop.network.connect(loop, Relay, host, port, local)
         except OSError:
             other.close()  # the client sees the end of the connection
         else:

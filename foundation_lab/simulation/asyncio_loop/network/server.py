@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from contextvars import copy_context
-from typing import TYPE_CHECKING, Any
+from contextvars import ContextVar, copy_context
+from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.simulation.asyncio_loop.network.names import LOCAL
 from foundation_lab.simulation.asyncio_loop.network.transport import (
     Address,
     MemorySocket,
@@ -20,12 +21,20 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
     from foundation_lab.simulation.asyncio_loop.network.memory import MemoryNetwork
 
+SERVED_NAME: Final[ContextVar[str]] = ContextVar("foundation_lab_served_name")
+"""The name of the server whose handler is running; its own connections come from that name."""
+
 
 class MemoryServer(asyncio.AbstractServer):
     """The `asyncio.Server` of a `MemoryNetwork`.
 
     Its connections have the node and correlation id of the process or task that made the server.
+
+    Attributes:
+        owner: The host whose program made it, if any.
     """
+
+    owner: str | None = None
 
     def __init__(
         self,
@@ -80,13 +89,14 @@ class MemoryServer(asyncio.AbstractServer):
 
     def accept(self, client: MemoryTransport, host: str, address: Address, peer: Address) -> None:
         """Accept a connection."""
-        end = self._variables.copy().run(
-            MemoryTransport, self._loop, self._network, host, address, peer
-        )
+        variables = self._variables.copy()
+        if host != LOCAL and (host, address[1]) in self._addresses:
+            variables.run(SERVED_NAME.set, host)
+        end = variables.run(MemoryTransport, self._loop, self._network, host, address, peer)
         client.connect_to(end)
         self._ends[end] = None
         self._network.accepted(end, self._lost)
-        self._loop.call_soon(self._start, end, context=end.variables)
+        self._loop.call_soon_threadsafe(self._start, end, context=end.variables)
 
     def close(self) -> None:
         """Stop accepting connections; existing ones stay open."""

@@ -9,10 +9,11 @@ from asyncio.constants import _SendfileMode
 from asyncio.transports import _FlowControlMixin
 from collections import deque
 from contextvars import copy_context
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.simulation.asyncio_loop.network.pipe import END, Pipe
+from foundation_lab.simulation.kernel.timer import Timer
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -58,6 +59,8 @@ class MemoryTransport(_FlowControlMixin):
         self._end_received = False
         self._closing = False
         self._closed = False
+        self._has_left = False
+        self._unreported: list[OSError | None] = []  # the end, if it precedes the protocol
         extra = {"peername": peer, "sockname": address, "socket": MemorySocket(self, address, peer)}
         super().__init__(extra, loop)
 
@@ -70,8 +73,18 @@ class MemoryTransport(_FlowControlMixin):
         """Notify the protocol of the connection, and pass it data that has already arrived."""
         self._protocol = protocol
         protocol.connection_made(self)
-        if self._unread or self._end_received:
+        if self._unreported:
+            self.loop.call_soon(protocol.connection_lost, *self._unreported, context=self.variables)
+        elif self._unread or self._end_received:
             self.loop.call_soon(self._read_on, context=self.variables)
+
+    def call_at(self, time: float, callback: Callable[..., object], *args: object) -> None:
+        """Call a function at a time of the simulation: on this end's loop, while it has one."""
+        if self._has_left or self.loop.is_closed():
+            sim = self.loop.sim
+            Timer(sim, max(time, sim.now), partial(callback, *args))
+        else:
+            self.loop.call_at_instant(time, callback, *args, context=self.variables)
 
     # -- what comes in -------------------------------------------------------------------------
 
@@ -173,6 +186,13 @@ class MemoryTransport(_FlowControlMixin):
             self.close()
             self._finish(None)
 
+    def leave(self) -> None:
+        """Close because the loop ends; the other end still receives all data, and then its end."""
+        self._has_left = True
+        self.close()
+        self._finish(None)
+        self.out.resume_without_loop()
+
     def break_off(self, error: OSError | None) -> None:
         """Lose the connection, with all buffered data."""
         if not self._closed:
@@ -218,10 +238,13 @@ class MemoryTransport(_FlowControlMixin):
     def _finish(self, error: OSError | None) -> None:
         if not self._closed:
             self._closed = True
-            self.loop.call_soon(self._report_end, error, context=self.variables)
+            if not self.loop.is_closed():  # the caller may be another thread
+                self.loop.call_soon_threadsafe(self._report_end, error, context=self.variables)
 
     def _report_end(self, error: OSError | None) -> None:
-        if self._protocol is not None:
+        if self._protocol is None:
+            self._unreported = [error]
+        else:
             self._protocol.connection_lost(error)
         if self.on_close is not None:
             self.on_close(self)

@@ -280,7 +280,8 @@ def test_connections_between_two_hosts_can_be_reset() -> None:
         with pytest.raises(ConnectionResetError):
             await reader.read()
 
-    run(main)
+    with pytest.warns(RuntimeWarning, match="no host 'elsewhere'"):
+        run(main)
 
 
 async def _wait(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -492,6 +493,7 @@ def test_deadlock_message_names_the_pending_read() -> None:
     "wrong",
     [
         {"latency": -1},
+        {"jitter": -1},
         {"bandwidth": 0},
         {"loss": 1},
         {"on_loss": "maybe"},

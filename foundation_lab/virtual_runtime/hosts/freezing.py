@@ -1,0 +1,85 @@
+"""Stops threads and event loops for good, without running another line of their code.
+
+Python can end a greenlet or a coroutine only by raising an exception in it, which runs its
+``finally`` blocks. So they stay suspended, and their memory is never freed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+import gc
+import threading
+from contextlib import suppress
+from functools import partial
+from traceback import walk_stack
+from typing import TYPE_CHECKING, Any
+
+from foundation_lab.simulation.asyncio_loop.tasks import EventFuture
+from foundation_lab.simulation.kernel.process import ABANDONED
+from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.simulation.kernel.waiting import Wait, trigger
+from foundation_lab.simulation.termination import end_process
+from foundation_lab.virtual_runtime.threads.body import mark_as_ended
+from foundation_lab.virtual_runtime.threads.event_loops import forget_loop
+
+if TYPE_CHECKING:
+    from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
+    from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler
+
+
+def freeze_thread(scheduler: ThreadScheduler, process: Any, thread: Any) -> None:
+    """End the process of a thread; the running thread must wait next, and then ends."""
+    sim, body = scheduler.sim, process._generator
+    keep_forever(body)
+    del scheduler._processes[process]
+    scheduler._lasting.pop(process, None)
+    if body is scheduler.running_body:
+        Timer(sim, sim.now, partial(end_process, sim, process), first=True)
+    else:
+        _leave_queues(process._target, body)
+        end_process(sim, process)
+    if thread is not None:
+        trigger(scheduler.end_of(thread))
+        mark_as_ended(thread)
+
+
+def freeze_loop(loop: VirtualLoop) -> None:
+    """Withdraw a loop and its tasks, and end the calls of simulated services that they await."""
+    if loop.is_closed():
+        return
+    sim, tasks = loop.sim, loop.pending_tasks()
+    callbacks = [gc.get_referents(handle) for handle in loop.scheduled_handles()]
+    keep_forever((loop, tasks, callbacks, files_of(vars(loop).get("_selector"))))
+    for process in sim.living():
+        if getattr(process.caller, "loop", None) is loop and process.is_alive:
+            process.caller = ABANDONED
+            end_process(sim, process)
+    for task in tasks:
+        asyncio._unregister_task(task)  # `all_tasks` would get slower with each crash
+        if isinstance(task._fut_waiter, EventFuture):
+            task._fut_waiter.cancel()
+    loop.freeze()
+    forget_loop(loop)
+
+
+def keep_forever(thing: object) -> None:
+    """Keep an object even when the interpreter exits, which would finalise one in a variable."""
+    ctypes.pythonapi.Py_IncRef(ctypes.py_object(thing))
+
+
+def files_of(selector: Any) -> list[object]:
+    """Return what a selector refers to, which includes the callbacks of an event loop."""
+    return [] if selector is None else list((selector.get_map() or {}).values())
+
+
+def _leave_queues(target: object, body: Any) -> None:
+    """Withdraw a waiting thread, so that a lock or a notification goes to a living one."""
+    if isinstance(target, Wait) and target.on_abandon is not None:
+        target.on_abandon()
+    innermost = body._green.gr_frame
+    for frame, _ in walk_stack(innermost) if innermost is not None else ():
+        if frame.f_code is threading.Condition.wait.__code__:
+            variables = frame.f_locals
+            with suppress(KeyError, ValueError):
+                variables["self"]._waiters.remove(variables["waiter"])
