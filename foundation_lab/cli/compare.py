@@ -27,6 +27,7 @@ from foundation_lab.cli.sweep import (
     execution,
     finish,
     reported,
+    trust_as_json,
     write_comparison,
 )
 
@@ -109,16 +110,19 @@ def compare(
     with reported() as problems:
         results = lab.sweep(scenario, settings, seeds=seeds, **options)
     if not results.interrupted:
-        metrics = _metrics(results.clients)
+        metrics = _metrics(results)
         figure = None if output is None else write_comparison(results, output, client, metrics)
         _print(results, metrics, figure, as_json=as_json)
     finish(results, options["out"], problems)
 
 
-def _metrics(clients: list[str]) -> list[str]:
+def _metrics(results: Results) -> list[str]:
     """Return the metrics of the tables; they begin with the client's name if there are several."""
+    clients = results.clients
     prefixes = [""] if len(clients) == 1 else [f"{client}." for client in clients]
-    return [prefix + name for prefix in prefixes for name in ("success", "goodput", "p50", "p99")]
+    prefixes += [f"{consumer}." for consumer in results.consumers]
+    latencies = ("p50", "p95", "p99") if results.trusts else ("p50", "p99")
+    return [prefix + name for prefix in prefixes for name in ("success", "goodput", *latencies)]
 
 
 def _print(results: Results, metrics: list[str], figure: str | None, *, as_json: bool) -> None:
@@ -126,9 +130,14 @@ def _print(results: Results, metrics: list[str], figure: str | None, *, as_json:
 
     several = len(results) > len(results.runs)
     if as_json:
-        first = {r.setting["variant"] or BASELINE_KEY: r.finished[0].clients for r in results.runs}
-        summary = {"summary": results.summary(*metrics).to_dicts()} if several else {}
-        print_json({"runs": first, "figure": figure, **summary})
+        first = {r.setting["variant"] or BASELINE_KEY: r.finished[0] for r in results.runs}
+        clients = {name: run.clients for name, run in first.items()}
+        data: dict[str, object] = {"runs": clients, "figure": figure}
+        if results.consumers:
+            data["consumers"] = {name: run.consumers for name, run in first.items()}
+        if several or results.trusts:
+            data["summary"] = results.summary(*metrics).to_dicts()
+        print_json(data | trust_as_json(results))
         return
     single = results.clients and not several
     print_table(render_single_runs(results) if single else render_summary(results, metrics))

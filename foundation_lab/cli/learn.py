@@ -5,13 +5,31 @@ from __future__ import annotations
 import warnings
 from enum import StrEnum
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from foundation_lab.cli.app import AsJson, Force, app, examples, print_json, refuse, say, show
 from foundation_lab.cli.output_files import load_recording
 from foundation_lab.cli.recordings import ReadingOptions, read_files
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+Traces = Annotated[
+    list[Path],
+    typer.Argument(
+        metavar="TRACES...",
+        help="Files of traces or logs (- is standard input), or the folder of a recording.",
+    ),
+]
+SampleRate = Annotated[
+    float | None,
+    typer.Option(
+        metavar="SHARE",
+        help="The share of traces kept: 0.1 for one in ten. By default what they state, or 1.",
+    ),
+]
 
 
 class Form(StrEnum):
@@ -23,13 +41,7 @@ class Form(StrEnum):
 
 @app.command(epilog=examples("learn first_run --out learned.yaml --form readable"))
 def learn(
-    traces: Annotated[
-        list[Path],
-        typer.Argument(
-            metavar="TRACES...",
-            help="Files of traces or logs (- is standard input), or the folder of a recording.",
-        ),
-    ],
+    traces: Traces,
     out: Annotated[
         Path | None,
         typer.Option("--out", metavar="FILE", help="The scenario file; without it, none is saved."),
@@ -38,39 +50,25 @@ def learn(
         Form,
         typer.Option(help="exact repeats the recorded requests; readable has quantiles to edit."),
     ] = Form.EXACT,
-    sample_rate: Annotated[
-        float | None,
-        typer.Option(
-            metavar="SHARE",
-            help="The share of traces kept: 0.1 for one in ten. By default what they state, or 1.",
-        ),
-    ] = None,
+    sample_rate: SampleRate = None,
     options: ReadingOptions = None,
     force: Force = False,
     as_json: AsJson = False,
 ) -> None:
     """Learn a scenario from traces, and print how well it reproduces them."""
     from foundation_lab import formats, lab
-    from foundation_lab.formats.pipes import is_pipe
     from foundation_lab.learning.model import SCENARIO, TABLE, table_beside
-    from foundation_lab.output.ownership import MANIFEST
     from foundation_lab.output.reservation import expanded, require_replaceable
 
-    if sample_rate is not None and not 0 < sample_rate <= 1:
-        refuse(f"--sample-rate {sample_rate:g}: give a share above 0 and up to 1, such as 0.1")
+    require_sample_rate(sample_rate)
     if out is not None:
         require_replaceable(expanded(out), SCENARIO, force=force, cli=True)
         if form is Form.EXACT:
             require_replaceable(table_beside(expanded(out)), TABLE, force=force, cli=True)
-    first = expanded(traces[0])
-    is_name = not (first.exists() or first.suffix or is_pipe(first))
-    is_saved = len(traces) == 1 and (is_name or (first / MANIFEST).exists())
-    if is_saved and options:
-        refuse(f"--set applies when files are read, but {first} is a recording; import them again")
     with warnings.catch_warnings():
         for in_the_remarks in (formats.NotAllRead, formats.DoesNotFit):
             warnings.simplefilter("ignore", in_the_remarks)
-        recording = load_recording(first)[1] if is_saved else read_files(traces, options or [])
+        recording = read_traces(traces, options or [])
     model = lab.learn(recording, form=form.value, sample_rate=sample_rate)
     saved = None if out is None else str(model.save(out, force=force))
     if as_json:
@@ -82,3 +80,23 @@ def learn(
         say("note: nothing was saved; add --out FILE")
     else:
         say(f"saved; try it with: foundation-lab run {saved} --variant more_load")
+
+
+def require_sample_rate(sample_rate: float | None) -> None:
+    """End the command unless a sample rate is missing or valid."""
+    if sample_rate is not None and not 0 < sample_rate <= 1:
+        refuse(f"--sample-rate {sample_rate:g}: give a share above 0 and up to 1, such as 0.1")
+
+
+def read_traces(traces: list[Path], options: list[str]) -> Recording:
+    """Return files of traces as a recording, or the one recording that is named."""
+    from foundation_lab.formats.pipes import is_pipe
+    from foundation_lab.output.ownership import MANIFEST
+    from foundation_lab.output.reservation import expanded
+
+    first = expanded(traces[0])
+    is_name = not (first.exists() or first.suffix or is_pipe(first))
+    is_saved = len(traces) == 1 and (is_name or (first / MANIFEST).exists())
+    if is_saved and options:
+        refuse(f"--set applies when files are read, but {first} is a recording; import them again")
+    return load_recording(first)[1] if is_saved else read_files(traces, options)

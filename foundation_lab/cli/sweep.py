@@ -147,7 +147,7 @@ def sweep(
     if as_json:
         facts = {name: getattr(results, name) for name in ("digest", "interrupted", "precise")}
         tables = {"summary": results.summary().to_dicts(), "runs": results.frame.to_dicts()}
-        print_json({**facts, "folder": str(options["out"]), **tables})
+        print_json({**facts, "folder": str(options["out"]), **tables, **trust_as_json(results)})
     else:
         print_table(render_summary(results))
     if output is not None and not results.interrupted:
@@ -197,9 +197,10 @@ def find(
             **options,
         )
     if as_json:
-        print_json(
-            {"value": found.value, "too_close": found.too_close, "steps": found.steps.to_dicts()}
-        )
+        answer = {"value": found.value, "too_close": found.too_close}
+        if found.range is not None:
+            answer["range"] = found.range
+        print_json({**answer, "steps": found.steps.to_dicts(), **trust_as_json(found.results)})
     else:
         print_table(render_found(found))
     finish(found.results, options["out"], problems)
@@ -317,6 +318,11 @@ def reported() -> Iterator[list[Problem]]:
             yield problems
         except ValueError as error:
             refuse(str(error))
+
+
+def trust_as_json(results: Results) -> dict[str, object]:
+    """Return the key that the JSON output has for a learned model."""
+    return {"trust": results.trust().to_dicts()} if results.trusts else {}
 
 
 def write_comparison(

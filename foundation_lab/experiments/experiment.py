@@ -8,12 +8,14 @@ import warnings
 from collections import Counter
 from contextlib import ExitStack, suppress
 from copy import deepcopy
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, field
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeAlias, cast
 
 import numpy as np
 
+from foundation_lab.experiments.forecasts.ranges import run_with_ends
+from foundation_lab.experiments.layout import Layout
 from foundation_lab.experiments.metrics import MET, metric_named
 from foundation_lab.experiments.outcome import Outcome, run_once, without_requests
 from foundation_lab.experiments.results import Results, Runs
@@ -37,6 +39,7 @@ if TYPE_CHECKING:
     from datetime import timedelta
     from pathlib import Path
 
+    from foundation_lab.experiments.forecasts.basis import Basis
     from foundation_lab.experiments.metrics import Limit
     from foundation_lab.experiments.outcome import Model
     from foundation_lab.experiments.running.shipment import Finished
@@ -71,6 +74,7 @@ class Experiment:
     Attributes:
         scenario: The scenario; ``None`` if the model is a function.
         limits, metrics: Those of the results; set them before the block.
+        with_ranges: Whether the runs of a learned model get ranges; set it before `add`.
         results: The finished runs, after the block.
     """
 
@@ -96,6 +100,7 @@ class Experiment:
         self.name = self._name()
         self.limits: Sequence[Limit] = ()
         self.metrics: Sequence[str] = ()
+        self.with_ranges = True
         self.results = Results(self.name, [])
 
         self._function = self.source if self.scenario is None else None
@@ -117,19 +122,24 @@ class Experiment:
         if "seed" in setting:
             raise ValueError("the seed cannot be varied like a setting; give seeds instead")
         model: Model
+        run: Callable[..., Outcome] = run_once
         if self.scenario is None:
             model = _Function(cast("Callable[..., Any]", self.source), setting)
             found = self._fingerprint(dict(setting))
         else:
             model = self.scenario.model(setting)
+            if not self.with_ranges:
+                model.basis = None
+            if model.basis is not None:
+                run = run_with_ends
             found = self._fingerprint(model)
         # The user's code may crash its process, so by default it never runs in this one.
         volume = math.inf if self._runs_users_code else model.volume
-        job = Job(partial(run_once, model, self.measure), volume, found)
+        job = Job(partial(run, model, self.measure), volume, found)
         origin = None
         if self.out is not None:
             origin = store.Origin(product_digest(), self._packages, found.digest)
-        runs = Runs(setting, model)
+        runs = Runs(setting, model, basis=model.basis)
         self._entries[runs] = _Entry(job, labels([setting])[0], origin)
         return runs
 
@@ -165,7 +175,9 @@ class Experiment:
     def __enter__(self) -> Self:
         if not self._runs_users_code:  # only then are the metrics known in advance
             clients = {name for runs in self._entries for name in cast("Any", runs.model).clients}
-            self._check_metrics(without_requests(sorted(clients)))
+            layouts = [runs.model.layout for runs in self._entries]
+            consumers = [name for each in layouts for name in each.in_background + each.queues]
+            self._check_metrics(without_requests(sorted(clients), consumers))
         with ExitStack() as stack:
             if self.out is not None:
                 self._store = stack.enter_context(store.opened(expanded(self.out)))
@@ -315,6 +327,8 @@ class _Function:
     setting: Setting
     first_seed: int = 0
     volume: float = math.inf
+    layout: Layout = field(default_factory=Layout)
+    basis: Basis | None = None
 
     def __post_init__(self) -> None:
         try:

@@ -110,6 +110,14 @@ class Metric(NamedTuple):
             return f"-{size}"
         return f"+{size}" if signed and value > 0 else size
 
+    def range_text(self, low: float | None, high: float | None) -> str:
+        """Return two values, such as ``210 to 250 ms``; one if they read the same."""
+        first, last = self.text(low), self.text(high)
+        if first == last:
+            return last
+        _, _, unit = last.rpartition(" ")
+        return f"{first.removesuffix(f' {unit}')} to {last}"
+
     @property
     def success_name(self) -> str:
         """The name of the success rate of the requests that a latency describes."""

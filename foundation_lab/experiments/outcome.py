@@ -15,6 +15,8 @@ import msgspec
 import numpy as np
 
 from foundation_lab.errors import SimulationFailed
+from foundation_lab.experiments.consumers import consumer_name, consumers_of, has_consumers
+from foundation_lab.experiments.load import Load, load_of
 from foundation_lab.experiments.settings import scalar
 from foundation_lab.output.reservation import interrupts
 from foundation_lab.recording.aggregates.aggregates import Aggregates
@@ -28,6 +30,8 @@ if TYPE_CHECKING:
 
     import polars as pl
 
+    from foundation_lab.experiments.forecasts.basis import Basis
+    from foundation_lab.experiments.layout import Layout
     from foundation_lab.recording.aggregates.sketch import Floats
 
 LATENCY: Final = "latency"
@@ -49,10 +53,14 @@ class Model(Protocol):
     Attributes:
         first_seed: The seed of the first run, if only a number of seeds is given.
         volume: The estimated number of requests in a run; infinite if it is unknown.
+        layout: Its services.
+        basis: What it rests on, if it was learned from traces.
     """
 
     first_seed: int
     volume: float
+    layout: Layout
+    basis: Basis | None
 
     def run(self, seed: int, *, events: bool = False) -> Any:
         """Return the result of a run; with `events`, a scenario keeps them in any case."""
@@ -102,6 +110,9 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         windows: If it kept events, for each client and window: start, end, finished requests and
             successful ones.
         faults: If it kept events, the start, end and kind of the first faults.
+        consumers: The jobs of each consumer, whose figures are named like those of a client.
+        load: For a learned model, how busy its services were.
+        ends: For a learned model, the outcomes with faster and with slower work.
     """
 
     error: str | None = None
@@ -112,6 +123,9 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     events: dict[str, int] = {}
     windows: dict[str, list[tuple[float, float, int, int]]] = {}
     faults: list[tuple[float, float, str]] = []
+    consumers: tuple[requests.Client, ...] = ()
+    load: Load | None = None
+    ends: tuple[Outcome, ...] = ()
 
 
 def run_once(model: Model, measure: Callable[[Any], Any] | None, seed: int) -> Outcome:
@@ -125,6 +139,8 @@ def run_once(model: Model, measure: Callable[[Any], Any] | None, seed: int) -> O
         result = result_of(model.run(seed))
         outcome = Outcome()
         _add(outcome, result)
+        if isinstance(result, Aggregates | Recording):
+            _add_services(outcome, result, model)
         if measure is not None:
             _add(outcome, measure(result))
     except SimulationFailed as error:
@@ -144,11 +160,12 @@ def failure(error: BaseException) -> Outcome:
     return Outcome(text.encode(errors="replace").decode())  # tables refuse lone surrogates
 
 
-def without_requests(clients: Iterable[str]) -> Outcome:
-    """Return an outcome that has the names of all metrics of a scenario with these clients."""
+def without_requests(clients: Sequence[str], consumers: Iterable[str] = ()) -> Outcome:
+    """Return an outcome with the names of all metrics of a scenario with these parts."""
     outcome = Outcome()
     _add(outcome, Simulation(0, keep="aggregates").aggregates)
-    for client, name in product(clients, list(outcome.figures)):
+    names = [*clients, *(consumer_name(each, clients) for each in consumers)]
+    for client, name in product(names, list(outcome.figures)):
         outcome.figures[f"{client}.{name}"] = None
         outcome.samples[f"{client}.{LATENCY}"] = outcome.samples[LATENCY]
     outcome.figures["met"] = None
@@ -227,6 +244,21 @@ def _add_recording(outcome: Outcome, recording: Recording) -> None:
         own = finished.filter(client=client.name)
         outcome.samples[f"{client.name}.{LATENCY}"] = _latencies(own)
         outcome.windows[client.name] = _windows(own, edges)
+
+
+def _add_services(outcome: Outcome, run: Recording | Aggregates, model: Model) -> None:
+    """Add the jobs of consumers, and the load of a learned model."""
+    if model.basis is None and not has_consumers(run.counts, model.layout):
+        return
+    aggregates = run if isinstance(run, Aggregates) else Aggregates.of(run)
+    if model.basis is not None:
+        outcome.load = load_of(aggregates, model.layout)
+    clients = [each.name for each in outcome.clients]
+    for jobs, sketch, moments in consumers_of(aggregates, model.layout, clients):
+        outcome.consumers += (jobs,)
+        outcome.figures |= {f"{jobs.name}.{name}": value for name, value in _figures(jobs).items()}
+        sample = Sample.of_sketch(sketch, moments.low, moments.high)
+        outcome.samples[f"{jobs.name}.{LATENCY}"] = sample
 
 
 def _latencies(finished: pl.DataFrame) -> Sample:

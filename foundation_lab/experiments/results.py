@@ -14,6 +14,8 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
+from foundation_lab.experiments.forecasts.ranges import MEANING, range_of
+from foundation_lab.experiments.forecasts.trust import Trust, caution_lines, trust_of
 from foundation_lab.experiments.intervals import Interval, holm, wilson
 from foundation_lab.experiments.metrics import (
     MET,
@@ -33,6 +35,7 @@ if TYPE_CHECKING:
 
     import plotly.graph_objects as go
 
+    from foundation_lab.experiments.forecasts.basis import Basis
     from foundation_lab.experiments.metrics import Limit
     from foundation_lab.experiments.outcome import Model, Outcome
     from foundation_lab.experiments.settings import Setting
@@ -46,6 +49,12 @@ _SUMMARY: Final = {
     **dict.fromkeys(("difference", "difference_low", "difference_high", "p_value"), pl.Float64),
     "significant": pl.Boolean,
     "missing": pl.Int64,
+}
+_RANGE: Final = dict.fromkeys(("range_low", "range_high"), pl.Float64)
+_TRUST: Final = {
+    "busiest": pl.String,
+    **dict.fromkeys(("utilisation", "collapsed"), pl.Float64),
+    "cautions": pl.List(pl.String),
 }
 _RUNS: Final = dict.fromkeys(RUN_COLUMNS, pl.String) | {"seed": pl.Int64}
 _WINDOWS: Final = {
@@ -65,12 +74,14 @@ class Runs:
         model: The model with these values.
         seeds: The seeds of the planned runs, in order.
         outcomes: The finished runs by seed.
+        basis: What the model rests on, if it was learned from traces.
     """
 
     setting: Setting
     model: Model
     seeds: list[int] = field(default_factory=list)
     outcomes: dict[int, Outcome] = field(default_factory=dict)
+    basis: Basis | None = None
 
     @property
     def finished(self) -> list[Outcome]:
@@ -124,7 +135,8 @@ class Results:
 
         The columns are the varied names, seed, status (``complete`` or ``failed``), error, digest,
         met (if there are objectives or limits) and the metrics. A varied name that is also the
-        name of another column gets the prefix ``setting.``.
+        name of another column gets the prefix ``setting.``. The metrics of consumers are among
+        them only if they were chosen or have a limit.
         """
         rows = []
         for _, seed, outcome in self._rows:
@@ -155,12 +167,47 @@ class Results:
         """The names of the clients that sent requests."""
         return list(dict.fromkeys(one.name for each in self._outcomes for one in each.clients))
 
-    def metrics(self, *names: str) -> list[Metric]:
-        """Return the metrics with these names, or the default ones."""
+    @property
+    def consumers(self) -> list[str]:
+        """The names of the queues and of the servers that work in the background.
+
+        They have the metrics of a client, such as ``mailer.p95``, timed from publishing.
+        """
+        return list(dict.fromkeys(one.name for each in self._outcomes for one in each.consumers))
+
+    @cached_property
+    def trusts(self) -> list[Trust]:
+        """What `trust` says, for each setting; empty unless the model was learned."""
+        settings = [(basis, runs.finished) for runs in self.runs if (basis := runs.basis)]
+        return trust_of(settings) if len(settings) == len(self.runs) else []
+
+    @property
+    def cautions(self) -> list[str]:
+        """The cautions of a learned model, each with the settings to which it applies."""
+        return caution_lines(self.trusts, self.labels) if self.trusts else []
+
+    def trust(self) -> pl.DataFrame:
+        """Return how far to trust the forecasts of a learned model; no rows for any other.
+
+        Returns:
+            A row for each setting: the varied names; the `busiest` resource and its mean
+            `utilisation`; the share of the runs that `collapsed`; and the `cautions` that apply.
+            The share includes the runs at the ends of the range. A run has collapsed if a tenth
+            more of its requests or jobs failed or were left waiting than in the traces.
+        """
+        rows = [
+            (busiest, utilisation, collapsed / runs if runs else None, cautions)
+            for busiest, utilisation, collapsed, runs, cautions in self.trusts
+        ]
+        return self._table(list(range(len(rows))), rows, _TRUST)
+
+    def metrics(self, *names: str, of_consumers: bool = True) -> list[Metric]:
+        """Return the metrics with these names, or the default ones, with or without consumers."""
         wanted = names or self.chosen
         if not wanted:
             limited = [limit.metric for limit in self.limits]
-            wanted = usual_metrics(self._outcomes) + limited
+            of_jobs = [f"{name}.p99" for name in self.consumers if of_consumers]
+            wanted = usual_metrics(self._outcomes) + of_jobs + limited
         return [self._metric(name) for name in dict.fromkeys(wanted)]
 
     def summary(
@@ -177,7 +224,8 @@ class Results:
         value that is ``None`` or NaN is missing, and the estimate comes from the other values.
 
         Args:
-            *metrics: By default success, mean and p99 of requests, and all results of a function.
+            *metrics: By default success, mean and p99 of requests, p99 of consumers, and all
+                results of a function.
             baseline: The setting with which the others are compared: its values or its position.
             confidence: The confidence level of each interval, and of all marks together.
 
@@ -189,6 +237,9 @@ class Results:
             and p_value; the flag `significant`; and the number of runs that completed without a
             value or with NaN in their list (missing). The flag uses Holm's correction over all
             rows; the intervals do not. Intervals are null if there is only one run.
+
+            A learned model also has range_low and range_high, which include the error of the model:
+            they span the interval and the estimates with own work 5 % faster and 10 % slower.
 
         Raises:
             UnknownName: There is no such metric.
@@ -321,6 +372,11 @@ class Results:
         return len(self._rows)
 
     def __repr__(self) -> str:
+        return "\n".join([self.headline, *self.cautions])
+
+    @property
+    def headline(self) -> str:
+        """The numbers of runs and settings, and what went wrong."""
         runs = count_text(len(self), "run")
         settings = count_text(len(self.runs), "setting")
         parts = [f"{runs} of {settings}"]
@@ -334,7 +390,8 @@ class Results:
         return printable(f"Results of {self.name}: {'; '.join(parts)}")
 
     def _repr_html_(self) -> str:
-        return f"<p>{html.escape(repr(self))}</p>{self.summary()._repr_html_()}"
+        page = f"<p>{html.escape(repr(self))}</p>{self.summary()._repr_html_()}"
+        return page + self._trust_html()
 
     # -- Private -------------------------------------------------------------------------------
 
@@ -355,12 +412,21 @@ class Results:
     def _figure_names(self) -> list[str]:
         return list(dict.fromkeys(name for each in self._outcomes for name in each.figures))
 
+    def _trust_html(self) -> str:
+        if not self.trusts:
+            return ""
+        table = self.trust().drop("cautions")._repr_html_()
+        return table + "".join(f"<p>{html.escape(line)}</p>" for line in (MEANING, *self.cautions))
+
     def _shown_figures(self) -> list[str]:
         """Return the figures that get a column in `frame`."""
         hidden = {"met"} if self._has_objectives else set()
         if len(self.clients) == 1:  # its figures repeat the totals
             (client,) = self.clients
             hidden |= {f"{client}.{name}" for name in self._figure_names}
+        wanted = {*self.chosen, *(limit.metric for limit in self.limits)}
+        for consumer in self.consumers:
+            hidden |= {f"{consumer}.{name}" for name in self._figure_names} - wanted
         return [name for name in self._figure_names if name not in hidden]
 
     @cached_property
@@ -401,7 +467,7 @@ class Results:
         marks = holm([row["p_value"] for row in rows], confidence)
         for row, mark in zip(rows, marks, strict=True):
             row["significant"] = mark
-        return self._table(places, rows, _SUMMARY)
+        return self._table(places, rows, _SUMMARY | _RANGE if self.trusts else _SUMMARY)
 
     def _summary_row(
         self, metric: Metric, runs: Runs, base: Runs, confidence: float
@@ -415,7 +481,7 @@ class Results:
         if self._has_objectives:
             met = sum(map(self._met, outcomes))
             share_met = wilson(met, len(outcomes), confidence)
-        return {
+        row = {
             "metric": metric.name,
             "estimate": estimate.estimate,
             "low": estimate.low,
@@ -433,6 +499,9 @@ class Results:
             "p_value": difference.p_value,
             "missing": metric.missing(outcomes),
         }
+        if self.trusts:
+            row["range_low"], row["range_high"] = range_of(metric, outcomes, confidence)
+        return row
 
     def _table(
         self, places: list[int], rows: Sequence[Any], schema: Mapping[str, Any]

@@ -7,6 +7,8 @@ from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, cast
 
 from foundation_lab.errors import InvalidFile
+from foundation_lab.experiments.forecasts.basis import Basis, basis_of
+from foundation_lab.experiments.layout import Layout
 from foundation_lab.experiments.settings import SEEDS, VARIANT, as_yaml, grid, require_few_enough
 from foundation_lab.scenario.checks.volume import refuse_excessive_load, volumes
 from foundation_lab.scenario.documents.diagnostics import Place
@@ -14,6 +16,7 @@ from foundation_lab.scenario.documents.document import Document, read_yaml
 from foundation_lab.scenario.load import complete_scenario, with_variant
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.run import simulated
+from foundation_lab.scenario.sections.learned import LearnedSpec
 from foundation_lab.scenario.shipped import scenario_file
 
 if TYPE_CHECKING:
@@ -35,14 +38,25 @@ class ScenarioModel:
     first_seed: int
     volume: float
     clients: list[str]
+    layout: Layout
+    basis: Basis | None
+    work_factor: float = 1.0
 
     def run(self, seed: int, *, events: bool = False) -> Simulation:
         """Run the scenario to its horizon."""
         scenario = _parsed(self.json).model_copy(update={"seed": seed})
+        if self.work_factor != 1:
+            scenario = _with_work_times(self.work_factor, scenario)
         return simulated(scenario, scenario.horizon, keep="events" if events else self.keep)
 
 
 _parsed = lru_cache(maxsize=1)(Scenario.model_validate_json)
+
+
+def _with_work_times(factor: float, scenario: Scenario) -> Scenario:
+    learned = scenario.learned or LearnedSpec(format=1)
+    changed = learned.model_copy(update={"work_factor": factor * learned.work_factor})
+    return scenario.model_copy(update={"learned": changed})
 
 
 @dataclass
@@ -91,6 +105,8 @@ class ScenarioSource:
             first_seed=scenario.seed,
             volume=sum(volume.number for volume in volumes(scenario)),
             clients=list(scenario.workloads),
+            layout=Layout.of(scenario),
+            basis=basis_of(scenario),
         )
 
     @cached_property

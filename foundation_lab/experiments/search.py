@@ -20,6 +20,8 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.experiments.experiment import Experiment, next_seeds
+from foundation_lab.experiments.forecasts.ranges import FASTER, SLOWER, at_end
+from foundation_lab.experiments.forecasts.trust import caution_lines
 from foundation_lab.experiments.metrics import limits_of, too_few_succeeded
 from foundation_lab.experiments.settings import (
     SEEDS,
@@ -34,6 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from foundation_lab.experiments.experiment import Source
+    from foundation_lab.experiments.forecasts.trust import Trust
     from foundation_lab.experiments.intervals import Interval
     from foundation_lab.experiments.metrics import Limit, Limits, Metric
     from foundation_lab.experiments.outcome import Outcome
@@ -91,6 +94,8 @@ class Found:
             close``, ``no value`` (a run gave ``None`` or NaN), ``failed`` (a run failed) or
             ``undecided`` (the search moved on). The intervals allow for the repeated looks.
         results: All runs.
+        range: For a learned model, the first values with which the limits hold at the two ends of
+            the range of its forecasts, the faster end first. ``None`` stands for no value.
     """
 
     name: str
@@ -99,11 +104,31 @@ class Found:
     steps: pl.DataFrame
     results: Results
     _has_answer: bool
+    range: tuple[Any, Any] | None = None
+    _judged: Runs | None = None
 
     def __bool__(self) -> bool:
         return self._has_answer
 
     def __repr__(self) -> str:
+        return "\n".join([self.headline, *self.remarks])
+
+    @property
+    def remarks(self) -> list[str]:
+        """For a learned model: the range of the answer, and how far to trust it."""
+        remarks = [] if self.range is None else [_range_text(self.name, *self.range)]
+        trust = self._trust()
+        if trust is None:
+            return remarks
+        subject = f"With {as_text(self.value)}" if self else "With the best value that was tried"
+        remarks.append(f"{subject}, the busiest resource is: {trust.busiest_text}.")
+        if trust.collapsed:
+            remarks.append(f"Collapsed: {trust.collapsed_text}.")
+        return [*map(printable, remarks), *caution_lines([trust], [subject])]
+
+    @property
+    def headline(self) -> str:
+        """The answer in a sentence."""
         results = self.results
         texts = []
         for limit in results.limits:
@@ -126,7 +151,26 @@ class Found:
         return printable("; ".join([*parts, *results.notes]))
 
     def _repr_html_(self) -> str:
-        return f"<p>{html.escape(repr(self))}</p>{self.steps._repr_html_()}"
+        lines = (f"<p>{html.escape(line)}</p>" for line in (self.headline, *self.remarks))
+        return "".join(lines) + self.steps._repr_html_()
+
+    def _trust(self) -> Trust | None:
+        """Return the trust in the answer, or else in the best value that was judged."""
+        if not self.results.trusts or self._judged is None:
+            return None
+        return self.results.trusts[list(self.results.runs).index(self._judged)]
+
+
+def _range_text(name: str, faster: Any, slower: Any) -> str:
+    if faster is None:
+        return "No value is enough even at the better end of the model's error."
+    if slower is None:
+        values = f"{as_text(faster)} to beyond the last value"
+    elif faster == slower:
+        values = f"{as_text(faster)} at both ends of the range"
+    else:
+        values = f"{as_text(faster)} to {as_text(slower)}"
+    return f"With the error of the model, the answer for {name} is {values}."
 
 
 def find(
@@ -155,7 +199,8 @@ def find(
         metric: The metric, if the limits are single numbers.
         at_most: An upper limit, or limits by metric: ``{"p99": "200ms"}``.
         at_least: A lower limit, or limits by metric: ``{"success": 0.99}``.
-        max_runs: The most runs in total; at least 40.
+        max_runs: The most runs in total; at least 40. A learned model gets 5 more for each further
+            value that the range of its answer needs.
         confidence: The confidence that the limits hold with the answer, which has 20 runs or more.
         **options: The arguments of `sweep` from `overrides` on.
 
@@ -186,6 +231,7 @@ def find(
     )
     with experiment:
         search.run()
+        search.find_range()
     return search.found()
 
 
@@ -228,6 +274,7 @@ class _Search:
         self._runs: dict[int, Runs] = {}
         self._checks: dict[int, list[_Check]] = {}
         self._runs_left = self.max_runs
+        self._range: tuple[Any, Any] | None = None
         for end in (0, len(self.values) - 1):  # invalid values are reported before any run
             self._runs_of(end)
 
@@ -240,6 +287,16 @@ class _Search:
                 count, caution = min(2 * count, self.max_runs), 1.0
             else:
                 caution = min(CAUTION_GROWTH * caution, MOST_CAUTION)
+
+    def find_range(self) -> None:
+        """Find the answers at the two ends of a learned model's range."""
+        if self._runs_of(0).basis is None:
+            return
+        answer, count = self._undecided().stop, len(self.values)
+        faster = self._first_at_end(FASTER, 0, answer)
+        slower = self._first_at_end(SLOWER, answer, count)
+        values = [*self.values, None]
+        self._range = (values[faster], values[slower])
 
     def found(self) -> Found:
         """Return the result of the search so far."""
@@ -256,6 +313,7 @@ class _Search:
                 tried_values.append(self.values[at])
                 rows.append((limit.metric, limit.value, estimate, low, high, runs, met, shown))
         steps = pl.DataFrame(rows, schema=_STEPS, orient="row")
+        judged = undecided.stop if self._has_answer() else max(self._checks, default=-1)
         return Found(
             self.name,
             self.values[undecided.stop] if self._has_answer() else None,
@@ -263,6 +321,8 @@ class _Search:
             steps.insert_column(0, column("value", tried_values)),
             self.experiment.results,
             self._has_answer(),
+            self._range,
+            self._runs.get(judged),
         )
 
     # -- Choosing runs -------------------------------------------------------------------------
@@ -329,6 +389,19 @@ class _Search:
             self.experiment.run({runs: seeds})
             self._checks[at] = [self._check(runs, limit) for limit in self.experiment.limits]
 
+    def _first_at_end(self, end: int, low: int, high: int) -> int:
+        """Return the first position from `low` whose estimates hold at an end; at most `high`."""
+        while low < high:
+            middle = (low + high) // 2
+            runs = self._runs_of(middle)
+            self.experiment.run({runs: next_seeds(runs, FIRST_RUNS)})
+            outcomes = at_end(runs.finished, end)
+            if all(self._holds(limit, outcomes) for limit in self.experiment.limits):
+                high = middle
+            else:
+                low = middle + 1
+        return high
+
     def _runs_of(self, at: int) -> Runs:
         if at not in self._runs:
             setting = {self.name: self.values[at]}
@@ -346,6 +419,11 @@ class _Search:
         met = sum(map(limit.allows, metric.values(usable)))
         verdict = _verdict_on_runs(metric, outcomes) or _verdict_on_interval(limit, interval)
         return _Check(limit, metric, interval, len(outcomes), met, verdict)
+
+    def _holds(self, limit: Limit, outcomes: list[Outcome]) -> bool:
+        (metric,) = self.experiment.so_far().metrics(limit.metric)
+        is_complete = _verdict_on_runs(metric, outcomes) is None
+        return is_complete and limit.allows(metric.estimate(outcomes).estimate)
 
     def _count(self, at: int) -> int:
         return self._checks[at][0].runs if at in self._checks else 0

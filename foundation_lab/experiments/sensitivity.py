@@ -91,6 +91,7 @@ def sensitivity(
     require_few_enough(count * (len(bounds) + 1))
     experiment = Experiment(model, **options)
     experiment.metrics = metrics
+    experiment.with_ranges = False
 
     plan: dict[Runs, list[int]] = {}
     steps: list[Step] = []

@@ -64,6 +64,9 @@ def sweep(
     scenario's `sweep` block supplies the defaults for `vary`, `variants`, `seeds`, `precision` and
     `metrics`.
 
+    A learned model runs three times for each seed, so that its forecasts get a range; see
+    `Results.summary` and `Results.trust`.
+
     Args:
         model: A scenario as for `lab.run`, or a function ``(seed, **setting)``. The function
             returns a simulation, a recording, aggregates, a number, a list of numbers, or a dict
@@ -210,7 +213,8 @@ def _add_seeds(experiment: Experiment, all_runs: list[Runs], precision: float, m
 
 
 def _estimates(results: Results) -> list[Interval]:
-    return [metric.estimate(runs.finished) for metric in results.metrics() for runs in results.runs]
+    metrics = results.metrics(of_consumers=False)
+    return [metric.estimate(runs.finished) for metric in metrics for runs in results.runs]
 
 
 def _is_finite(interval: Interval) -> bool:

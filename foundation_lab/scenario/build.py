@@ -102,6 +102,8 @@ def build_services(
     services.redrives_repeat = any(
         fault.tag() == "queue_redrive" and is_unlimited(fault) for fault in scenario.faults
     )
+    if scenario.learned is not None:
+        services.work_factor = scenario.learned.work_factor
     waiting = dict(services.specs)
     while waiting:
         name = next(

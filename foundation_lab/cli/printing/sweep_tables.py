@@ -8,17 +8,21 @@ from rich.console import Group
 from rich.text import Text
 
 from foundation_lab.cli.printing.terminal import plain_table
+from foundation_lab.experiments.consumers import FROM_PUBLISHING
+from foundation_lab.experiments.forecasts.ranges import MEANING, range_of
+from foundation_lab.experiments.forecasts.trust import COLLAPSE_MEANS
 from foundation_lab.experiments.settings import as_text
 from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL
 from foundation_lab.reporting.units import number_text
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
 
     import polars as pl
     from rich.console import RenderableType
 
     from foundation_lab.experiments.metrics import Metric
+    from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.experiments.results import Results
     from foundation_lab.experiments.search import Found
 
@@ -33,7 +37,7 @@ def render_summary(results: Results, names: Sequence[str] = ()) -> RenderableTyp
         rows = zip(results.labels, summary.filter(metric=metric.name).to_dicts(), strict=True)
         tables.append(_table(metric.name, ({"setting": n, **_cells(metric, r)} for n, r in rows)))
     several = any(len(each.outcomes) > 1 for each in results.runs)
-    notes = [f"{results!r}.", "In brackets: 95 % intervals." if several else ONE_SEED]
+    notes = [f"{results.headline}.", "In brackets: 95 % intervals." if several else ONE_SEED]
     if summary["significant"].any():
         notes.append("* differs from the first row, with Holm's correction for all comparisons.")
     if summary["met"].count():
@@ -42,28 +46,29 @@ def render_summary(results: Results, names: Sequence[str] = ()) -> RenderableTyp
         notes.append("no value: runs without one, or with NaN in a list; estimates use the rest.")
     if any(metric.is_latency for metric in metrics):
         notes.append(ONLY_SUCCESSFUL)
-    return Group(*tables, *map(Text, notes))
+    if any(metric.name.rpartition(".")[0] in results.consumers for metric in metrics):
+        notes.append(FROM_PUBLISHING)
+    return _with_trust(results, tables, notes)
 
 
 def render_single_runs(results: Results) -> RenderableType:
-    """Return the requests of one run of each setting, as one table per client.
+    """Return the requests of one run of each setting, as one table per client and consumer.
 
     Separate tables fit into 80 columns without line breaks in the names of the runs.
     """
-    columns = {"requests": "started", "in flight": "in_flight", "success": "success"}
-    columns |= {"ok/s": "goodput", "p50": "p50", "p95": "p95", "p99": "p99"}
+    subjects = dict.fromkeys(results.clients, "requests") | dict.fromkeys(results.consumers, "jobs")
     tables = []
-    for client in results.clients:
-        metrics = results.metrics(*(f"{client}.{name}" for name in columns.values()))
-        rows = (
-            {"run": label}
-            | {c: m.text(m.value(run)) for c, m in zip(columns, metrics, strict=True)}
-            for label, runs in zip(results.labels, results.runs, strict=True)
-            for run in runs.finished
-            if metrics[0].name in run.figures
-        )
-        tables.append(_table(f"Requests of {client}", rows))
-    return Group(*tables, Text(ONLY_SUCCESSFUL), Text(ONE_SEED))
+    for name, what in subjects.items():
+        title = f"{what.capitalize()} of {name}"
+        columns = {what: "started", "in flight": "in_flight", "success": "success"}
+        columns |= {"ok/s": "goodput", "p50": "p50", "p95": "p95", "p99": "p99"}
+        tables.append(_table(title, _single_runs(results, name, columns, _value_text)))
+        if results.trusts:
+            columns = {each: each for each in ("success", "p50", "p95", "p99")}
+            rows = _single_runs(results, name, columns, _range_text)
+            tables.append(_table(f"{title}: ranges", rows))
+    notes = [ONLY_SUCCESSFUL, *([FROM_PUBLISHING] if results.consumers else []), ONE_SEED]
+    return _with_trust(results, tables, notes)
 
 
 def render_found(found: Found) -> RenderableType:
@@ -73,14 +78,20 @@ def render_found(found: Found) -> RenderableType:
             "value": as_text(row["value"]),
             "metric": metric.name,
             "estimate": _interval(metric, row["estimate"], row["low"], row["high"]),
+            "range": _range_at(found, row["value"], metric),
             "runs within limit": f"{row['met']} of {row['runs']}",
             "verdict": row["verdict"],
         }
         for row in found.steps.to_dicts()
         for metric in found.results.metrics(row["metric"])
     ]
-    notes = [f"{found!r}.", "The search assumes that no later value is worse."]
+    notes = [
+        f"{found.headline}.",
+        *found.remarks,
+        "The search assumes that no later value is worse.",
+    ]
     notes += ["A larger --max-runs may decide the close cases."] if found.too_close else []
+    notes += [MEANING] if found.results.trusts else []
     return Group(_table(found.name, rows), *map(Text, notes))
 
 
@@ -103,17 +114,61 @@ def render_effects(effects: pl.DataFrame) -> RenderableType:
     return Group(*tables, Text(note))
 
 
+def _single_runs(
+    results: Results, subject: str, columns: dict[str, str], text: Callable[[Metric, Outcome], str]
+) -> Iterator[dict[str, str]]:
+    """Yield a row for each run that has a client or consumer; `columns` has metrics by heading."""
+    metrics = results.metrics(*(f"{subject}.{name}" for name in columns.values()))
+    for label, runs in zip(results.labels, results.runs, strict=True):
+        for run in runs.finished:
+            if metrics[0].name in run.figures:
+                cells = (text(metric, run) for metric in metrics)
+                yield {"run": label} | dict(zip(columns, cells, strict=True))
+
+
+def _value_text(metric: Metric, run: Outcome) -> str:
+    return metric.text(metric.value(run))
+
+
+def _range_text(metric: Metric, run: Outcome) -> str:
+    return metric.range_text(*range_of(metric, [run]))
+
+
+def _range_at(found: Found, value: Any, metric: Metric) -> str:
+    """Return the range of a learned model's forecast for a value that a search tried."""
+    for runs in found.results.runs:
+        if runs.basis is not None and runs.setting[found.name] == value:
+            return metric.range_text(*range_of(metric, runs.finished))
+    return ""
+
+
+def _with_trust(results: Results, tables: list[RenderableType], notes: list[str]) -> RenderableType:
+    """Return tables and notes, and for a learned model how far to trust them."""
+    if not results.trusts:
+        return Group(*tables, *map(Text, notes))
+    rows = (
+        {"setting": label, "busiest": trust.busiest_text, "collapsed": trust.collapsed_text}
+        for label, trust in zip(results.labels, results.trusts, strict=True)
+    )
+    meanings = [MEANING, *([COLLAPSE_MEANS] if any(t.collapsed for t in results.trusts) else [])]
+    lines = [*notes, *meanings, *results.cautions]
+    return Group(*tables, _table("Resources and their utilisation", rows), *map(Text, lines))
+
+
 def _cells(metric: Metric, row: dict[str, Any]) -> dict[str, str]:
     difference = [row[f"difference{end}"] for end in ("", "_low", "_high")]
     lowest, highest = metric.text(row["lowest"]), metric.text(row["highest"])
     spread = f"{lowest.removesuffix(_unit(highest))} to {highest}"
+    is_forecast = "range_low" in row
+    shows_runs = row["met"] is None and row["low"] is not None and not is_forecast
     return {
         "estimate": _interval(metric, row["estimate"], row["low"], row["high"]),
+        "range": metric.range_text(row["range_low"], row["range_high"]) if is_forecast else "",
         "difference": ""
         if difference[0] is None
         else _interval(metric, *difference, signed=True) + (" *" if row["significant"] else ""),
         "met": "" if row["met"] is None else f"{row['met']} of {row['runs']}",
-        "single runs": spread if row["met"] is None and row["low"] is not None else "",
+        "single runs": spread if shows_runs else "",
         "failed": str(row["failed"] or ""),
         "no value": str(row["missing"] or ""),
     }

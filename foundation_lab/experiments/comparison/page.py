@@ -17,6 +17,8 @@ from foundation_lab.experiments.comparison.verdicts import (
     Course,
     judge,
 )
+from foundation_lab.experiments.forecasts.ranges import MEANING
+from foundation_lab.experiments.forecasts.trust import COLLAPSE_MEANS
 from foundation_lab.experiments.outcome import WINDOWS
 from foundation_lab.experiments.settings import VARIANT
 from foundation_lab.reporting.units import count_text, duration_text
@@ -27,6 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.experiments.comparison.verdicts import Judged, Row, Verdict
+    from foundation_lab.experiments.forecasts.trust import Trust
     from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.results import Results, Runs
 
@@ -36,6 +39,9 @@ _MOST_NAMED: Final = 6
 # The characters that fit into the first column, in normal and in small type.
 _LONGEST_LABEL: Final = 80
 _LONGEST_DETAIL: Final = 60
+
+_LONGEST_CAUTION: Final = 1000
+"""A caution is shown whole, unless it lists very many services."""
 
 # Heights in pixels, for viewers that cannot measure the view.
 _SENTENCE_HEIGHT: Final = 46
@@ -56,12 +62,13 @@ def comparison(
         raise UnknownName.among("client", client, results.clients)
     columns = judge(results, names, client, tabulated)
     charts = _Charts(results, client)
-    headings = [_heading(column, client, charts.horizons) for column in columns]
+    headings = [_heading(column, client, charts.horizons, results.consumers) for column in columns]
 
     parts = []
     if len(results.runs) > 1:
         for column, heading in zip(columns, headings, strict=True):
             parts.append(_sentence(column, heading, results.labels))
+    parts += [f"<p>{safe(each, _LONGEST_CAUTION)}</p>" for each in results.cautions]
     parts.append(_grid(results, columns, headings, charts))
     if charts.horizons:
         parts.append(charts.legend())
@@ -69,7 +76,7 @@ def comparison(
 
     subject = f"{results.name}, requests of {client}" if client else results.name
     height = _OTHER_HEIGHT
-    height += _SENTENCE_HEIGHT * len(columns)
+    height += _SENTENCE_HEIGHT * (len(columns) + len(results.cautions))
     height += _ROW_HEIGHT * len(results.runs)
     return View(f"{subject}: which change helped?", "".join(parts), height)
 
@@ -77,7 +84,9 @@ def comparison(
 # -- Text ------------------------------------------------------------------------------------------
 
 
-def _heading(column: Judged, client: str | None, horizons: set[float]) -> str:
+def _heading(column: Judged, client: str | None, horizons: set[float], consumers: list[str]) -> str:
+    if column.metric.is_latency and column.metric.name.rpartition(".")[0] in consumers:
+        return f"{column.metric.name} from publishing"
     name = column.metric.name.removeprefix(f"{client}.")
     if column.metric.is_latency:
         return f"{name} of successes"
@@ -121,16 +130,19 @@ def _value(row: Row) -> Any:
 
 
 def _method(results: Results) -> str:
-    start = f"{safe(repr(results))}. Each row is compared with the first."
+    start = f"{safe(results.headline)}. Each row is compared with the first."
+    if results.trusts:
+        start += f" {MEANING}"
+    if any(each.collapsed for each in results.trusts):
+        start += f" {COLLAPSE_MEANS}"
     if all(len(runs.outcomes) <= 1 for runs in results.runs):
         return (
             f"{start} With one seed, a difference may be chance; those above {100 * LEAST_POINTS:g}"
             f" points of a share, or {100 * LEAST_CHANGE:g} % of another value, are marked."
         )
-    return (
-        f"{start} Below a value is its range over the seeds. Marked differences are significant at "
-        "95 %; more seeds find smaller ones."
-    )
+    if not results.trusts:
+        start += " Below a value is its range over the seeds."
+    return f"{start} Marked differences are significant at 95 %; more seeds find smaller ones."
 
 
 # -- The grid --------------------------------------------------------------------------------------
@@ -143,6 +155,9 @@ def _grid(results: Results, columns: list[Judged], headings: list[str], charts: 
         widths.append("minmax(25%,1fr)")
     titles += headings
     widths += ["minmax(0,9em)"] * len(columns)
+    if results.trusts:
+        titles.append("busiest resource")
+        widths.append("minmax(0,12em)")
 
     cells = [f"<small>{safe(title)}</small>" for title in titles]
     for place, runs in enumerate(results.runs):
@@ -150,6 +165,8 @@ def _grid(results: Results, columns: list[Judged], headings: list[str], charts: 
         if charts.horizons:
             cells.append(charts.panel(runs))
         cells += [_value_cell(column, place) for column in columns]
+        if results.trusts:
+            cells.append(_trust_cell(results.trusts[place]))
     if charts.horizons:
         cells += ["<span></span>", charts.axis()]
     style = f"grid-template-columns:{' '.join(widths)}"
@@ -166,6 +183,13 @@ def _setting_cell(label: str, runs: Runs, baseline: Runs) -> str:
         changes = ", ".join(_changes(_scenario(baseline), _scenario(runs)))
         detail = f"<small>{safe(changes, _LONGEST_DETAIL)}</small>"
     return f"<div><b>{safe(label, _LONGEST_LABEL)}</b>{detail}</div>"
+
+
+def _trust_cell(trust: Trust) -> str:
+    cell = safe(trust.busiest_text, _LONGEST_LABEL)
+    if trust.collapsed:
+        cell += f'<small class="failed">collapsed: {safe(trust.collapsed_text)}</small>'
+    return f"<div>{cell}</div>"
 
 
 def _scenario(runs: Runs) -> Any:
@@ -203,14 +227,9 @@ def _value_cell(column: Judged, place: int) -> str:
 
 
 def _spread(metric: Metric, row: Row) -> str | None:
-    """Return the range of a value over the seeds, unless it is the same for all."""
-    lowest = metric.text(row["lowest"])
-    highest = metric.text(row["highest"])
-    if lowest == highest:
-        return None
-    _, _, unit = highest.rpartition(" ")
-    number = lowest.removesuffix(f" {unit}")
-    return f"{number} to {highest}"
+    """Return the range of a forecast, or else that over the seeds; none if its ends are equal."""
+    low, high = row.get("range_low", row["lowest"]), row.get("range_high", row["highest"])
+    return None if metric.text(low) == metric.text(high) else metric.range_text(low, high)
 
 
 class _Charts:

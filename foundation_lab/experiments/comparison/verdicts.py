@@ -121,7 +121,7 @@ def _usual_names(results: Results, client: str | None) -> list[str]:
     # The table names the metrics of a single client without its name.
     is_one_of_several = client is not None and len(results.clients) > 1
     prefix = f"{client}." if is_one_of_several else ""
-    names = [f"{prefix}success", f"{prefix}p99"]
+    names = [f"{prefix}success", f"{prefix}p99", *(f"{each}.p99" for each in results.consumers)]
     has_windows = any(outcome.windows for runs in results.runs for outcome in runs.finished)
     return [FINAL_SUCCESS, *names] if has_windows else names
 

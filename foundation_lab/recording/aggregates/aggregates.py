@@ -171,7 +171,7 @@ class Aggregates:
         if not 0 <= q <= 1:
             message = f"q={q!r} is outside 0 to 1; write the 99th percentile as 0.99"
             raise ValueError(message)
-        return _quantile(*_merged(self._measured(event, field, service)), q)
+        return _quantile(*merged(self._measured(event, field, service)), q)
 
     def latency(self, client: str | None = None) -> dict[str, float | None]:
         """Return the latency of the successful requests of one client, or of all.
@@ -181,16 +181,14 @@ class Aggregates:
             The latencies are ``None`` if no request succeeded, or if they come from an old file
             (format 1) that does not separate successful from failed requests.
         """
-        sketch, moments = self.successful(client)
-        quantiles = {n: _quantile(sketch, moments, q) for n, q in {**QUANTILES, "max": 1}.items()}
-        return {"count": moments.count, "mean": moments.mean, **quantiles}
+        return latency_of_merged(*self.successful(client))
 
     def successful(self, client: str | None = None) -> tuple[Sketch, Moments]:
         """Return the durations behind `latency`, which can be merged with those of other runs."""
         every = (str(each.service) for each in self.groups(Finished.event_name))
         clients = list(every) if client is None else [client]
         known = all(name in self._successful for name in clients)
-        return _merged([self._successful[name] for name in clients] if known else [])
+        return merged([self._successful[name] for name in clients] if known else [])
 
     def groups(self, event: str) -> list[ServiceSummary]:
         """Return the events with a full name by service, in order of first appearance."""
@@ -312,11 +310,18 @@ def _numbers(service: ServiceSummary, measured: Measured) -> tuple[float | None,
     )
 
 
-def _merged(parts: list[Measured]) -> tuple[Sketch, Moments]:
+def merged(parts: list[Measured]) -> tuple[Sketch, Moments]:
+    """Return the values of several measurements as one."""
     moments = Moments()
     for each in parts:
         moments = moments.merged(each.moments)
     return Sketch.merged(each.sketch for each in parts), moments
+
+
+def latency_of_merged(sketch: Sketch, moments: Moments) -> dict[str, float | None]:
+    """Return the statistics of durations, in the form of `Aggregates.latency`."""
+    quantiles = {n: _quantile(sketch, moments, q) for n, q in {**QUANTILES, "max": 1}.items()}
+    return {"count": moments.count, "mean": moments.mean, **quantiles}
 
 
 def _quantile(sketch: Sketch, moments: Moments, q: float) -> float | None:

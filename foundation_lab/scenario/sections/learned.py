@@ -10,6 +10,7 @@ from foundation_lab.scenario.schema.section import (
     Name,
     NotNegative,
     PerSecond,
+    Positive,
     Seconds,
     Section,
     Share,
@@ -55,3 +56,5 @@ class LearnedSpec(Section):
     """The observed mean number of requests in each service, including those that wait."""
     cautions: list[Caution] = Field(default_factory=list)
     """What the traces did not show, and what that means for forecasts."""
+    work_factor: Positive = 1.0
+    """Factor on the own work of all servers. Experiments vary it to find the ends of a range."""

@@ -11,7 +11,13 @@ from foundation_lab import services as classes
 from foundation_lab.scenario.schema.section import Many, Name
 from foundation_lab.scenario.services.handlers import handler_of
 from foundation_lab.scenario.services.service import CallPosition, Parts, Reference, ServiceSection
-from foundation_lab.scenario.services.steps import CallSite, Steps, call_sites, hold_sites
+from foundation_lab.scenario.services.steps import (
+    CallSite,
+    Steps,
+    background_calls,
+    call_sites,
+    hold_sites,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -44,6 +50,7 @@ class ServerSpec(ServiceSection, of=classes.Server):
     def build(self, sim: Simulation, name: str, services: Parts) -> classes.Server:
         """Return the service."""
         server = classes.Server(sim, name, **self.arguments(services))
+        server.work_factor = services.work_factor
         for pool, size in self.pools.items():
             services.own_pools[name, pool] = classes.ConnectionManager(
                 sim, f"{name}:{pool}", size=size, checkout_timeout=None
@@ -108,6 +115,18 @@ def held_services(spec: ServiceSection) -> Iterator[tuple[DataPath, str]]:
     own_pools = getattr(getattr(spec, "backend", spec), "pools", {})
     for _, steps, path in _endpoints(spec):
         yield from (site for site in hold_sites(steps, path) if site[1] not in own_pools)
+
+
+def background_servers(services: Mapping[str, ServiceSection]) -> list[str]:
+    """Return the names of the servers and replicas of servers that are called in the background."""
+    targets = with_endpoints(services)
+    all_steps = [steps for spec in services.values() for _, steps, _ in _endpoints(spec)]
+    names = [site.names[-1] for steps in all_steps for site in background_calls(steps)]
+    for name in names:  # grows by the services of endpoints and the hosts of load balancers
+        spec = targets[name]
+        inner = [spec.service] if isinstance(spec, EndpointSpec) else getattr(spec, "hosts", [])
+        names += [each for each in inner if each not in names]
+    return [name for name, spec in services.items() if name in names and any(_endpoints(spec))]
 
 
 def _endpoints(spec: ServiceSection) -> Iterator[tuple[str, Steps, DataPath]]:

@@ -60,6 +60,7 @@ class Parts(dict[str, Service]):
         recursive: The names of the endpoints that can call themselves, directly or not.
         redrives_repeat: Whether events can send dead letters back any number of times.
         own_pools: The `pools` of servers, by the name of the server or replica and their own.
+        work_factor: The factor on the own work of all servers.
         scores: Draws the factor that correlated steps share, if there are any.
     """
 
@@ -76,6 +77,7 @@ class Parts(dict[str, Service]):
         self.recursive: set[str] = set()
         self.redrives_repeat = False
         self.own_pools: dict[tuple[str, str], ConnectionManager] = {}
+        self.work_factor = 1.0
         self.scores: Any = None
 
     def child(self, name: str) -> Supervised:

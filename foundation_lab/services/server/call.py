@@ -72,6 +72,7 @@ class ServerCall(msgspec.Struct, eq=False):
         if length.__class__ is not float:
             times = length if hasattr(length, "sample") else as_distribution(length, "seconds")
             length = times.sample(server._times)
+        length *= server.work_factor
         if server.asynchronous and (waiter := server._enqueue(self)) is not None:
             yield from self._wait(waiter)
         if server.warm_up is not None:

@@ -78,6 +78,9 @@ class Server(QueueingResponder):
             so do its calls. ``served``: the server does not notice and completes it.
         health_interval: Seconds between health checks; by default there are none.
 
+    Attributes:
+        work_factor: Factor on all own work; 1 unless it is changed.
+
     Examples:
         >>> from foundation_lab import Backend, Server, Simulation
         >>> sim = Simulation(seed=1)
@@ -122,6 +125,7 @@ class Server(QueueingResponder):
         self.asynchronous = asynchronous
         self.cores = cores
         self.serial = serial
+        self.work_factor = 1.0
         self._processor = Processor(sim, cores, serial) if cores is not None or serial else None
         self.queue_limit = queue_limit
         self.discipline = discipline

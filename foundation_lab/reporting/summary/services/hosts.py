@@ -123,6 +123,7 @@ class Server(ServiceSummary, frozen=True):
         mean_busy: Mean number of busy workers.
         utilisation: `mean_busy` / `workers`.
         wait: Time in the queue.
+        duration: Time from sending or publishing a request to its end.
         all_busy, own_work, waits_for, waiting, finding: See `analytics.worker_pools`; ``None`` in a
             recording of more than `MAX_EVENTS_OF_CALLS` events.
     """
@@ -130,9 +131,10 @@ class Server(ServiceSummary, frozen=True):
     about: ClassVar = Description(
         "Servers",
         "server = name, requests, failed, workers, utilisation, all busy for = all_busy, "
-        "wait.mean, wait.p99, own_work, waiting, waiting for = waits_for",
+        "wait.mean, wait.p99, duration.p99, own_work, waiting, waiting for = waits_for",
         "{requests} requests, {failed} failed, utilisation {utilisation}, wait p99 {wait.p99}, "
-        "[all workers busy for {all_busy}], [{waiting} waiting for {waits_for}]",
+        "duration p99 {duration.p99}, [all workers busy for {all_busy}], "
+        "[{waiting} waiting for {waits_for}]",
         kind="server",
         note="Own work and waiting are shares of the workers' time while all were busy, or of all "
         "their busy time if they never were.",
@@ -149,6 +151,7 @@ class Server(ServiceSummary, frozen=True):
     waits_for: str | None = other(None)
     waiting: Share | None = other(None)
     finding: str | None = other(None)
+    duration: Latency = latency(e.server.Finished, "duration")
 
     @classmethod
     def others(cls, recording: Recording, names: list[str]) -> Others:

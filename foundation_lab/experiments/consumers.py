@@ -1,0 +1,88 @@
+"""The work that requests leave behind, timed from when it was published.
+
+A consumer is a server that requests call in the background, or a queue whose messages are
+delivered. Its jobs are described like the requests of a client, so that they have the same metrics.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from foundation_lab.recording.aggregates.aggregates import latency_of_merged, merged
+from foundation_lab.reporting.summary.measures import latency_of
+from foundation_lab.reporting.summary.requests import Client, client_of
+from foundation_lab.telemetry import events
+
+if TYPE_CHECKING:
+    from collections.abc import Container, Iterator
+
+    from foundation_lab.experiments.layout import Layout
+    from foundation_lab.recording.aggregates.aggregates import Aggregates
+    from foundation_lab.recording.aggregates.moments import Moments
+    from foundation_lab.recording.aggregates.sketch import Sketch
+    from foundation_lab.recording.aggregates.summaries import ServiceSummary
+    from foundation_lab.telemetry.event import Event
+
+FROM_PUBLISHING: Final = (
+    "Jobs are timed from publishing to their end; the times of a server include failed jobs."
+)
+
+
+class Consumer(NamedTuple):
+    """The jobs of a consumer, and the distribution of their times."""
+
+    jobs: Client
+    sketch: Sketch
+    moments: Moments
+
+
+def has_consumers(counts: Container[str], layout: Layout) -> bool:
+    """Return whether a run with events of these names has consumers."""
+    return bool(layout.in_background or layout.queues) or (
+        events.queue.Delivered.event_name in counts
+    )
+
+
+def consumer_name(service: str, clients: Container[str]) -> str:
+    """Return the name with which the metrics of a consumer begin; a client keeps its own."""
+    return f"{service}.jobs" if service in clients else service
+
+
+def consumers_of(
+    aggregates: Aggregates, layout: Layout, clients: Container[str]
+) -> Iterator[Consumer]:
+    """Yield the consumers of a run that has these clients."""
+
+    def groups(event: type[Event], service: str) -> list[ServiceSummary]:
+        every = aggregates.groups(event.event_name)
+        return [each for each in every if layout.name_of(each.service) == service]
+
+    def count(event: type[Event], service: str) -> int:
+        return sum(each.count for each in groups(event, service))
+
+    def consumer(
+        service: str, started: int, ended: Counter[str], timed: type[Event], field: str
+    ) -> Consumer:
+        sketch, moments = merged([each.measurements[field] for each in groups(timed, service)])
+        jobs = client_of(
+            consumer_name(service, clients),
+            started,
+            {**ended, "finished": ended.total()},
+            latency_of(latency_of_merged(sketch, moments)),
+            aggregates.facts.until,
+        )
+        return Consumer(jobs, sketch, moments)
+
+    server, queue = events.server, events.queue
+    for name in layout.in_background:
+        ended = Counter[str]()
+        for each in groups(server.Finished, name):
+            ended.update(each.labels["outcome"])
+        yield consumer(name, count(server.Called, name), ended, server.Finished, "duration")
+
+    delivering = [str(each.service) for each in aggregates.groups(queue.Delivered.event_name)]
+    for name in dict.fromkeys([*layout.queues, *delivering]):
+        given_up = count(queue.DeadLettered, name) + count(queue.Dropped, name)
+        ended = Counter(ok=count(queue.Acknowledged, name), error=given_up)
+        yield consumer(name, count(queue.Published, name), ended, queue.Acknowledged, "age")

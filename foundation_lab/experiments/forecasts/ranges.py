@@ -1,0 +1,67 @@
+"""The range of a forecast, which includes the error of the model.
+
+The error that matters most is that of the own work: traces give it only roughly, and real services
+get slower under load. So each run is repeated with faster and with slower work. The range that
+results is narrow in a system with room to spare, and widens by itself near saturation.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.experiments.outcome import run_once
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from foundation_lab.experiments.metrics import Metric
+    from foundation_lab.experiments.outcome import Outcome
+    from foundation_lab.experiments.scenario_model import ScenarioModel
+
+WORK_FACTORS: Final = (0.95, 1.1)
+"""The factors on all own work at the two ends of a range. The second is further from 1, because
+forecasts for real systems are too good more often than too bad."""
+
+FASTER, SLOWER = 0, 1
+"""The positions of the ends in `WORK_FACTORS` and in `Outcome.ends`."""
+
+MEANING: Final = (
+    f"Ranges include the error of the model: own work from {100 - 100 * WORK_FACTORS[FASTER]:.0f} %"
+    f" faster to {100 * WORK_FACTORS[SLOWER] - 100:.0f} % slower."
+)
+
+
+def run_with_ends(model: ScenarioModel, measure: Callable[[Any], Any] | None, seed: int) -> Outcome:
+    """Return the outcome of a run like `run_once`, with those at the ends of its range."""
+    outcome = run_once(model, measure, seed)
+    if outcome.error is None:
+        for factor in WORK_FACTORS:
+            end = run_once(replace(model, work_factor=factor), measure, seed)
+            end.windows, end.faults = {}, []  # no chart shows them
+            outcome.ends += (end,)
+    return outcome
+
+
+def at_end(outcomes: Sequence[Outcome], end: int) -> list[Outcome]:
+    """Return the outcomes at one end of the range; a run that failed stands for both ends."""
+    return [each.ends[end] if each.ends else each for each in outcomes]
+
+
+def range_of(
+    metric: Metric, outcomes: Sequence[Outcome], confidence: float = 0.95
+) -> tuple[float | None, float | None]:
+    """Return the lowest and highest value of a metric that the model and its seeds allow.
+
+    There is no range if a run at one of its ends failed, because that may be the worst one.
+    """
+    ends = [at_end(outcomes, end) for end in (FASTER, SLOWER)]
+    if any(end.error for each in outcomes for end in each.ends):
+        return None, None
+    if len(outcomes) == 1:  # its percentiles may be exact
+        values = [metric.value(each) for (each,) in (outcomes, *ends)]
+    else:
+        estimate, low, high, _ = metric.estimate(outcomes, confidence)
+        values = [estimate, low, high, *(metric.estimate(each).estimate for each in ends)]
+    known = [float(value) for value in values if value is not None]
+    return min(known, default=None), max(known, default=None)

@@ -1,0 +1,199 @@
+"""How far to trust the forecast for a setting: its busiest resource, collapses and cautions."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from foundation_lab.experiments.settings import printable
+from foundation_lab.reporting.units import share_text
+from foundation_lab.telemetry import events
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping, Sequence
+
+    from foundation_lab.experiments.forecasts.basis import Basis, Caution
+    from foundation_lab.experiments.outcome import Outcome
+    from foundation_lab.reporting.summary.requests import Client
+
+_BUSIER: Final = 1.2
+"""The factor on the requests in progress from which a service is busier than in the traces. Seeds
+alone change the number by less."""
+
+_FAR_BUSIER: Final = 1.75
+"""Forecasts for real systems mostly held at 1.5 times the load, and began to fail at twice."""
+
+_LEAST_IN_PROGRESS: Final = 0.5
+"""A service with fewer requests in progress is far from any limit, even that of one worker."""
+
+_STEEP: Final = 0.8
+"""The utilisation from which waits grow steeply with the load."""
+
+_SATURATED: Final = 0.95
+"""The utilisation from which a queue does not empty; the start of a run keeps it below 1."""
+
+_COLLAPSE: Final = 0.1
+"""A run has collapsed if it loses this share of its requests more than the traces did."""
+
+_LEAST_LOST: Final = 10
+"""Fewer lost requests may be chance in a short run."""
+
+_MOST_NAMED: Final = 4
+"""The settings that a caution names; it counts the others."""
+
+COLLAPSE_MEANS: Final = (
+    f"collapsed: runs, also those at the ends of the range, in which over {share_text(_COLLAPSE)} "
+    "of the requests or jobs failed or were left waiting."
+)
+
+_FAR_BUSIER_CAUTION: Final = (
+    "Services have far more requests in progress than in the traces. The model lacks any limit "
+    "that the traces did not reach, so the real system may be slower; test the model on a busier "
+    "period with `check`."
+)
+
+
+class Trust(NamedTuple):
+    """What to know about the forecast for one setting.
+
+    Attributes:
+        busiest: The resource with the highest utilisation; ``None`` if none has a limit.
+        utilisation: Its mean utilisation.
+        collapsed: The number of runs that collapsed.
+        runs: The number of complete runs, with those at the ends of the range.
+        cautions: The cautions that apply.
+    """
+
+    busiest: str | None
+    utilisation: float | None
+    collapsed: int
+    runs: int
+    cautions: list[str]
+
+    @property
+    def busiest_text(self) -> str:
+        """The busiest resource with its utilisation."""
+        if self.utilisation is None:
+            return "none has a limit" if self.runs else ""
+        return f"{self.busiest}, {share_text(round(self.utilisation, 2))}"
+
+    @property
+    def collapsed_text(self) -> str:
+        """The share of the runs that collapsed; empty if none did."""
+        if not self.collapsed:
+            return ""
+        share = share_text(round(self.collapsed / self.runs, 2))
+        return f"{share} ({self.collapsed} of {self.runs} runs)"
+
+
+def trust_of(settings: Sequence[tuple[Basis, Sequence[Outcome]]]) -> list[Trust]:
+    """Return the trust in each setting of an experiment, given its basis and its outcomes."""
+    runs_by_name: dict[str, list[Client]] = defaultdict(list)
+    for _, outcomes in settings:
+        for each in (one for outcome in outcomes for one in outcome.clients + outcome.consumers):
+            runs_by_name[each.name].append(each)
+    trusts = []
+    for basis, outcomes in settings:
+        usual = {name: _usual(runs, basis.success.get(name)) for name, runs in runs_by_name.items()}
+        trusts.append(_trust(basis, [each for each in outcomes if not each.error], usual))
+    return trusts
+
+
+def caution_lines(trusts: Sequence[Trust], labels: Sequence[str]) -> list[str]:
+    """Return each caution once, with the settings to which it applies unless these are all."""
+    settings: dict[str, list[str]] = defaultdict(list)
+    for trust, label in zip(trusts, labels, strict=True):
+        for caution in trust.cautions:
+            settings[caution].append(label)
+    lines = []
+    for caution, own in settings.items():
+        unnamed = len(own) - _MOST_NAMED
+        names = "; ".join(own[:_MOST_NAMED]) + (f" and {unnamed} more" if unnamed > 0 else "")
+        scope = "" if len(own) == len(labels) else f" ({names})"
+        lines.append(printable(f"Caution{scope}: {caution}"))
+    return lines
+
+
+class _Usual(NamedTuple):
+    """The success and the median latency of a client or consumer that has not collapsed."""
+
+    success: float
+    latency: float
+
+
+def _usual(runs: list[Client], observed_success: float | None) -> _Usual:
+    """Return what is usual; what the traces do not say is taken from the best run."""
+    best_success = max(each.success or 0.0 for each in runs)
+    latencies = [each.latency.p50 for each in runs if each.latency.p50 is not None]
+    success = best_success if observed_success is None else observed_success
+    return _Usual(success, min(latencies, default=0.0))
+
+
+def _trust(basis: Basis, outcomes: list[Outcome], usual: Mapping[str, _Usual]) -> Trust:
+    loads = [each.load for each in outcomes if each.load is not None]
+    utilisation = _means([each.utilisation for each in loads])
+    in_progress = _means([each.in_progress for each in loads])
+    every_run = [run for each in outcomes for run in (each, *each.ends) if not run.error]
+    has_timeouts = any(events.timeout.TimedOut.event_name in each.events for each in every_run)
+
+    def applies(caution: Caution) -> bool:
+        if caution.when == "busier":
+            return _is_busier(caution.service, in_progress, basis.in_progress)
+        return caution.when == "always" or has_timeouts
+
+    cautions = [each.text for each in basis.cautions if applies(each)]
+    cautions += _of_utilisation(utilisation)
+    if any(
+        in_progress.get(name, 0.0) > max(_FAR_BUSIER * observed, _LEAST_IN_PROGRESS)
+        for name, observed in basis.in_progress.items()
+    ):
+        cautions.append(_FAR_BUSIER_CAUTION)
+
+    busiest = max(utilisation, key=utilisation.__getitem__, default=None)
+    collapsed = sum(
+        any(_has_collapsed(one, usual.get(one.name)) for one in run.clients + run.consumers)
+        for run in every_run
+    )
+    highest = None if busiest is None else utilisation[busiest]
+    return Trust(busiest, highest, collapsed, len(every_run), list(dict.fromkeys(cautions)))
+
+
+def _means(runs: list[dict[str, float]]) -> dict[str, float]:
+    names = dict.fromkeys(name for each in runs for name in each)
+    return {name: sum(each.get(name, 0.0) for each in runs) / len(runs) for name in names}
+
+
+def _is_busier(
+    service: str | None, in_progress: Mapping[str, float], observed: Mapping[str, float]
+) -> bool:
+    """Return whether a service is busier than observed; for one that was not, whether any is."""
+    names = [service] if service is not None and service in observed else list(observed)
+    if not names:
+        return True
+    return any(in_progress.get(name, 0.0) > _BUSIER * observed[name] for name in names)
+
+
+def _of_utilisation(utilisation: Mapping[str, float]) -> Iterator[str]:
+    saturated = [name for name, share in utilisation.items() if share >= _SATURATED]
+    steep = [name for name, share in utilisation.items() if share >= _STEEP]
+    if saturated:
+        yield (
+            f"Saturated: {', '.join(saturated)}. The queue does not empty, so latencies depend on "
+            "the length of the run."
+        )
+    elif steep:
+        yield (
+            f"Over {share_text(_STEEP)} busy: {', '.join(steep)}. Near saturation, a small error "
+            "of the model changes latencies a lot."
+        )
+
+
+def _has_collapsed(requests: Client, usual: _Usual | None) -> bool:
+    success, latency = usual or (1.0, 0.0)
+    # By Little's law, so many requests are in progress at the end of a run without a backlog.
+    arrival_rate = (requests.throughput or 0.0) * requests.started / max(requests.finished, 1)
+    under_way = arrival_rate * latency
+    backlog = max(requests.in_flight - under_way, 0.0)
+    expected = requests.finished * success
+    lost = expected - requests.ok + backlog
+    return lost >= _LEAST_LOST and lost > _COLLAPSE * requests.started
