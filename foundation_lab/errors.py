@@ -25,6 +25,7 @@ FoundationLabError
 ├── UnknownName                  also a ValueError
 ├── InvalidFile                  also a ValueError
 ├── InvalidRecording             also a ValueError
+├── TooLarge                     also a MemoryError
 ├── EventsNotKept
 ├── MissingExtra                 also an ImportError
 ├── DeadlockError
@@ -262,6 +263,10 @@ class InvalidFile(FoundationLabError, ValueError):
 
     def __str__(self) -> str:
         return "\n".join(map(str, self.problems))
+
+
+class TooLarge(FoundationLabError, MemoryError):
+    """Data that would not fit into the memory or on the disk; the message names a way that will."""
 
 
 class InvalidRecording(FoundationLabError, ValueError):

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from foundation_lab.cli.app import AsJson, Force, app, examples, print_json, refuse, say, show
+from foundation_lab.cli.importing import ReadingOptions, read_files
 from foundation_lab.cli.output_files import load_recording
-from foundation_lab.cli.recordings import ReadingOptions, read_files
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording

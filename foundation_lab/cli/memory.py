@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import math
-import re
-from pathlib import Path
 from typing import Final
 
 from foundation_lab.cli.app import say
+from foundation_lab.output.memory import free_bytes, used_bytes
 
 REMEDY: Final = (
     "give --row-limit 100000 to write events to disk during the run, or --keep aggregates to keep "
@@ -19,9 +18,6 @@ PEAK: Final = 3
 
 LEAST_GROWTH: Final = 30e6
 """The bytes by which a process must have grown before its growth is extrapolated."""
-
-ROOT = Path("/")
-"""The folder with ``proc`` and ``sys``. Systems other than Linux lack them and get no warning."""
 
 
 class MemoryWatch:
@@ -37,7 +33,7 @@ class MemoryWatch:
         if now <= self._next:
             return
         self._next = min(1.1 * now, now + self._horizon / 100)
-        used = _bytes("proc/self/status", "VmRSS:") or 0.0
+        used = used_bytes()
         if self._first is None:
             self._first = now, used
         since, before = self._first
@@ -51,27 +47,3 @@ class MemoryWatch:
                 f"note: this run may need about {needed / 1e9:,.1f} GB of memory, and "
                 f"{free / 1e9:,.1f} GB are available; {REMEDY}"
             )
-
-
-def free_bytes() -> float:
-    """Return the memory left by the system, the container and the limits of the process."""
-    group = "sys/fs/cgroup/memory"
-    limits_and_uses = (
-        (_bytes("proc/meminfo", "MemAvailable:"), 0.0),
-        (_bytes(f"{group}.max"), _bytes(f"{group}.stat", "anon")),
-        (_bytes(f"{group}/memory.limit_in_bytes"), _bytes(f"{group}/memory.stat", "total_rss")),
-        (_bytes("proc/self/limits", "Max address space"), _bytes("proc/self/status", "VmSize:")),
-        (_bytes("proc/self/limits", "Max data size"), _bytes("proc/self/status", "VmData:")),
-    )
-    left = (limit - (used or 0.0) for limit, used in limits_and_uses if limit is not None)
-    return min(left, default=math.inf)
-
-
-def _bytes(file: str, name: str = "") -> float | None:
-    """Return the size after a name in a file of the kernel; ``None`` if it states none."""
-    try:
-        text = (ROOT / file).read_text(encoding="ascii", errors="replace")
-    except OSError:
-        return None
-    found = re.search(rf"^{name}\s*(\d+)( kB)?", text, re.MULTILINE)
-    return None if found is None else float(found[1]) * (1024 if found[2] else 1)

@@ -1,11 +1,9 @@
-"""Commands for saved recordings: report, export, reproduce, replay, import."""
+"""Commands for saved recordings: report, export, reproduce, replay."""
 
 from __future__ import annotations
 
-import inspect
-import warnings
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -27,19 +25,7 @@ from foundation_lab.cli.app import (
 from foundation_lab.cli.output_files import load_recording
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from foundation_lab.recording.recording import Recording
-
-ReadingOptions = Annotated[
-    list[str] | None,
-    typer.Option(
-        "--set",
-        metavar="KEY=VALUE",
-        help="For logs and tables: a column, such as time=timestamp, or how values are read, such "
-        "as unit=ms, time_zone=Europe/Berlin or client_errors=error; may be repeated.",
-    ),
-]
+    pass
 
 
 @app.command(epilog=examples("report first_run"))
@@ -160,78 +146,3 @@ def replay(
             fields = " ".join(f"{name}={value}" for name, value in record.fields.items())
             fields = fields.replace("\n", "\\n")  # one line per event
             show(f"{record.time:14.6f}  {record.name}  {fields}")
-
-
-@app.command(
-    "import",
-    epilog=examples("import access.csv --set time=timestamp --set duration=ms"),
-)
-def import_files(
-    files: Annotated[
-        list[Path],
-        typer.Argument(
-            metavar="FILE...",
-            help="Files of the same period: access logs, JSON lines, traces (OpenTelemetry, Tempo, "
-            "Jaeger, Zipkin), results of load tests, answers of Prometheus, or tables of calls or "
-            "metrics; - is standard input.",
-        ),
-    ],
-    options: ReadingOptions = None,
-    out: Annotated[
-        Path | None,
-        typer.Option("--out", metavar="DIR", help="The folder; by default runs/FILE."),
-    ] = None,
-    series: Annotated[
-        bool, typer.Option("--series", help="Read tables as metrics, whatever their headings are.")
-    ] = False,
-    with_report: Annotated[
-        bool, typer.Option("--report/--no-report", help="Write report.html into the folder.")
-    ] = True,
-    force: Force = False,
-) -> None:
-    """Save telemetry of other tools as a recording with a report; say what was understood."""
-    from foundation_lab import formats
-    from foundation_lab.formats.contents import name_of
-    from foundation_lab.formats.pipes import shown_path
-    from foundation_lab.output.ownership import RECORDING, REPORT_NAME
-    from foundation_lab.output.reservation import reserved
-    from foundation_lab.recording.overview import understood
-    from foundation_lab.recording.storage.parquet_folder import write_folder
-
-    target = out or Path("runs", name_of(shown_path(files[0])))
-    with reserved(target, RECORDING, force=force, cli=True) as output:
-        with warnings.catch_warnings():
-            warnings.simplefilter("ignore", formats.NotAllRead)  # printed below
-            warnings.simplefilter("ignore", formats.DoesNotFit)
-            recording = read_files(files, options or [], series=series)
-        for text in understood(recording.facts):
-            say(text)
-        show(write_folder(recording, output))
-        if with_report:
-            from foundation_lab.reporting import write_report
-
-            try:
-                say(f"report   {write_report(recording, output.path / REPORT_NAME)}")
-            except FileExistsError as error:
-                say(f"note: no report: {error}")
-
-
-def read_files(files: list[Path], options: list[str], *, series: bool = False) -> Recording:
-    """Return the telemetry in files, read with the values of ``--set``."""
-    from foundation_lab import formats
-    from foundation_lab.errors import UnknownName
-
-    reader: Callable[..., Recording] = formats.read_series if series else formats.read_calls
-    known = inspect.signature(reader).parameters.keys() - {"path", "more"}
-    given: dict[str, Any] = {}
-    for option in options:
-        key, _, value = option.partition("=")
-        if key not in known:
-            raise UnknownName.among("key", key, sorted(known))
-        if not value:
-            refuse(f"--set {option!r}: write KEY=VALUE, such as time=timestamp")
-        is_list = key in {"keep_fields", "drop_fields"} and key in given
-        given[key] = f"{given[key]},{value}" if is_list else value
-    if not series and given.keys() <= inspect.signature(formats.read).parameters.keys():
-        reader = formats.read
-    return reader(*files, **given)

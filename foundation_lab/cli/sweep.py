@@ -286,7 +286,7 @@ def execution(
         "overrides": changes,
         "until": until,
         "workers": workers,
-        "executor": None if scheduler is None else context.with_resource(_client(scheduler)),
+        "executor": None if scheduler is None else context.with_resource(dask_client(scheduler)),
         "out": out or Path("runs", f"{scenario.stem}-sweep"),
     }
 
@@ -366,7 +366,8 @@ def _interrupted(folder: Path | None) -> typer.Exit:
     return typer.Exit(INTERRUPTED)
 
 
-def _client(scheduler: str) -> Any:
+def dask_client(scheduler: str) -> Any:
+    """Return a client of the Dask scheduler at an address."""
     from foundation_lab.errors import MissingExtra
 
     try:

@@ -160,6 +160,12 @@ class AttributeFilter:
                 kept.append(column)
         return _encoded(pl.DataFrame(kept)) if kept else None
 
+    def update(self, other: AttributeFilter) -> None:
+        """Add what another filter with the same names kept and left out."""
+        for key, verdict in other._verdicts.items():
+            if self._verdicts.get(key, "kept") == "kept":
+                self._verdicts[key] = verdict
+
     @property
     def notes(self) -> list[str]:
         """What was kept and what was left out, for the user."""

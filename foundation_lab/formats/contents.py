@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter, defaultdict
 from contextlib import contextmanager
 from functools import lru_cache
@@ -31,6 +32,8 @@ MOST: Final = 100
 _FILES_NAMED: Final = 3
 """A note on more files, such as those of a folder, names only the first."""
 
+_FIGURES: Final = re.compile(r"[\d.,]+")
+
 _SHOWN: Final = ("service", "client", "operation", "error")
 """The columns that reports show, and that may contain URLs."""
 
@@ -59,6 +62,7 @@ class Contents:
         nested: The values of `nested` that readers gave.
         origins: The nanosecond at which a recording began, if files state it.
         unread: The number of parts that could not be read.
+        after_spans: Called after each frame of spans, so that a large import can take the frames.
     """
 
     def __init__(
@@ -74,6 +78,7 @@ class Contents:
         self.nested: set[bool] = set()
         self.origins: set[int] = set()
         self.unread = 0
+        self.after_spans: Callable[[], None] | None = None
         self._listed: list[str] = []
         self._notes: Counter[tuple[str, Path]] = Counter()
         self._parts: defaultdict[Key, GrowingPart] = defaultdict(GrowingPart)
@@ -104,6 +109,8 @@ class Contents:
         self.frames.append(rows.with_columns(shown))
         self.dated.add(dated)
         self.nested.add(nested)
+        if is_sampled and self.after_spans is not None:
+            self.after_spans()
 
     @contextmanager
     def of_service(self, path: Path, service: str) -> Iterator[None]:
@@ -196,6 +203,36 @@ class Contents:
             part = self._parts[Key(metric, pairs_of(labels), source, **details)]
             for time, value in zip(times, values, strict=True):
                 part.add(time, value)
+
+    def merge(self, other: Contents, moved: Callable[[str], str], path: Path | None = None) -> None:
+        """Add all but the frames of what was found in another part of the files.
+
+        Args:
+            other: The contents of the part.
+            moved: Corrects the name of the file and the numbers of lines in a message.
+            path: The file, if a copy of some of its lines was read.
+        """
+        self.attributes.update(other.attributes)
+        self.dated |= other.dated
+        self.nested |= other.nested
+        self.origins |= other.origins
+        self.unread += other.unread
+        self._listed += map(moved, other._listed[: MOST - len(self._listed)])
+        for (text, own), number in other._notes.items():
+            self._notes[text, path or own] += number
+        # Each part would raise the same doubt, with other figures.
+        known = {_FIGURES.sub("", doubt) for doubt in self.doubts}
+        doubts = map(moved, other.doubts)
+        self.doubts += [doubt for doubt in doubts if _FIGURES.sub("", doubt) not in known]
+        timings = (timing._replace(path=path or timing.path) for timing in other.all_timings)
+        self.all_timings = list(dict.fromkeys((*self.all_timings, *timings)))
+        for key, part in other._parts.items():
+            self._parts[key].extend(part)
+
+    @property
+    def has_samples(self) -> bool:
+        """Whether values of series were added."""
+        return bool(self._parts)
 
     def take_frames(self) -> list[pl.DataFrame]:
         """Remove the calls and log records, and return them."""

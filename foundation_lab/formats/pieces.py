@@ -18,6 +18,10 @@ if TYPE_CHECKING:
 SIZE = 1 << 21
 """The bytes that are collected before a cut. From 1 to 4 MB, the speed is the same."""
 
+LONGEST = 1 << 24
+"""A longer document is cut into items. A collector's lines are shorter, and are read whole or not
+at all; of a longer document that is damaged, the items before the damage are read."""
+
 BETWEEN_DOCUMENTS: Final = re.compile(rb"[}\]]\r?\n(?=[{\[])")
 """The end of a document that another one follows; no valid JSON has this inside."""
 
@@ -61,7 +65,7 @@ def pieces(parts: Iterable[bytes]) -> Iterator[Lines | Item]:
         if end := _last_cut(stream.text):
             line = stream.line
             yield Lines(stream.take(end), line)
-        elif opening := _OPENING.match(stream.text):
+        elif len(stream.text) > LONGEST and (opening := _OPENING.match(stream.text)):
             yield from _items(stream, opening)
     yield Lines(stream.text, stream.line)
 

@@ -4,29 +4,34 @@ from __future__ import annotations
 
 import os
 import warnings
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeAlias
 
 import msgspec
 import polars as pl
 
-from foundation_lab.errors import InvalidFile, too_deep
+from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.assembly.recordings import recording_of
 from foundation_lab.formats.attributes import AttributeFilter
-from foundation_lab.formats.contents import Contents
+from foundation_lab.formats.contents import Contents, name_of
+from foundation_lab.formats.large.estimate import sizes_of
+from foundation_lab.formats.large.importing import LargeImport, needs_parts
+from foundation_lab.formats.large.workers import Execution
 from foundation_lab.formats.options import ClientErrors, Options, UnknownOutcome, field_names
 from foundation_lab.formats.pipes import Pipes
-from foundation_lab.formats.recognition import read_any_table, read_file
+from foundation_lab.formats.recognition import read_any_table
 from foundation_lab.formats.secrets import without_secrets
 from foundation_lab.formats.selection import Moment, Selection
-from foundation_lab.output.ownership import MANIFEST
+from foundation_lab.formats.sources import File, files_of, named_by
 from foundation_lab.output.reservation import expanded
-from foundation_lab.tables.files import EmptyFile
+from foundation_lab.quantities import whole
 from foundation_lab.tables.parse_options import DateOrder, Decimal, ParseOptions, TimeUnit
 from foundation_lab.tables.table import Table
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from concurrent.futures import Executor
 
     import pandas as pd
 
@@ -59,12 +64,17 @@ def read(
     time_zone: str | None = None,
     keep_fields: str | Sequence[str] | None = None,
     drop_fields: str | Sequence[str] | None = None,
+    workers: int | None = None,
+    executor: Executor | None = None,
+    scratch: str | Path | None = None,
 ) -> Recording:
     r"""Return the telemetry in one or more files of the same period as one recording.
 
     The format is recognised by the content. A file may be compressed, and may have several JSON
     documents with text above them. The path ``"-"`` is standard input, and a named pipe works like
-    a file. An empty file beside others is left out, with a note.
+    a file. An empty file beside others is left out, with a note. A folder stands for the files in
+    and below it, and a pattern such as ``"traces/*.gz"`` for those that match it; of these, files
+    of an unknown format are listed as not read.
 
     Names, labels, errors and notes never contain the query string or the password of a URL.
     Spans and log records keep their attributes, and those of their process such as the version and
@@ -76,6 +86,13 @@ def read(
     share of the traces, chosen by a hash of their ids, so that all files and runs agree. Calls and
     log records without an id are chosen singly, and metrics are all kept. `facts.sample_rate` is
     the product of this rate and the one that the spans state.
+
+    **Large files.** If the rows would need more than 1.5 GB, or half of the free memory, they are
+    read in parts, with the same result. The parts lie in the folder `scratch`, by default the
+    system's temporary one, until the recording is no longer used; `Recording.save` keeps them.
+    `workers` processes read them: by default one for each core, and 0 for none. An `executor`, such
+    as a client of Dask, needs the files and `scratch` under the same paths. Giving `workers` or an
+    `executor` reads small files in parts, too. Metrics are joined in memory in any case.
 
     The other keyword arguments are those of `read_calls`, which also describes logs and tables;
     `read_series` describes tables of metrics.
@@ -110,6 +127,7 @@ def read(
     Raises:
         InvalidFile: A file has another format or nothing that can be read, or a value of a table is
             ambiguous.
+        TooLarge: The memory or the disk would not suffice; it is raised before the files are read.
         OSError: A file cannot be opened.
 
     Examples:
@@ -142,7 +160,8 @@ def read(
         keep_fields=field_names(keep_fields),
         drop_fields=field_names(drop_fields),
     )
-    return _read([path, *more], options, Selection.of(start, end, sample_rate, time_zone))
+    selection = Selection.of(start, end, sample_rate, time_zone)
+    return _read([path, *more], options, selection, _execution(workers, executor, scratch))
 
 
 def read_calls(
@@ -173,6 +192,9 @@ def read_calls(
     time_zone: str | None = None,
     keep_fields: str | Sequence[str] | None = None,
     drop_fields: str | Sequence[str] | None = None,
+    workers: int | None = None,
+    executor: Executor | None = None,
+    scratch: str | Path | None = None,
 ) -> Recording:
     """Return the calls in a table, a log or a dataframe as a recording.
 
@@ -238,6 +260,9 @@ def read_calls(
             tests, in spans of the kind ``client`` and in rows with a false ``success``, and ``ok``
             in other logs and tables. 408, 429 and 499 are failures in any case, since a slow or
             overloaded server causes them; only a 408 without a request is a client error.
+        workers: As for `read`, like the next two.
+        executor: Runs the parts of a large import.
+        scratch: The folder for these parts.
         encoding: As in `tables.ParseOptions`, like the arguments below.
         decimal: ``point`` or ``comma``.
         date_order: ``dmy``, ``mdy`` or ``ymd``.
@@ -288,7 +313,8 @@ def read_calls(
         keep_fields=field_names(keep_fields),
         drop_fields=field_names(drop_fields),
     )
-    return _read([path, *more], options, Selection.of(*period, sample_rate, time_zone))
+    selection = Selection.of(*period, sample_rate, time_zone)
+    return _read([path, *more], options, selection, _execution(workers, executor, scratch))
 
 
 def read_series(
@@ -323,17 +349,21 @@ def read_series(
     """
     parsing = ParseOptions(encoding, decimal, date_order, time_unit, time_zone)
     given = {} if time is None else {"time": time}
-    return _read([path, *more], Options(parsing, given, holds="series", name=name), Selection())
+    return _read(
+        [path, *more], Options(parsing, given, holds="series", name=name), Selection(), Execution()
+    )
 
 
 # -- Private ---------------------------------------------------------------------------------------
 
 
-def _read(sources: list[Source], options: Options, selection: Selection) -> Recording:
-    contents = Contents(AttributeFilter(options.keep_fields, options.drop_fields), selection)
+def _read(
+    sources: list[Source], options: Options, selection: Selection, execution: Execution
+) -> Recording:
     with Pipes() as pipes:
         try:
-            recording = recording_of(_read_sources(sources, pipes, options, contents), contents)
+            inputs = [each for source in sources for each in _inputs(source, pipes)]
+            recording, contents = _recording_of(inputs, options, selection, execution)
         except InvalidFile as error:  # it may quote a line
             problems = (without_secrets(pipes.renamed(str(each))) for each in error.problems)
             error.args = error.problems = tuple(problems)
@@ -341,7 +371,10 @@ def _read(sources: list[Source], options: Options, selection: Selection) -> Reco
     facts = recording.facts
     texts = {name: getattr(facts, name) for name in ("notes", "unread", "files")}
     renamed = {name: tuple(map(pipes.renamed, each)) for name, each in texts.items()}
-    recording.facts = msgspec.structs.replace(facts, **renamed)
+    name = facts.name
+    if isinstance(inputs[0], File) and not inputs[0].is_named:
+        name = name_of(named_by(expanded(str(sources[0])))) or name
+    recording.facts = msgspec.structs.replace(facts, name=name, **renamed)
     if contents.unread:
         message = (
             f"parts that were not read: {contents.unread:,}; recording.facts.unread lists them. "
@@ -353,41 +386,47 @@ def _read(sources: list[Source], options: Options, selection: Selection) -> Reco
     return recording
 
 
-def _read_sources(
-    sources: list[Source], pipes: Pipes, options: Options, contents: Contents
-) -> list[Path]:
-    """Read files, pipes and dataframes; return the names of those that were not empty."""
-    files, empty = [], []
-    for source in sources:
-        if isinstance(source, (str, os.PathLike)):
-            path = pipes.as_file(expanded(source))
-            try:
-                _read_file(path, options, contents)
-            except EmptyFile as error:  # a log that was just rotated, or an exporter without data
-                contents.note(path, "the file has no data, and was left out")
-                empty.append(error)
-                continue
+def _inputs(source: Source, pipes: Pipes) -> Sequence[File | pl.DataFrame]:
+    if isinstance(source, (str, os.PathLike)):
+        return files_of(pipes.as_file(expanded(source)))
+    return [_frame(source)]
+
+
+def _recording_of(
+    inputs: list[File | pl.DataFrame], options: Options, selection: Selection, execution: Execution
+) -> tuple[Recording, Contents]:
+    """Read the inputs in memory or, if they are large, in parts."""
+    new = partial(_new_contents, options, selection)
+    files = [each for each in inputs if isinstance(each, File)]
+    if len(files) == len(inputs):
+        sizes = sizes_of([file.path for file in files])
+        if execution.is_requested or needs_parts(sizes):
+            large = LargeImport(options, new, execution)
+            return large.run(files, sizes), large.contents
+    contents = new()
+    paths, problems = [], []
+    for each in inputs:
+        if isinstance(each, pl.DataFrame):
+            paths.append(Path("dataframe"))
+            read_any_table(Table(paths[-1], each, each.columns, options.parsing), options, contents)
+        elif problem := each.read(options, contents):
+            problems.append(problem)
         else:
-            path, frame = Path("dataframe"), _frame(source)
-            read_any_table(Table(path, frame, frame.columns, options.parsing), options, contents)
-        files.append(path)
-    if not files:
-        raise empty[0]
-    return files
+            paths.append(each.path)
+    if not paths:
+        raise problems[0]
+    return recording_of(paths, contents), contents
 
 
-def _read_file(path: Path, options: Options, contents: Contents) -> None:
-    if path.is_dir():
-        is_saved = (path / MANIFEST).is_file()
-        remedy = "open it with Recording.load" if is_saved else "give the files in it"
-        raise IsADirectoryError(f"{path} is a {'recording' if is_saved else 'folder'}; {remedy}")
-    path.open("rb").close()  # these errors stay OSErrors
-    try:
-        read_file(path, options, contents)
-    except RecursionError:  # a value that could just be decoded, but not converted
-        raise InvalidFile(f"{path}: {too_deep()}") from None
-    except OSError as error:
-        raise InvalidFile(f"{path}: cannot be read ({error}); was it cut short?") from error
+def _new_contents(options: Options, selection: Selection) -> Contents:
+    return Contents(AttributeFilter(options.keep_fields, options.drop_fields), selection)
+
+
+def _execution(
+    workers: int | None, executor: Executor | None, scratch: str | Path | None
+) -> Execution:
+    count = None if workers is None else whole("workers", workers, least=0)
+    return Execution(count, executor, None if scratch is None else expanded(scratch))
 
 
 def _frame(source: object) -> pl.DataFrame:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import msgspec
 import polars as pl
 
-from foundation_lab.errors import InvalidFile
+from foundation_lab.errors import InvalidFile, too_deep
 from foundation_lab.formats.documents import BEGINNING, failure_of
 from foundation_lab.formats.logs.har import read_har
 from foundation_lab.formats.logs.lines import LINE, lines_of
@@ -71,6 +71,10 @@ HEAD: Final = 1_000_000
 """The number of bytes by which a format is recognised."""
 
 
+class UnknownFormat(InvalidFile):
+    """A file that does not look like telemetry."""
+
+
 class _Format(NamedTuple):
     """A format of JSON documents.
 
@@ -101,7 +105,7 @@ def _whole(
     return lambda path, parts, contents: reader(path, b"".join(parts), contents)
 
 
-_OTLP: Final = _Format(
+OTLP: Final = _Format(
     "JSON of OpenTelemetry", read_otlp, "resourceSpans|resourceMetrics|resourceLogs"
 )
 _JAEGER: Final = _Format("traces of Jaeger", read_jaeger, "traceID spans")
@@ -110,7 +114,7 @@ _ZIPKIN: Final = _Format(
 )
 
 _BY_BEGINNING: Final = {
-    re.compile(rb'\s*\{\s*"resource(?:Spans|Metrics|Logs)"\s*:\s*\['): _OTLP,
+    re.compile(rb'\s*\{\s*"resource(?:Spans|Metrics|Logs)"\s*:\s*\['): OTLP,
     re.compile(
         rb'\s*(?:\{\s*"data"\s*:\s*\[\s*)?\{\s*"traceID"\s*:\s*"\w+",\s*"spans"\s*:\s*\[\s*\{\s*'
         rb'"traceID"'
@@ -130,7 +134,7 @@ _DOCUMENTS: Final = (
     _Format(
         "HTTP archive", _whole(read_har), "log entries", rb'"startedDateTime"|"creator"\s*:\s*\{'
     ),
-    _OTLP,
+    OTLP,
     _Format("traces of Tempo", read_otlp, "batches scopeSpans|instrumentationLibrarySpans"),
     _Format("answers of Prometheus", _whole(read_prometheus), "resultType result"),
     _Format("series of Prometheus", _whole(read_listed_series), "metric", _LABELS_AND_VALUES),
@@ -207,6 +211,15 @@ def read_file(path: Path, options: Options, contents: Contents) -> None:
     Raises:
         InvalidFile: The format is unknown, or a value is ambiguous.
     """
+    try:
+        _read_by_content(path, options, contents)
+    except RecursionError:  # a value that could just be decoded, but not converted
+        raise InvalidFile(f"{path}: {too_deep()}") from None
+    except OSError as error:
+        raise InvalidFile(f"{path}: cannot be read ({error}); was it cut short?") from error
+
+
+def _read_by_content(path: Path, options: Options, contents: Contents) -> None:
     first = next(read_parts(path), b"")[:HEAD]
     head = _utf8(first)
     if not head.strip():
@@ -223,10 +236,16 @@ def read_file(path: Path, options: Options, contents: Contents) -> None:
         read_gatling_binary(path, options, contents)
     elif head.lstrip().startswith(b"<") and b"<testResults" in head:
         read_jmeter_xml(path, options, contents)
-    elif known := next((f for start, f in _BY_BEGINNING.items() if start.match(head[:5000])), None):
+    elif known := _by_beginning(head):
         _read_documents(path, known, contents)
     else:
         _read_text(path, head, options, contents)
+
+
+def reader_of_stream(head: bytes) -> Callable[[Path, Iterable[bytes], Contents], None] | None:
+    """Return the reader of a file with this beginning, if it reads piece by piece."""
+    known = _by_beginning(_utf8(head))
+    return None if known is None else known.reader
 
 
 def read_any_table(table: Table, options: Options, contents: Contents) -> None:
@@ -249,6 +268,11 @@ def read_any_table(table: Table, options: Options, contents: Contents) -> None:
         if dialect is not TABLE and not dialect.rows and "method" not in dialect.roles():
             dialect = dialect._replace(columns=f"{dialect.columns} method=")
         read_call_table(table, dialect, options, contents)
+
+
+def _by_beginning(head: bytes) -> _Format | None:
+    first = head[:5000]
+    return next((form for start, form in _BY_BEGINNING.items() if start.match(first)), None)
 
 
 def _without_types(table: Table) -> Table:
@@ -298,7 +322,7 @@ def _read_text(path: Path, head: bytes, options: Options, contents: Contents) ->
         prose = len(layout.headings) < 2 or max(map(len, layout.headings)) > 60 or "\0" in text
         is_other = lines[0].startswith(("[", "{", "<", "%PDF"))  # a log, or a document
         if not options.holds and not known and (prose or is_other):
-            raise InvalidFile(f"{path}: {_UNKNOWN}. It begins with {lines[0][:80]!r}")
+            raise UnknownFormat(f"{path}: {_UNKNOWN}. It begins with {lines[0][:80]!r}")
         read_any_table(read_table(path, wanted, options.parsing), options, contents)
 
 

@@ -32,6 +32,8 @@ BINARY_TABLES = (b"PAR1", b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 """The first bytes of Parquet files and workbooks."""
 PART = 1 << 22
 """The number of bytes that are read at once."""
+_MEASURED = 1 << 24
+"""The unpacked bytes that give the ratio of a compression; pyarrow reads 64 kB ahead."""
 UNUSUAL_RATIO = 50
 """The compression ratio from which a file is measured to its end before more of it is parsed."""
 COMPRESSED = {b"\x1f\x8b": "gzip", b"\x28\xb5\x2f\xfd": "zstd", b"BZh": "bz2"}
@@ -96,13 +98,13 @@ def read_content(path: Path) -> bytes:
     Raises:
         InvalidFile: The file unpacks to more than the limits.
     """
-    return b"".join(read_parts(path)) if _compression(path) else path.read_bytes()
+    return b"".join(read_parts(path)) if compression_of(path) else path.read_bytes()
 
 
 def read_parts(path: Path, size: int = PART) -> Iterator[bytes]:
     """Yield what `read_content` returns in parts of at most `size` and `PART` bytes."""
     size = min(size, PART)
-    if compression := _compression(path):
+    if compression := compression_of(path):
         for part in _unpacked(path, compression):
             yield from (part[start : start + size] for start in range(0, len(part), size))
         return
@@ -110,7 +112,20 @@ def read_parts(path: Path, size: int = PART) -> Iterator[bytes]:
         yield from iter(partial(file.read, size), b"")
 
 
-def _compression(path: Path) -> str | None:
+def unpacked_size(path: Path) -> int:
+    """Return the number of bytes in `read_content`; for a large compressed file, an estimate."""
+    size, compression = path.stat().st_size, compression_of(path)
+    if compression is None:
+        return size
+    import pyarrow as pa  # noqa: PLC0415  (rarely needed)
+
+    with pa.OSFile(str(path.absolute())) as file, pa.input_stream(file, compression) as stream:
+        unpacked = len(stream.read(_MEASURED))
+        return unpacked if unpacked < _MEASURED else round(unpacked * size / int(file.tell()))
+
+
+def compression_of(path: Path) -> str | None:
+    """Return the name of a file's compression, if it has one."""
     with path.open("rb") as file:
         beginning = file.read(4)
     return next((name for mark, name in COMPRESSED.items() if beginning.startswith(mark)), None)

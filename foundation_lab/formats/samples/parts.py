@@ -89,6 +89,12 @@ class GrowingPart:
         self._values.append(np.nan if value is None else value)
         self._stale.append(value is None)
 
+    def extend(self, other: GrowingPart) -> None:
+        """Add the samples of another part."""
+        self._times += other._times
+        self._values += other._values
+        self._stale += other._stale
+
     def finished(self, key: Key) -> Part:
         """Return the part."""
         times = np.frombuffer(self._times, np.int64)

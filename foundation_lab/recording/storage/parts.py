@@ -140,12 +140,17 @@ def scan(path: Path) -> pl.LazyFrame:
 
 def write_part(recorder: Recorder, folder: Path) -> None:
     """Write the rows that a recorder has in memory to a new folder."""
-    part = MemoryPart(recorder)
+    write_rows(MemoryPart(recorder), folder)
+
+
+def write_rows(part: Part, folder: Path) -> FolderPart:
+    """Write the rows of a part to a new folder, and return them as they are there."""
     (folder / "events").mkdir(parents=True)
     part.spine().collect().write_parquet(spine_path(folder))
     for name in part.tables:
         part.table(name).collect().write_parquet(table_path(folder, name))
     (folder / "part.json").write_bytes(msgspec.json.encode(part.tables))
+    return FolderPart(folder, part.tables)
 
 
 def parts_of(recorder: Recorder) -> list[Part]:

@@ -1,0 +1,167 @@
+"""The command ``import``: telemetry of other tools as a saved recording."""
+
+from __future__ import annotations
+
+import inspect
+import warnings
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any
+
+import typer
+
+from foundation_lab.cli.app import Force, app, examples, refuse, say, show
+from foundation_lab.cli.sweep import Scheduler, Workers, dask_client
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from foundation_lab.recording.recording import Recording
+
+ReadingOptions = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--set",
+        metavar="KEY=VALUE",
+        help="For logs and tables: a column, such as time=timestamp, or how values are read, such "
+        "as unit=ms, time_zone=Europe/Berlin or client_errors=error; may be repeated.",
+    ),
+]
+Start = Annotated[
+    str | None,
+    typer.Option(
+        metavar="TIME",
+        help="Only traces that begin from this time on, such as 2026-03-02T12:00; in UTC, unless "
+        "it has an offset or time_zone is set. For files without dates, seconds.",
+    ),
+]
+End = Annotated[
+    str | None, typer.Option(metavar="TIME", help="Only traces that begin before this time.")
+]
+SampleRate = Annotated[
+    float | None,
+    typer.Option(metavar="SHARE", help="Only this share of the traces, each whole, such as 0.01."),
+]
+
+_OWN_OPTIONS = {"path", "more", "period", "workers", "executor", "scratch"}
+"""The arguments of readers that are not keys of ``--set``."""
+
+
+@app.command(
+    "import",
+    epilog=examples("import access.csv --set time=timestamp --set duration=ms"),
+)
+def import_files(
+    context: typer.Context,
+    files: Annotated[
+        list[Path],
+        typer.Argument(
+            metavar="FILE...",
+            help="Files of the same period: access logs, JSON lines, traces (OpenTelemetry, Tempo, "
+            "Jaeger, Zipkin), results of load tests, answers of Prometheus, or tables of calls or "
+            "metrics. Also folders and patterns; - is standard input.",
+        ),
+    ],
+    options: ReadingOptions = None,
+    out: Annotated[
+        Path | None,
+        typer.Option("--out", metavar="DIR", help="The folder; by default runs/FILE."),
+    ] = None,
+    series: Annotated[
+        bool, typer.Option("--series", help="Read tables as metrics, whatever their headings are.")
+    ] = False,
+    with_report: Annotated[
+        bool, typer.Option("--report/--no-report", help="Write report.html into the folder.")
+    ] = True,
+    start: Start = None,
+    end: End = None,
+    sample_rate: SampleRate = None,
+    workers: Workers = None,
+    scheduler: Scheduler = None,
+    force: Force = False,
+) -> None:
+    """Save telemetry of other tools as a recording with a report; say what was understood.
+
+    Files that are larger than the memory are read in parts, by several workers.
+    """
+    from foundation_lab import formats
+    from foundation_lab.formats.contents import name_of
+    from foundation_lab.formats.pipes import shown_path
+    from foundation_lab.formats.sources import named_by
+    from foundation_lab.output.ownership import RECORDING, REPORT_NAME
+    from foundation_lab.output.reservation import reserved
+    from foundation_lab.recording.overview import understood
+    from foundation_lab.recording.storage.parquet_folder import write_folder
+
+    target = out or Path("runs", name_of(named_by(shown_path(files[0]))))
+    with reserved(target, RECORDING, force=force, cli=True) as output:
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore", formats.NotAllRead)  # printed below
+            warnings.simplefilter("ignore", formats.DoesNotFit)
+            recording = read_files(
+                files,
+                options or [],
+                series=series,
+                period=(start, end),
+                sample_rate=sample_rate,
+                workers=workers,
+                executor=scheduler and context.with_resource(dask_client(scheduler)),
+                scratch=output.new.parent,  # the system's temporary folder may lie in memory
+            )
+        for text in understood(recording.facts):
+            say(text)
+        show(write_folder(recording, output))
+        if with_report:
+            from foundation_lab.reporting import write_report
+
+            try:
+                say(f"report   {write_report(recording, output.path / REPORT_NAME)}")
+            except FileExistsError as error:
+                say(f"note: no report: {error}")
+
+
+def read_files(
+    files: list[Path],
+    options: list[str],
+    *,
+    series: bool = False,
+    period: tuple[str | None, str | None] = (None, None),
+    **arguments: Any,
+) -> Recording:
+    """Return the telemetry in files, read with the values of ``--set`` and further arguments."""
+    from foundation_lab import formats
+
+    reader: Callable[..., Recording] = formats.read_series if series else formats.read_calls
+    settings = _settings(options, inspect.signature(reader).parameters.keys() - _OWN_OPTIONS)
+    arguments = {name: value for name, value in arguments.items() if value is not None}
+    if series:
+        if any(period) or arguments.keys() - {"scratch"}:
+            refuse("--series reads whole tables in one process; give no period, sample or workers")
+        return reader(*files, **settings)
+    start, end = map(_moment, period)
+    # To `read`, start is a time and not a column.
+    if settings.keys() <= inspect.signature(formats.read).parameters.keys() - {"start"}:
+        return formats.read(*files, start=start, end=end, **(settings | arguments))
+    return reader(*files, period=(start, end), **(settings | arguments))
+
+
+def _settings(options: list[str], known: set[str]) -> dict[str, Any]:
+    from foundation_lab.errors import UnknownName
+
+    settings: dict[str, str] = {}
+    for option in options:
+        key, _, value = option.partition("=")
+        if key not in known:
+            raise UnknownName.among("key", key, sorted(known))
+        if not value:
+            refuse(f"--set {option!r}: write KEY=VALUE, such as time=timestamp")
+        is_list = key in {"keep_fields", "drop_fields"} and key in settings
+        settings[key] = f"{settings[key]},{value}" if is_list else value
+    return settings
+
+
+def _moment(text: str | None) -> str | float | None:
+    """Return a time of the command line; a number is seconds."""
+    try:
+        return None if text is None else float(text)
+    except ValueError:
+        return text

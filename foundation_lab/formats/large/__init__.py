@@ -1,0 +1,6 @@
+"""Imports that are larger than the memory. Start with `importing`.
+
+`estimate` predicts the memory. `chunks` divides the files, and `staging` writes the rows of each
+chunk to disk. `slices` turns the rows of one slice of time after the other into parts of a
+recording. `workers` spreads chunks and slices over processes.
+"""

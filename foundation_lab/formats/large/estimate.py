@@ -1,0 +1,99 @@
+"""An estimate of the rows in files and of the memory that they need, from their beginnings."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from foundation_lab.tables.files import read_parts, unpacked_size
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from pathlib import Path
+
+HEAD: Final = 1 << 18
+"""The bytes at the beginning of a file in which rows are counted."""
+
+_PER_ROW: Final = 600
+_PER_BYTE: Final = 1.2
+"""Bytes of memory at the peak of an import. Measured: 1.2 kB for a span of 600 bytes, and 0.6 kB
+for a line of 190 bytes."""
+
+_MEASURED_FILES: Final = 10
+"""Of many files with one ending, so many are measured; they stand for the others."""
+
+_SPAN: Final = re.compile(rb'"(?:startTimeUnixNano|startTime|localEndpoint)"')
+_PRETTY_JSON: Final = re.compile(rb'\s*[\[{]\s*\n\s+[\[{"]')
+_BINARY_ROW: Final = 100
+"""The bytes of a short span in protobuf; other binary formats are rarely large."""
+
+
+class Size(NamedTuple):
+    """The estimated content of files: bytes without compression, and rows."""
+
+    unpacked: float
+    rows: float
+
+    @property
+    def memory(self) -> float:
+        """The bytes that an import in memory needs."""
+        return self.rows * _PER_ROW + self.unpacked * _PER_BYTE
+
+    def times(self, factor: float) -> Size:
+        """Return the size of a part or of a multiple."""
+        return Size(self.unpacked * factor, self.rows * factor)
+
+
+def sizes_of(paths: Sequence[Path]) -> list[Size]:
+    """Return the size of each file."""
+    by_ending = defaultdict(list)
+    for path in paths:
+        by_ending[path.suffix].append(path)
+    sizes = {}
+    for alike in by_ending.values():
+        step = -(-len(alike) // _MEASURED_FILES)
+        sizes |= (measured := {path: size_of(path) for path in alike[::step]})
+        stored = sum(path.stat().st_size for path in measured) or 1
+        per_byte = total(list(measured.values())).times(1 / stored)
+        sizes |= {path: per_byte.times(path.stat().st_size) for path in alike if path not in sizes}
+    return [sizes[path] for path in paths]
+
+
+def total(sizes: Sequence[Size]) -> Size:
+    """Return the sum of sizes."""
+    return Size(sum(size.unpacked for size in sizes), sum(size.rows for size in sizes))
+
+
+def size_of(path: Path) -> Size:
+    """Return the size of a file; 0 if it is damaged, which its reader will report."""
+    try:
+        head = next(read_parts(path, HEAD), b"")
+        if head.startswith(b"PAR1"):
+            return _size_of_parquet(path)
+        unpacked = unpacked_size(path)
+    except (OSError, ValueError):
+        return Size(0, 0)
+    rows: float = len(_SPAN.findall(head))
+    if not rows and b"\0" in head:
+        rows = len(head) / _BINARY_ROW
+    elif not rows and not _PRETTY_JSON.match(head):
+        rows = head.count(b"\n")
+    return Size(unpacked, rows * unpacked / max(len(head), 1))
+
+
+def _size_of_parquet(path: Path) -> Size:
+    import pyarrow.parquet as pq  # noqa: PLC0415  (rarely needed)
+
+    metadata = pq.read_metadata(path.absolute())
+    groups = map(metadata.row_group, range(metadata.num_row_groups))
+    return Size(sum(group.total_byte_size for group in groups), metadata.num_rows)
+
+
+def bytes_text(size: float) -> str:
+    """Return a number of bytes with a unit.
+
+    >>> bytes_text(350e6), bytes_text(31.25e9)
+    ('350 MB', '31.2 GB')
+    """
+    return f"{size / 1e6:,.0f} MB" if size < 1e9 else f"{size / 1e9:,.1f} GB"

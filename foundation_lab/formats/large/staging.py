@@ -1,0 +1,148 @@
+"""Read a chunk, and write its rows to files that are sorted by time."""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from foundation_lab.errors import InvalidFile
+from foundation_lab.formats.assembly.consistency import check_times
+from foundation_lab.formats.assembly.ordering import joined
+from foundation_lab.formats.pieces import line_breaks
+from foundation_lab.formats.recognition import OTLP, read_file
+from foundation_lab.formats.traces.otlp import read_otlp
+from foundation_lab.output.scratch import disk_named
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from pathlib import Path
+
+    import polars as pl
+
+    from foundation_lab.formats.contents import Contents
+    from foundation_lab.formats.large.chunks import Chunk
+    from foundation_lab.formats.options import Options
+
+MARKED_EVERY = 1_000
+"""The end of every so many rows is kept in memory, to divide the time into slices of equal size."""
+
+_ROW_GROUP: Final = 20_000
+"""A slice reads only the groups of its time, so a file that covers the whole day costs little."""
+
+_LINE: Final = re.compile(r"(?<=: line )\d+|(?<=, line )\d+")
+
+
+class Staged(NamedTuple):
+    """A file of rows, and the ends of some: the first, every `MARKED_EVERY`-th, and the last."""
+
+    path: Path
+    rows: int
+    marks: list[int]
+
+
+class Result(NamedTuple):
+    """What a chunk had.
+
+    Attributes:
+        contents: All but the rows; lines are counted from the beginning of the chunk.
+        staged: The rows.
+        lines: The number of line breaks, if the chunk is a range.
+        problem: Why the file was left out, or why the import must end.
+        is_fatal: Which of the two it is.
+    """
+
+    contents: Contents
+    staged: list[Staged]
+    lines: int = 0
+    problem: InvalidFile | None = None
+    is_fatal: bool = False
+
+
+def stage(chunk: Chunk, options: Options, new: Callable[[], Contents], folder: Path) -> Result:
+    """Read a chunk into contents from `new`, and write its rows into a new folder."""
+    folder.mkdir()
+    stager = _Stager(chunk, options, new, folder)
+    try:
+        problem = stager.read()
+    except InvalidFile as error:  # only the caller knows the chunk's first line
+        return Result(stager.contents, [], problem=error, is_fatal=True)
+    return Result(stager.contents, stager.staged, stager.lines, problem)
+
+
+def written(rows: pl.DataFrame, path: Path) -> Staged:
+    """Write rows in the order of their ends; rows with equal ends keep their order."""
+    rows = rows.sort("end", maintain_order=True)
+    with disk_named(path):
+        rows.write_parquet(path, compression="lz4", row_group_size=_ROW_GROUP)
+    ends = rows["end"]
+    return Staged(path, len(rows), [*ends.gather_every(MARKED_EVERY), ends[-1]])
+
+
+def moved(message: str, lines: int, renamed: tuple[Path, Path] | None = None) -> str:
+    """Return a message with its line so many lines later, and with the original for a copy."""
+    if renamed is not None:
+        message = message.replace(*map(str, renamed))
+    return _LINE.sub(lambda number: str(int(number[0]) + lines), message, count=1)
+
+
+class _Stager:
+    def __init__(
+        self, chunk: Chunk, options: Options, new: Callable[[], Contents], folder: Path
+    ) -> None:
+        self._chunk, self._options, self._new, self._folder = chunk, options, new, folder
+        self.contents = new()
+        self.staged: list[Staged] = []
+        self.lines = 0
+
+    def read(self) -> InvalidFile | None:
+        """Read the chunk; return the reason if its file is left out."""
+        chunk, problem = self._chunk, None
+        if chunk.way == "lines":
+            for text in chunk.texts():
+                self._read_copy(text)
+            return None
+        self.contents.after_spans = partial(self._write, self.contents)
+        try:
+            if chunk.span is None:
+                problem = chunk.file.read(self._options, self.contents)
+            else:
+                self.contents.note(chunk.file.path, OTLP.name)
+                read_otlp(chunk.file.path, self._counted(chunk.parts()), self.contents)
+        finally:
+            self.contents.after_spans = None
+        self._write(self.contents)
+        return problem
+
+    def _counted(self, parts: Iterator[bytes]) -> Iterator[bytes]:
+        for part in parts:
+            self.lines += line_breaks(part)
+            yield part
+
+    def _read_copy(self, text: bytes) -> None:
+        """Read lines as a file with the original's name, which is the service of most logs."""
+        chunk, own = self._chunk, self._new()
+        is_top = not self.lines and (chunk.span is None or chunk.span[0] == 0)
+        headings = b"" if is_top else chunk.headings
+        copy = self._folder / "copy" / chunk.file.path.name
+        copy.parent.mkdir(exist_ok=True)
+        with disk_named(copy):
+            copy.write_bytes(headings + text)
+        lines_above = self.lines - headings.count(b"\n")
+        correct = partial(moved, lines=lines_above, renamed=(copy, chunk.file.path))
+        try:
+            read_file(copy, self._options, own)
+        except InvalidFile as error:
+            raise InvalidFile(*(correct(str(each)) for each in error.problems)) from None
+        finally:
+            copy.unlink()
+        self._write(own)
+        self.contents.merge(own, correct, chunk.file.path)
+        self.lines += text.count(b"\n")
+
+    def _write(self, contents: Contents) -> None:
+        if not self.staged:  # the rest of a chunk has the same form
+            check_times(self._chunk.file.path, contents)
+        rows = joined(contents.take_frames())
+        if len(rows):
+            self.staged.append(written(rows, self._folder / f"{len(self.staged)}.parquet"))

@@ -1,0 +1,39 @@
+"""The memory that this process uses, and the memory that is left for it."""
+
+from __future__ import annotations
+
+import math
+import re
+from pathlib import Path
+
+ROOT = Path("/")
+"""The folder with ``proc`` and ``sys``. Systems other than Linux lack them, and show no limit."""
+
+
+def used_bytes() -> float:
+    """Return the resident memory of the process, or 0 if the system does not state it."""
+    return _bytes("proc/self/status", "VmRSS:") or 0.0
+
+
+def free_bytes() -> float:
+    """Return the memory left by the system, the container and the limits of the process."""
+    group = "sys/fs/cgroup/memory"
+    limits_and_uses = (
+        (_bytes("proc/meminfo", "MemAvailable:"), 0.0),
+        (_bytes(f"{group}.max"), _bytes(f"{group}.stat", "anon")),
+        (_bytes(f"{group}/memory.limit_in_bytes"), _bytes(f"{group}/memory.stat", "total_rss")),
+        (_bytes("proc/self/limits", "Max address space"), _bytes("proc/self/status", "VmSize:")),
+        (_bytes("proc/self/limits", "Max data size"), _bytes("proc/self/status", "VmData:")),
+    )
+    left = (limit - (used or 0.0) for limit, used in limits_and_uses if limit is not None)
+    return min(left, default=math.inf)
+
+
+def _bytes(file: str, name: str = "") -> float | None:
+    """Return the size after a name in a file of the kernel; ``None`` if it states none."""
+    try:
+        text = (ROOT / file).read_text(encoding="ascii", errors="replace")
+    except OSError:
+        return None
+    found = re.search(rf"^{name}\s*(\d+)( kB)?", text, re.MULTILINE)
+    return None if found is None else float(found[1]) * (1024 if found[2] else 1)

@@ -1,0 +1,1 @@
+"""Imports that are larger than the memory."""

@@ -1,0 +1,78 @@
+"""Traces are read piece by piece and block by block, with the result of a single pass."""
+
+import gzip
+import json
+import warnings
+
+import pytest
+
+from foundation_lab import formats
+from foundation_lab.formats import pieces, recognition, spans
+from foundation_lab.tables import files
+from tests.formats import random_traces
+from tests.formats.samples import write_lines
+
+
+@pytest.fixture
+def in_small_pieces(monkeypatch):
+    def read(path, longest=700):
+        with monkeypatch.context() as patch, warnings.catch_warnings():
+            warnings.simplefilter("ignore", formats.NotAllRead)
+            patch.setattr(pieces, "SIZE", 700)
+            patch.setattr(pieces, "LONGEST", longest)
+            patch.setattr(spans, "AT_ONCE", 3)
+            patch.setattr(recognition, "_parts_in_utf8", lambda each: files.read_parts(each, 333))
+            return formats.read(path)
+
+    return read
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_pieces_of_damaged_lines_give_the_same_calls_and_faults(tmp_path, in_small_pieces, seed):
+    lines = random_traces.otlp_lines(random_traces.random_spans(seed, 25))
+    path = write_lines(tmp_path / "traces.jsonl", *random_traces.damaged(lines, seed))
+    with pytest.warns(formats.NotAllRead):
+        whole = formats.read(path)
+    cut = in_small_pieces(path, longest=pieces.LONGEST)
+    assert cut.digest == whole.digest
+    places = [[each.split(": ")[:2] for each in read.facts.unread] for read in (cut, whole)]
+    assert places[0] == places[1]
+
+
+@pytest.mark.parametrize("indent", [None, 1])
+@pytest.mark.parametrize("form", ["otlp_document", "jaeger_answer", "zipkin_list"])
+def test_one_large_document_is_read_item_by_item(tmp_path, in_small_pieces, form, indent):
+    made = random_traces.random_spans(1, 8)
+    text = json.dumps(getattr(random_traces, form)(made), indent=indent)
+    path = tmp_path / "traces.json.gz"
+    path.write_bytes(gzip.compress(text.encode()))
+    cut = in_small_pieces(path)
+    assert (len(cut.calls), cut.facts.unread) == (len(made), ())
+    assert cut.digest == formats.read(path).digest
+
+
+def test_no_piece_is_much_larger_than_an_item(monkeypatch):
+    monkeypatch.setattr(pieces, "SIZE", 100)
+    monkeypatch.setattr(pieces, "LONGEST", 100)
+    text = json.dumps({"data": [{"number": n, "text": '"]},'} for n in range(200)], "total": 1})
+    parts = (text[first : first + 30].encode() for first in range(0, len(text), 30))
+    *items, rest = pieces.pieces(parts)
+    assert [json.loads(bytes(item.text))["number"] for item in items] == list(range(200))
+    assert json.loads(rest.text) == {"data": [], "total": 1}
+
+
+def test_the_end_of_a_large_document_is_still_examined(tmp_path, in_small_pieces):
+    answer = random_traces.jaeger_answer(random_traces.random_spans(1, 8))
+    text = json.dumps(answer | {"errors": [{"msg": "storage timed out"}]})
+    assert "storage timed out" in in_small_pieces(write_lines(tmp_path / "a", text)).facts.unread[0]
+    cut_short = in_small_pieces(write_lines(tmp_path / "b", text[:-400]))
+    assert "was it cut short?" in cut_short.facts.unread[0]
+    assert cut_short.calls["correlation_id"].n_unique() == 7
+
+
+def test_a_damaged_span_has_its_number_in_a_large_document(tmp_path, in_small_pieces):
+    made = random_traces.random_spans(1, 8)
+    made[13]["end"] = made[13]["begin"] - 1
+    path = write_lines(tmp_path / "traces.json", random_traces.otlp_document(made))
+    (fault,) = in_small_pieces(path).facts.unread
+    assert "line 1, span 14: a span that ends 0.001 s before it starts" in fault

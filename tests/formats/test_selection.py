@@ -1,0 +1,103 @@
+"""A period and a sample are chosen while files are read."""
+
+from collections import Counter
+from datetime import UTC, datetime
+
+import polars as pl
+import pytest
+
+from foundation_lab import formats
+from foundation_lab.errors import InvalidFile
+from tests.formats import random_traces
+from tests.formats.samples import write_lines
+
+SPANS = random_traces.random_spans(3, 120)
+SIZES = Counter(span["trace"] for span in SPANS)
+
+
+@pytest.fixture(scope="module")
+def files(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("traces")
+    rows = pl.DataFrame(SPANS).select(
+        "service",
+        "status",
+        trace_id="trace",
+        start="begin",
+        duration_ms=pl.col("end") - pl.col("begin"),
+    )
+    rows.with_columns(pl.from_epoch(pl.col("start") + 1_772_452_800_000, "ms")).write_csv(
+        folder / "table"
+    )
+    write_lines(folder / "otlp", *random_traces.otlp_lines(SPANS))
+    write_lines(folder / "jaeger", random_traces.jaeger_answer(SPANS))
+    write_lines(folder / "zipkin", random_traces.zipkin_list(SPANS))
+    return {path.name: path for path in folder.iterdir()}
+
+
+def sizes(recording):
+    return Counter(recording.calls["correlation_id"])
+
+
+def test_a_sample_has_the_same_whole_traces_in_every_format(files):
+    samples = [formats.read(path, sample_rate=0.25) for path in files.values()]
+    chosen = sizes(samples[0])
+    assert 15 < len(chosen) < 45
+    assert chosen == {trace: SIZES[trace] for trace in chosen}
+    assert [(sizes(each), each.facts.sample_rate) for each in samples] == [(chosen, 0.25)] * 4
+    assert "sampled, 1 in 4" in samples[0].describe()
+
+
+def test_the_rate_is_the_product_of_the_stated_and_the_chosen_one(tmp_path):
+    lines = random_traces.otlp_lines(SPANS)
+    stating = [line.replace('"kind": 2', '"traceState": "ot=th:8", "kind": 2') for line in lines]
+    recording = formats.read(write_lines(tmp_path / "traces", *stating), sample_rate=0.5)
+    assert recording.facts.sample_rate == 0.25
+    assert "0.5 of the 0.5 in the files" in recording.describe()
+
+
+def test_lines_of_one_second_are_sampled_singly(tmp_path):
+    line = '::1 - - [02/Mar/2026:12:00:0{} +0000] "GET /cart HTTP/1.1" 200 612'
+    log = write_lines(tmp_path / "shop.log", *(line.format(n // 500) for n in range(2000)))
+    by_second = formats.read(log, sample_rate=0.2).calls["time"].unique_counts()
+    assert by_second.to_list() == pytest.approx([100] * 4, abs=30)
+
+
+@pytest.mark.parametrize("form", ["otlp", "jaeger", "zipkin", "table"])
+def test_a_period_has_the_whole_traces_that_begin_in_it(files, form):
+    recording = formats.read(files[form], start="2026-03-02T12:00:30", end="2026-03-02T12:01:00")
+    assert sizes(recording) == {trace: SIZES[trace] for trace in list(SIZES)[30:60]}
+    assert recording.facts.start == "2026-03-02T12:00:30+00:00"
+
+
+def test_times_may_have_a_zone_or_be_datetimes(files):
+    local = formats.read(files["otlp"], start="2026-03-02 13:01:58", time_zone="Europe/Berlin")
+    aware = formats.read(files["otlp"], start=datetime(2026, 3, 2, 12, 1, 58, tzinfo=UTC))
+    assert set(sizes(local)) == set(sizes(aware)) == set(list(SIZES)[118:])
+
+
+def test_a_period_of_a_table_without_dates_is_given_in_seconds():
+    rows = pl.DataFrame({"at": [1, 5, 9], "took": [250, 250, 250]})
+    options = {"start": "at", "duration": "took", "unit": "ms"}
+    assert formats.read_calls(rows, period=(2, 9), **options).calls["start"].to_list() == [5]
+    with pytest.raises(InvalidFile, match="have no dates; give start and end as numbers"):
+        formats.read_calls(rows, period=("2026-03-02", None), **options)
+
+
+def test_a_period_without_traces_is_named(files):
+    with pytest.raises(InvalidFile, match=r"no calls, .* from 2026-03-03T00:00:00\+00:00"):
+        formats.read(files["otlp"], start="2026-03-03")
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ({"sample_rate": 10}, "for 1 in 100, give 0.01"),
+        ({"sample_rate": 0}, "not a share"),
+        ({"start": "noon"}, "write it as 2026-03-02T12:05"),
+        ({"start": "2026-03-02", "end": "2026-03-02"}, "is not after"),
+        ({"start": "2026-03-02", "end": 5}, "two dates, or two numbers"),
+    ],
+)
+def test_wrong_arguments_are_refused(files, arguments, message):
+    with pytest.raises(ValueError, match=message):
+        formats.read(files["otlp"], **arguments)

@@ -1,0 +1,51 @@
+"""Folders and patterns stand for their files."""
+
+import pytest
+
+from foundation_lab import formats
+from tests.formats import random_traces
+from tests.formats.samples import write_lines
+
+SPANS = random_traces.random_spans(2, 12)
+LINES = random_traces.otlp_lines(SPANS)
+
+
+@pytest.fixture
+def folder(tmp_path):
+    (tmp_path / "monday" / "late").mkdir(parents=True)
+    for number, line in enumerate(LINES, start=8):
+        below = "late" if number > 11 else ""
+        write_lines(tmp_path / "monday" / below / f"part{number}.json", line)
+    return tmp_path / "monday"
+
+
+def test_a_folder_gives_its_name_and_the_files_below_it(folder):
+    write_lines(folder / ".part8.json.swp", "of an editor")
+    recording = formats.read(folder)
+    recording.save(folder / "saved")
+    assert (recording.facts.name, len(recording.calls)) == ("monday", len(SPANS))
+    assert f"and {len(LINES) - 1} more files: JSON of OpenTelemetry" in recording.describe()
+    assert formats.read(folder).digest == recording.digest
+
+
+def test_a_pattern_gives_its_files_with_numbers_in_order(folder):
+    recording = formats.read(folder / "part*.json")
+    assert recording.facts.files == tuple(str(folder / f"part{n}.json") for n in (8, 9, 10, 11))
+    assert recording.facts.name == "monday"
+
+
+def test_a_name_with_brackets_is_not_a_pattern(tmp_path):
+    assert len(formats.read(write_lines(tmp_path / "traces[1].json", *LINES)).calls) == len(SPANS)
+
+
+def test_a_file_in_a_folder_that_is_not_telemetry_is_listed(folder):
+    write_lines(folder / "README", "These traces were collected on a Monday.")
+    with pytest.warns(formats.NotAllRead, match="README: the whole file: not a known format"):
+        assert len(formats.read(folder).calls) == len(SPANS)
+
+
+def test_a_pattern_or_a_folder_without_files_is_refused(tmp_path):
+    with pytest.raises(FileNotFoundError, match="matches this pattern"):
+        formats.read(tmp_path / "*.json")
+    with pytest.raises(IsADirectoryError, match="without files"):
+        formats.read(tmp_path)
