@@ -45,7 +45,7 @@ def test_table_may_have_json_in_its_cells_and_any_ending(tmp_path):
 
 
 def test_folder_is_refused_with_what_to_give_instead(tmp_path):
-    with pytest.raises(IsADirectoryError, match="is a folder; give the files in it"):
+    with pytest.raises(IsADirectoryError, match="is a folder without files"):
         formats.read(tmp_path)
     saved = Simulation().recording.save(tmp_path / "run")
     with pytest.raises(IsADirectoryError, match=r"is a recording; open it with Recording\.load"):

@@ -134,7 +134,13 @@ def test_each_executor_gives_the_same_recording(tmp_path, in_parts):
     with ThreadPoolExecutor(2) as threads:
         assert_same(in_parts(path, executor=threads), whole)
     distributed = pytest.importorskip("distributed")
-    options = {"processes": False, "n_workers": 1, "dashboard_address": None, "host": "127.0.0.1"}
+    options = {
+        "processes": False,
+        "n_workers": 1,
+        "dashboard_address": None,
+        "protocol": "tcp",
+        "host": "127.0.0.1",
+    }
     with warnings.catch_warnings(action="ignore"), distributed.Client(**options) as client:
         assert_same(in_parts(path, executor=client), whole)
 
