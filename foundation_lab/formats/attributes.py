@@ -73,6 +73,21 @@ _DETAIL_VALUE: Final = (
 
 _VERSION: Final = re.compile(r"\b(version|ver|release|build)$")
 
+_CONTENT: Final = re.compile(
+    r"(attributes\.)?("
+    r"gen_ai\.((in|out)put\.messages|system_instructions|(prompt|completion)(\.\d.*)?"
+    r"|tool\.(call\.(arguments|result)|definitions)|retrieval\.(documents|query\.text))"
+    r"|(in|out)put\.(value|images.*|documents.*)|tool\.parameters"
+    r"|llm\.((in|out)put_messages|prompts|prompt_template|choices|function_call|tools).*"
+    r"|llm\.invocation_parameters"
+    r"|(retrieval|reranker)\.(\w*documents.*|query)|embedding\.embeddings.*"
+    r"|(langfuse\.(observation|trace)|traceloop\.entity)\.(in|out)put"
+    r"|ai\.(prompt.*|response\.(text|object|toolCalls)|toolCall\.(args|result))"
+    r"|pydantic_ai\.(all_messages|instructions)|final_result|model_request_parameters"
+    r"|tool_arguments|tool_response|all_messages_events|gcp\.vertex\.agent\.(llm|tool)_\w+)"
+)
+"""The keys under which tracers of agents keep prompts, answers and the data of tools."""
+
 _CONVERSATIONS: Final = ("session.id", "langfuse.session.id")
 """These keys of tracing conventions name a conversation, and give no access to it."""
 
@@ -173,12 +188,15 @@ class AttributeFilter:
             "kept": "attributes kept",
             "private": "left out as addresses, cookies or credentials (keep_fields keeps them)",
             "detail": "left out as measurements or free text (keep_fields keeps them)",
+            "content": "left out as prompts and answers (keep_fields keeps them)",
             "dropped": "left out by drop_fields",
             "surplus": "left out as there are too many fields (keep_fields keeps them)",
         }
         notes = []
         for verdict, heading in headings.items():
-            if keys := [key for key, own in self._verdicts.items() if own == verdict]:
+            named = (key for key, own in self._verdicts.items() if own == verdict)
+            # Tracers write a list as numbered keys, such as llm.input_messages.0.message.role.
+            if keys := list(dict.fromkeys(re.sub(r"\.\d+\..*", ".*", key) for key in named)):
                 more = f" and {len(keys) - _LISTED:,} more" if len(keys) > _LISTED else ""
                 notes.append(without_secrets(f"{heading}: {', '.join(keys[:_LISTED])}{more}"))
         for argument, patterns in (("keep_fields", self._keep), ("drop_fields", self._drop)):
@@ -194,6 +212,8 @@ class AttributeFilter:
             return "kept"
         if _matches(key, self._drop):
             return "dropped"
+        if _CONTENT.fullmatch(key):
+            return "content"
         return "private" if is_private(key) else "kept"
 
 

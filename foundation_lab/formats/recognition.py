@@ -12,6 +12,11 @@ import msgspec
 import polars as pl
 
 from foundation_lab.errors import InvalidFile, too_deep
+from foundation_lab.formats.agents.langfuse import (
+    are_observations,
+    read_langfuse,
+    read_observation_table,
+)
 from foundation_lab.formats.documents import BEGINNING, failure_of
 from foundation_lab.formats.logs.har import read_har
 from foundation_lab.formats.logs.lines import LINE, lines_of
@@ -138,6 +143,13 @@ _DOCUMENTS: Final = (
     _Format("traces of Tempo", read_otlp, "batches scopeSpans|instrumentationLibrarySpans"),
     _Format("answers of Prometheus", _whole(read_prometheus), "resultType result"),
     _Format("series of Prometheus", _whole(read_listed_series), "metric", _LABELS_AND_VALUES),
+    _Format(
+        "observations of Langfuse",
+        read_langfuse,
+        "id traceId|trace_id startTime|start_time",
+        rb'"parent(?:ObservationId|_observation_id)"\s*:|"type"\s*:\s*"GENERATION"',
+        has_columns=True,
+    ),
     _Format("Chrome trace", _whole(read_chrome), "traceEvents"),
     _JAEGER,
     _JAEGER._replace(keys="traceId operationName startTime spans"),
@@ -254,7 +266,9 @@ def read_any_table(table: Table, options: Options, contents: Contents) -> None:
     dialect = dialect_of(table.headings)
     log = table if options.holds else with_usual_headings(table)
     time, message = (find(log.frame.columns, each) for each in (TIME_HEADINGS, MESSAGES))
-    if time and message and holds_messages(log, message, options):
+    if are_observations(table.headings) and not options.headings and options.holds != "series":
+        read_observation_table(table, contents)
+    elif time and message and holds_messages(log, message, options):
         numbers = [int(table.line(row).split()[-1]) for row in range(len(table.frame))]
         rows = log.frame.with_columns(pl.Series(LINE, numbers))
         contents.note(table.path, *log.notes)

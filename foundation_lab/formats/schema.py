@@ -5,6 +5,7 @@
 | ``request.finished`` | a call that no other call in the files encloses |
 | ``call.finished`` | any other call |
 | ``log.record`` | a log record |
+| ``model.call`` | a call to a language model, in addition to its span |
 | ``metric.sample`` | one value of a metric |
 """
 
@@ -20,6 +21,7 @@ from foundation_lab.recording import schema
 CALL: Final = "call.finished"
 LOG: Final = "log.record"
 SAMPLE: Final = schema.SAMPLE
+MODEL_CALL: Final = "foundation.model.call"
 REQUEST: Final = "foundation.request.finished"
 
 ROWS: Final[dict[str, pl.DataType]] = {

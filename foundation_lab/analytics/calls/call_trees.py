@@ -21,6 +21,7 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.frames import Frame, as_polars
 from foundation_lab.analytics.samples.percentiles import percentiles
 from foundation_lab.recording.call_roles import kinds_with_role
+from foundation_lab.recording.traces.agents import KINDS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -33,8 +34,10 @@ _NEEDED = ("sequence", "parent", "start", "time", "kind", "service", "outcome", 
 TREE: Final = ("sequence", "parent", "kind", "service")
 """The columns that place a call in its trace."""
 
-IS_SPAN: Final = pl.col("kind").is_in(["client", "server", "internal", "producer", "consumer"])
-"""Whether a call has one of the kinds of OpenTelemetry."""
+IS_SPAN: Final = pl.col("kind").is_in(
+    ["client", "server", "internal", "producer", "consumer", *KINDS]
+)
+"""Whether a call has one of the kinds of OpenTelemetry, or is a traced agent, tool or model."""
 
 
 def requests(calls: Frame) -> Frame:

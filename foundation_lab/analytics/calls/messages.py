@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns
+from foundation_lab.analytics.calls.traced_messages import traced_messages
 from foundation_lab.analytics.frames import Frame, as_polars
 from foundation_lab.quantities import SignedSeconds, converts_arguments
 
@@ -56,6 +57,9 @@ def messages(
 ) -> pl.DataFrame:
     """Return one row per message between agents, in the order in which they were sent.
 
+    In imported traces, each call of an agent, a tool or a model is a request at its start and a
+    response at its end. Prompts are left out; `sequence` and `began` count the messages.
+
     Args:
         recording: The recording.
         agent: Only messages from or to this agent, or these agents.
@@ -88,6 +92,11 @@ def messages(
         >>> messages(recording, agent="ada").select("from", "to", "outcome").row(0)
         ('coordinator', 'ada', 'handled')
     """
+    if recording.facts.files and _FAMILY + "message_sent" not in recording.counts:
+        traced = traced_messages(recording.calls)
+        unknown = dict.fromkeys(SCHEMA.keys() - traced.columns)
+        whole = traced.with_columns(**unknown).select(*SCHEMA).cast(pl.Schema(SCHEMA))
+        return select_messages(whole, agent=agent, request=request, start=start, end=end)
     sent = _frame(recording, "message_sent")
     absent = [name for name in ("size", "body") if name not in sent.columns]
     sent = sent.with_columns(pl.lit(None).alias(name) for name in absent)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.formats.agents.description import agent_totals
 from foundation_lab.formats.schema import CALL, LOG, REQUEST, SAMPLE
 
 if TYPE_CHECKING:
@@ -25,7 +26,7 @@ def totals(recording: Recording) -> Iterator[str]:
     """
     counts = recording.counts
     tables = [recording.lazy_table(name) for name in (REQUEST, CALL) if name in counts]
-    calls = [table.select("service", "outcome", "duration") for table in tables]
+    calls = [table.select("service", "kind", "outcome", "duration") for table in tables]
     services = _counts(calls, pl.col("service"))
     called, records = counts.get(REQUEST, 0) + counts.get(CALL, 0), counts.get(LOG, 0)
     metrics = {}
@@ -53,6 +54,7 @@ def totals(recording: Recording) -> Iterator[str]:
         median, longest = durations.select(duration.median(), longest=duration.max()).row(0)
         if median is not None:
             yield f"durations: median {duration_text(median)}, longest {duration_text(longest)}"
+        yield from agent_totals(recording, pl.concat(calls))
     if metrics:
         yield f"metrics: {_listed(metrics)}"
 

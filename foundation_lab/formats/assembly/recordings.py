@@ -8,12 +8,13 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from foundation_lab.errors import InvalidFile
+from foundation_lab.formats.agents.services import with_agents
 from foundation_lab.formats.assembly import ordering
 from foundation_lab.formats.assembly.consistency import check_nesting, check_times
 from foundation_lab.formats.assembly.description import totals
 from foundation_lab.formats.assembly.linking import linked
 from foundation_lab.formats.contents import name_of
-from foundation_lab.formats.schema import CALL, LOG, REQUEST, SAMPLE, iso
+from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE, iso
 from foundation_lab.formats.traces.sampling import sample_rate, stated_rates
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import DOES_NOT_FIT, SPINE, STAMPS, Facts, TableFacts
@@ -36,8 +37,12 @@ _FIELDS: Final = {
     REQUEST: _OF_CALLS,
     CALL: _OF_CALLS,
     LOG: ("service", "logger", "level", "message", "error", "attributes"),
+    MODEL_CALL: (
+        "service_id", "agent_id", "model", "outcome", "reason", "prompt_tokens",
+        "completion_tokens", "cost", "duration", "caller", "attempt",
+    ),
     SAMPLE: ("metric", "labels", "value", "alias", "stale", "stale_after"),
-}
+}  # fmt: skip
 _OPTIONAL: Final = ("operation", "attempt", "attributes", "alias", "stale", "stale_after")
 """Fields that a table has only if one of its rows has a value."""
 
@@ -76,9 +81,10 @@ def recording_of(files: Sequence[Path], contents: Contents) -> Recording:
     require_rows(files, contents, found)
     rows = ordering.distinct(rows)
     rates, origin = stated_rates(rows), origin_of(ordering.first_time(rows), contents)
+    repeated, rows = found - len(rows), with_agents(rows)
     ordering.sort(rows)
     rows = completed(files[0], rows, origin, contents)
-    tally = Tally(origin, rows["time"][-1], found - len(rows), rates)
+    tally = Tally(origin, rows["time"][-1], repeated, rates)
     return described([ImportedPart(rows)], files, contents, tally)
 
 

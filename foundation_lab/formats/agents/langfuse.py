@@ -1,0 +1,172 @@
+"""Read the observations of Langfuse as spans: answers of its API, and exports in JSON or CSV.
+
+Inputs and outputs are not read. The other fields get the keys that Langfuse's SDK gives to spans.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from foundation_lab.formats.agents.conventions import COSTS, METADATA, USAGE
+from foundation_lab.formats.contents import name_of
+from foundation_lab.formats.documents import documents
+from foundation_lab.formats.schema import nanoseconds
+from foundation_lab.formats.spans import UNREADABLE, Span, Spans
+from foundation_lab.formats.tabular.columns import letters
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
+    from pathlib import Path
+
+    from foundation_lab.formats.contents import Contents
+    from foundation_lab.tables.table import Table
+
+_ATTRIBUTES: Final = {
+    "type": "langfuse.observation.type",
+    "model": "langfuse.observation.model.name",
+    "providedmodelname": "langfuse.observation.model.name",
+    "environment": "langfuse.environment",
+    "release": "langfuse.release",
+    "version": "langfuse.version",
+    "promptname": "langfuse.observation.prompt.name",
+    "promptversion": "langfuse.observation.prompt.version",
+    "sessionid": "session.id",
+    "userid": "user.id",
+}
+"""The attribute for each field, whose name is as `letters` returns it."""
+
+
+class _Document(msgspec.Struct):
+    """A trace with its observations."""
+
+    observations: list[Any]
+
+
+def are_observations(headings: Sequence[str]) -> bool:
+    """Return whether a table with these headings has observations."""
+    return {"id", "traceid", "parentobservationid", "starttime"} <= set(map(letters, headings))
+
+
+def read_langfuse(path: Path, parts: Iterable[bytes], contents: Contents) -> None:
+    """Add the observations in a file to the contents; `parts` are its text in UTF-8."""
+    _read(path, _observations(path, b"".join(parts), contents), contents)
+
+
+def read_observation_table(table: Table, contents: Contents) -> None:
+    """Add the observations in the rows of a table to the contents."""
+    contents.note(table.path, "observations of Langfuse")
+    rows = enumerate(table.frame.iter_rows(named=True))
+    _read(table.path, ((table.line(number), row) for number, row in rows), contents)
+
+
+def _observations(path: Path, text: bytes, contents: Contents) -> Iterator[tuple[str, Any]]:
+    with suppress(*UNREADABLE):  # a download has "trace" beside them, which looks like a wrapper
+        whole = msgspec.json.decode(text, type=_Document)
+        yield from ((f"observation {n}", each) for n, each in enumerate(whole.observations, 1))
+        return
+    for position, document in documents(path, text, dict[str, Any], contents):
+        inner = document.get("observations")
+        yield from ((position, each) for each in (inner if isinstance(inner, list) else [document]))
+
+
+def _read(path: Path, observations: Iterable[tuple[str, Any]], contents: Contents) -> None:
+    spans = Spans(contents)
+    roots: dict[str, list[tuple[str, Span]]] = defaultdict(list)
+
+    def add(position: str, span: Span) -> None:
+        try:
+            spans.add(span)
+        except UNREADABLE as error:
+            contents.skip(path, position, error)
+
+    for position, observation in observations:
+        try:
+            fields = _fields(observation)
+            if str(fields.get("type")).upper() == "EVENT":
+                contents.count(path, "events left out, since they have no duration", 1)
+            elif (span := _span(fields, name_of(path))).parent is None:
+                roots[span.trace].append((position, span))
+            else:
+                add(position, span)
+        except UNREADABLE as error:
+            contents.skip(path, position, error)
+    for own in roots.values():
+        if len(own) > 1:
+            contents.count(path, "traces without one outermost observation, which got one", 1)
+            whole = _around([span for _, span in own])
+            add(own[0][0], whole)
+            own[:] = [(at, msgspec.structs.replace(span, parent=whole.span)) for at, span in own]
+        for position, span in own:
+            add(position, span)
+    spans.finish()
+
+
+def _fields(observation: object) -> dict[str, Any]:
+    if not isinstance(observation, dict):
+        raise ValueError("not an observation with an id and times")  # noqa: TRY004  (bad input)
+    return {letters(key): value for key, value in observation.items() if value not in (None, "")}
+
+
+def _span(fields: Mapping[str, Any], service: str) -> Span:
+    if "starttime" not in fields or "endtime" not in fields:
+        raise ValueError("an observation that has not begun or not ended")
+    metadata = _object(fields.get("metadata"))
+    attributes = {key: fields[name] for name, key in _ATTRIBUTES.items() if name in fields}
+    attributes |= {
+        f"{METADATA}.{key}": metadata[key]
+        for key in ("langgraph_node", "langgraph_checkpoint_ns")
+        if key in metadata
+    }
+    parent = fields.get("parentobservationid")
+    return Span(
+        trace=str(fields.get("traceid", "")),
+        span=str(fields.get("id", "")),
+        start=nanoseconds(str(fields["starttime"])),
+        end=nanoseconds(str(fields["endtime"])),
+        service=str(_object(metadata.get("resourceAttributes")).get("service.name", service)),
+        name=str(fields.get("name", "")),
+        kind="internal",
+        parent=None if parent is None else str(parent),
+        failed=str(fields.get("level")).upper() == "ERROR",
+        message=str(fields.get("statusmessage", "")),
+        attributes=attributes | _usage(fields),
+    )
+
+
+def _usage(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """Return tokens and costs as attributes. Langfuse writes zeros for what it does not know."""
+    older = _object(fields.get("usage"))
+    tokens = _object(fields.get("usagedetails")) or {
+        "input": older.get("input", fields.get("prompttokens", fields.get("inputusage"))),
+        "output": older.get("output", fields.get("completiontokens", fields.get("outputusage"))),
+    }
+    if older.get("unit") not in (None, "TOKENS"):  # characters, images or seconds
+        tokens = {}
+    total = fields.get("totalcost", fields.get("calculatedtotalcost"))
+    costs = _object(fields.get("costdetails")) or {"total": total}
+    return {
+        key: msgspec.json.encode(numbers).decode()
+        for key, numbers in ((USAGE, tokens), (COSTS, costs))
+        if any(number not in (None, 0, "0") for number in numbers.values())
+    }
+
+
+def _object(value: object) -> dict[str, Any]:
+    """Return an object, which a table has as text; anything else counts as an empty one."""
+    if isinstance(value, str):
+        with suppress(*UNREADABLE):
+            value = msgspec.json.decode(value)
+    return value if isinstance(value, dict) else {}
+
+
+def _around(roots: list[Span]) -> Span:
+    """Return a span for a whole trace. Older SDKs record the trace apart from its observations."""
+    last = max(roots, key=lambda span: span.end)
+    start = min(span.start for span in roots)
+    return msgspec.structs.replace(
+        last, span=f"trace {last.trace}", start=start, name="trace", attributes={}
+    )

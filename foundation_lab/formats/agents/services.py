@@ -1,0 +1,121 @@
+"""Make each agent, tool and model in spans a service.
+
+Such an application is usually one process with one `service.name`. A span without a part of its own
+belongs to the nearest agent, tool or model above it in the same process.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from typing import Final
+
+import polars as pl
+
+from foundation_lab.formats.agents.conventions import MARKS, part_of
+from foundation_lab.formats.agents.model_calls import attempts_of, model_calls
+from foundation_lab.formats.agents.trees import Node, trees_of
+from foundation_lab.formats.schema import CALL
+from foundation_lab.recording.traces.agents import AGENT, KINDS, MODEL
+
+_NEEDED: Final = ("span", "parent_span", "correlation_id", "operation", "kind", "error")
+
+
+def with_agents(rows: pl.DataFrame) -> pl.DataFrame:
+    """Return rows with agents, tools and models as services, and with the calls of models.
+
+    `rows` has whole traces in columns of `ROWS`; without such spans, it is returned as it is.
+    """
+    if "attributes" not in rows:
+        return rows
+    is_marked = rows["attributes"].str.contains_any(list(MARKS))
+    if not is_marked.any():
+        return rows
+    absent = [name for name in _NEEDED if name not in rows]
+    spans = rows.with_columns(pl.lit(None, pl.String).alias(name) for name in absent)
+    is_marked = is_marked.fill_null(value=False) & (rows["event"] == CALL)
+    marked = spans.with_row_index("row").filter(is_marked).select("row", "operation", "attributes")
+    parts = {row: part for row, *span in marked.iter_rows() if (part := part_of(*span))}
+    if not parts:
+        return rows
+    nodes = trees_of(spans, parts)
+    _remove_workflows(nodes)
+    _name_failed_models(nodes)
+    names = _service_names(nodes, spans)
+    calls = model_calls(nodes, spans, names)
+    return pl.concat([_with_services(spans, nodes, names), calls], how="diagonal")
+
+
+def _remove_workflows(nodes: list[Node]) -> None:
+    """Take the part from spans that are marked as agents, but only ever start other agents."""
+    roles_below: dict[str, set[str]] = defaultdict(set)
+    for node in nodes:
+        above = node.parent and node.parent.nearest(*KINDS)
+        if node.part and above and above.part and above.part.may_be_workflow:
+            roles_below[above.part.name].add(node.part.role)
+    for node in nodes:
+        if node.part and node.part.may_be_workflow and roles_below[node.part.name] == {AGENT}:
+            node.part = None
+
+
+def _name_failed_models(nodes: list[Node]) -> None:
+    """Give a failed call the name of the model that answers its agent, if only one fits.
+
+    OpenInference takes the name from the answer, where it has a date: ``small-2026-03-02``. A
+    failed call has the requested name, or none.
+    """
+    answering: dict[str | None, set[str]] = defaultdict(set)
+    failed = []
+    for node in nodes:
+        if node.part and node.part.role == MODEL:
+            above = node.nearest(AGENT)
+            agent = above.part.name if above and above.part else None
+            if node.outcome == "ok":
+                answering[agent].add(node.part.name)
+            else:
+                failed.append((node, node.part, agent))
+    for node, part, agent in failed:
+        pattern = ".*" if part.name == MODEL else rf"{re.escape(part.name)}(-[0-9][0-9-]{{3,}})?"
+        fitting = [name for name in answering[agent] if re.fullmatch(pattern, name)]
+        if len(fitting) == 1:
+            node.part = part._replace(name=fitting[0])
+
+
+def _service_names(nodes: list[Node], spans: pl.DataFrame) -> dict[tuple[str, str], str]:
+    """Return the service for each role and name. A name that is taken gets its role as a prefix."""
+    owned = pl.Series([node.row for node in nodes if node.owner()], dtype=pl.Int64)
+    others = spans.select("service").filter(~pl.int_range(pl.len()).is_in(owned.implode()))
+    taken = set(others["service"].unique())
+    processes: dict[tuple[str, str], set[str | None]] = defaultdict(set)
+    for node in nodes:
+        if node.part:
+            processes[node.part.role, node.part.name].add(node.process)
+    names = {}
+    for (role, name), own in processes.items():
+        is_shared = any((other, name) in processes for other in KINDS if other != role)
+        is_process = name in taken and not (role == AGENT and name in own)
+        names[role, name] = (
+            f"{role}:{name}" if is_process or (is_shared and role != AGENT) else name
+        )
+    return names
+
+
+def _with_services(
+    spans: pl.DataFrame, nodes: list[Node], names: dict[tuple[str, str], str]
+) -> pl.DataFrame:
+    services = {
+        node.row: names[owner.part.role, owner.part.name]
+        for node in nodes
+        if (owner := node.owner()) and owner.part
+    }
+    kinds = {node.row: node.part.role for node in nodes if node.part}
+    # The HTTP requests of a model's client are that model's work, not calls of a further service.
+    kinds |= {
+        each.row: "internal" for node in nodes for each in attempts_of(node) if not each.children
+    }
+    changes = {"service": services, "kind": kinds}
+    return spans.with_columns(
+        spans[name].clone().scatter(list(values), pl.Series(list(values.values()), dtype=pl.String))
+        for name, values in changes.items()
+        if values
+    )

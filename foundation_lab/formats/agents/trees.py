@@ -1,0 +1,83 @@
+"""The traces that have agents, tools or models, as trees of spans."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import msgspec
+import polars as pl
+
+from foundation_lab.formats.agents.conventions import Part
+from foundation_lab.formats.schema import CALL
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+
+class Node(msgspec.Struct, eq=False):
+    """A span in its tree.
+
+    Attributes:
+        row: Its position among the rows.
+        process: The service that emitted it.
+        kind, outcome, start: As in its row.
+        part: Its part, if it is an agent, a tool or a model.
+        parent: The span that encloses it.
+        children: The spans that it encloses.
+    """
+
+    row: int
+    process: str | None
+    kind: str | None
+    outcome: str
+    start: int
+    part: Part | None = None
+    parent: Node | None = None
+    children: list[Node] = []
+
+    def nearest(self, *roles: str) -> Node | None:
+        """Return this span or the nearest above it that has one of some roles."""
+        return next(
+            (each for each in self._upwards() if each.part and each.part.role in roles), None
+        )
+
+    def owner(self) -> Node | None:
+        """Return this span or the nearest above it in the same process that has a part."""
+        for each in self._upwards():
+            if each.process != self.process:
+                break
+            if each.part:
+                return each
+        return None
+
+    def _upwards(self) -> Iterator[Node]:
+        node: Node | None = self
+        while node is not None:
+            yield node
+            node = node.parent
+
+
+def trees_of(spans: pl.DataFrame, parts: Mapping[int, Part]) -> list[Node]:
+    """Return the spans of the traces that have parts; `parts` has them by their rows."""
+    rows = spans.with_row_index("row")
+    traces = spans["correlation_id"].gather(list(parts)).unique()
+    in_traces = pl.col("correlation_id").is_in(traces.implode(), nulls_equal=True)
+    rows = rows.filter(in_traces, event=CALL)
+    fields = rows.select("row", "service", "kind", "outcome", pl.coalesce("start", "end"))
+    nodes = [Node(*each, part=parts.get(each[0])) for each in fields.iter_rows()]
+    by_id = dict(zip(rows.select("correlation_id", "span").iter_rows(), nodes, strict=True))
+    parent_ids = rows.select("correlation_id", "parent_span").iter_rows()
+    for node, (trace, parent_span) in zip(nodes, parent_ids, strict=True):
+        if parent_span is not None and (parent := by_id.get((trace, parent_span))):
+            parent.children.append(node)
+    # Parents are set from the roots down, so spans whose parents form a circle get none.
+    has_parent = {child.row for node in nodes for child in node.children}
+    waiting = [node for node in nodes if node.row not in has_parent]
+    while waiting:
+        parent = waiting.pop()
+        for child in parent.children:
+            child.parent = parent
+        waiting += parent.children
+    for node in nodes:
+        node.children = [child for child in node.children if child.parent]
+    return nodes

@@ -1,0 +1,308 @@
+"""Agents, tools and models in traces become services, and their tokens are counted once."""
+
+import json
+
+import polars as pl
+import pytest
+
+from foundation_lab import analytics, formats
+from foundation_lab.reporting.sequence_diagram import mermaid
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*whole seconds")
+
+OPERATION, KIND = "gen_ai.operation.name", "openinference.span.kind"
+
+
+def span(name, start, end, attributes=None, *inner, service="desk", kind="INTERNAL", failed=False):
+    tags = {**(attributes or {}), "span.kind": kind.lower()} | ({"error": True} if failed else {})
+    return name, start, end, tags, inner, service
+
+
+def agent(name, start, end, *inner, **more):
+    attributes = {OPERATION: "invoke_agent", "gen_ai.agent.name": name}
+    return span(f"invoke_agent {name}", start, end, attributes | more, *inner)
+
+
+def tool(name, start, end, *inner):
+    return span(f"execute_tool {name}", start, end, {OPERATION: "execute_tool"}, *inner)
+
+
+def chat(start, end, tokens, *inner, model="small", cost=None, failed=False):
+    attributes = {OPERATION: "chat", "gen_ai.request.model": model, "operation.cost": cost}
+    if tokens:
+        attributes["gen_ai.usage.input_tokens"], attributes["gen_ai.usage.output_tokens"] = tokens
+    return span("chat", start, end, attributes, *inner, kind="CLIENT", failed=failed)
+
+
+def post(start, end, status):
+    attributes = {"http.response.status_code": status, "server.address": "api.test"}
+    return span("POST", start, end, attributes, kind="CLIENT", failed=status >= 400)
+
+
+@pytest.fixture
+def read(tmp_path):
+    """Return a function that writes trees of spans as traces of Jaeger, and reads them."""
+
+    def read(*roots, **options):
+        spans = []
+
+        def add(trace, parent, tree):
+            name, start, end, tags, inner, service = tree
+            reference = {"refType": "CHILD_OF", "traceID": trace, "spanID": parent}
+            own = f"{len(spans) + 1:016x}"
+            spans.append({
+                "traceID": trace, "spanID": own, "operationName": name,
+                "references": [reference] if parent else [],
+                "startTime": round((1.7e9 + start) * 1e6), "duration": round((end - start) * 1e6),
+                "tags": [{"key": k, "value": v} for k, v in tags.items() if v is not None],
+                "process": {"serviceName": service},
+            })  # fmt: skip
+            for each in inner:
+                add(trace, own, each)
+
+        for number, root in enumerate(roots, 1):
+            add(f"{number:032x}", None, root)
+        path = tmp_path / "traces.json"
+        path.write_text(json.dumps({"data": [{"traceID": "1", "spans": spans}]}))
+        return formats.read(path, **options)
+
+    return read
+
+
+def usage(recording, *columns, **options):
+    return analytics.model_usage(recording, "caller", **options).select("caller", *columns).rows()
+
+
+def services(recording):
+    return recording.calls.sort("start", "sequence")["service"].to_list()
+
+
+def test_tokens_count_once_for_the_nearest_agent(read):
+    auditor = agent("auditor", 3, 5, chat(3, 5, (30, 5)))
+    sums = {"gen_ai.usage.input_tokens": 100}
+    recording = read(
+        agent("clerk", 0, 9, chat(1, 2, (100, 20)), tool("audit", 2, 6, auditor), **sums)
+    )
+    assert usage(recording, "calls", "tokens", "seconds") == [
+        ("auditor", 1, 35, 2),
+        ("clerk", 1, 120, 1),
+    ]
+    assert "5 calls of 4 services" in str(recording)
+    assert "2 agents, 1 tool, 1 model\ncalls of models: 2; 155 tokens" in str(recording)
+
+
+def test_other_spans_belong_to_the_part_above_them_in_the_same_process(read):
+    served = span("GET /orders", 3, 4, None, service="orders", kind="SERVER")
+    inside = tool("find", 2, 5, span("GET", 2.5, 4.5, None, served, kind="CLIENT"))
+    recording = read(span("POST /ask", 0, 9, None, agent("clerk", 1, 8, inside), kind="SERVER"))
+    assert services(recording) == ["desk", "clerk", "find", "find", "orders"]
+
+
+def test_equal_names_of_different_things_stay_apart(read):
+    served = span("GET", 5, 6, None, service="orders", kind="SERVER")
+    recording = read(
+        agent("desk", 0, 9, tool("audit", 1, 3, agent("audit", 2, 3)), tool("orders", 4, 7, served))
+    )
+    assert services(recording) == ["desk", "tool:audit", "audit", "tool:orders", "orders"]
+
+
+def test_unknown_costs_retries_and_tokens_are_not_zero(read):
+    recording = read(
+        agent("a", 0, 3, chat(0, 1, (1000, 100), cost=0.5), chat(1, 2, None, failed=True)),
+        agent("b", 0, 3, chat(0, 1, (1000, 100), cost=0.5), chat(1, 2, (2000, 0), model="big")),
+        agent("c", 0, 3, chat(0, 1, None)),
+    )
+    assert usage(recording, "failed", "retries", "tokens", "cost", "unmetered") == [
+        ("a", 1, None, 1100, 0.5, 0),
+        ("b", 0, None, 3100, None, 0),
+        ("c", 0, None, None, None, 1),
+    ]
+    prices = {"small": (100, 1000), "big": (50, 1), "unused": (1, 1)}
+    assert usage(recording, "cost", prices=prices) == [
+        ("a", pytest.approx(0.2)),
+        ("b", pytest.approx(0.3)),
+        ("c", None),
+    ]
+    assert "1 without counts of tokens; 2 without a cost" in str(recording)
+    assert "retries unknown" in str(recording)
+
+
+@pytest.mark.parametrize("pair", [2, "12", (1,), (-1, 2), (1, float("nan"))], ids=str)
+def test_wrong_price_is_refused(read, pair):
+    with pytest.raises(ValueError, match="per million"):
+        analytics.model_usage(read(chat(0, 1, (1, 1))), prices={"small": pair})
+
+
+def test_spans_of_http_requests_show_the_retries(read):
+    call = chat(0, 9, (10, 2), post(0, 1, 429), post(2, 3, 500), post(7, 9, 200))
+    recording = read(agent("clerk", 0, 9, call))
+    assert usage(recording, "calls", "failed", "retries", "tokens", "seconds") == [
+        ("clerk", 3, 2, 2, 12, 4)
+    ]
+    assert recording.frame("model.call")["outcome"].to_list() == ["rejected", "error", "ok"]
+    assert "retries unknown" not in str(recording)
+
+
+@pytest.mark.parametrize("inner_tokens", [(10, 2), None], ids=str)
+def test_call_with_two_nested_spans_counts_once(read, inner_tokens):
+    recording = read(agent("clerk", 0, 9, chat(1, 4, (10, 2), chat(2, 3, inner_tokens))))
+    assert usage(recording, "calls", "tokens") == [("clerk", 1, 12)]
+
+
+def llm(start, end, name="small", **options):
+    tokens = {} if options else {"llm.token_count.prompt": 7, "llm.token_count.completion": 1}
+    return span("response", start, end, {KIND: "LLM", "llm.model_name": name} | tokens, **options)
+
+
+def test_workflow_and_handoff_of_openinference_are_not_services(read):
+    handoff = span("handoff to clerk", 3, 4, {KIND: "TOOL"})
+    triage = span("triage", 1, 4, {KIND: "AGENT", "agent.name": "triage"}, llm(2, 3), handoff)
+    clerk = span("clerk", 5, 8, {KIND: "AGENT"}, llm(6, 7))
+    recording = read(span("Agent workflow", 0, 9, {KIND: "AGENT"}, triage, clerk))
+    assert services(recording) == ["desk", "triage", "small", "triage", "clerk", "small"]
+
+
+def test_failed_call_belongs_to_the_model_that_answers_under_a_dated_name(read):
+    names = (None, "small", "small-mini")
+    failed = (llm(n, n + 1, name, failed=True) for n, name in enumerate(names, 2))
+    recording = read(agent("clerk", 0, 9, llm(1, 2, "small-2026-03-02"), *failed))
+    assert services(recording) == ["clerk", *["small-2026-03-02"] * 3, "small-mini"]
+
+
+def test_nodes_of_langgraph_are_named_by_their_paths(read):
+    def node(name, path, start, *inner, own=None):
+        metadata = json.dumps({"langgraph_node": own or name, "langgraph_checkpoint_ns": path})
+        return span(name, start, start + 1, {KIND: "CHAIN", "metadata": metadata}, *inner)
+
+    step = node("Prompt", "dig:1|agent:2", 1, llm(1, 2), own="agent")
+    dig = node("dig", "dig:1", 1, node("agent", "dig:1|agent:2", 1, step))
+    recording = read(
+        span("graph", 0, 9, {KIND: "CHAIN"}, dig, node("agent", "agent:3", 3, llm(3, 4)))
+    )
+    assert usage(recording, "tokens") == [("agent", 8), ("dig/agent", 8)]
+
+
+def test_calls_are_messages_in_order_even_within_one_instant(read):
+    recording = read(agent("clerk", 0, 2, tool("find", 0, 0), chat(0, 2, None, failed=True)))
+    assert analytics.messages(recording).select("from", "to", "kind", "sent").rows() == [
+        ("user", "clerk", "request", 0),
+        ("clerk", "find", "request", 0),
+        ("find", "clerk", "response", 0),
+        ("clerk", "small", "request", 0),
+        ("small", "clerk", "error", 2),
+        ("clerk", "user", "response", 2),
+    ]
+    assert "execute_tool find" in mermaid(recording)
+
+
+def test_prompts_are_left_out_unless_they_are_asked_for(read):
+    keys = ("gen_ai.input.messages", "llm.input_messages.0.message.content", "output.value")
+    root = agent("clerk", 0, 1, **dict.fromkeys(keys, "my salary"))
+    assert "salary" not in read(root).frame("request.finished")["attributes"].item()
+    kept = read(root, keep_fields=["output.*"]).frame("request.finished")["attributes"].item()
+    assert kept.count("salary") == 1
+
+
+def test_export_gives_the_same_services(read, tmp_path):
+    recording = read(
+        agent("clerk", 0, 9, chat(1, 2, (5, 1)), tool("find", 3, 6, span("step", 4, 5)))
+    )
+    formats.write_otlp(recording, tmp_path / "again.json")
+    again = formats.read(tmp_path / "again.json")
+    assert services(again) == services(recording)
+
+
+def test_slow_tool_is_named_as_the_cause(read):
+    def run(n):
+        start, took = 20 * n, 0.3 + n % 7 / 100 + 6 * (n >= 40)
+        inner = chat(start, start + 1, (5, 1)), tool("find", start + 1, start + 1 + took)
+        return agent("clerk", start, start + 1 + took, *inner)
+
+    assert analytics.investigate(read(*map(run, range(60)))).service == "find"
+
+
+def test_table_of_spans_with_a_column_for_each_attribute_has_agents():
+    rows = pl.DataFrame({
+        "context.trace_id": "t", "context.span_id": ["a", "b"], "parent_id": [None, "a"],
+        "name": ["clerk", "response"], "start_time": [1.7e9, 1.7e9 + 1], "end_time": 1.7e9 + 2,
+        "span_kind": ["AGENT", "LLM"], f"attributes.{KIND}": ["AGENT", "LLM"],
+        "attributes.llm.token_count.prompt": [None, 7.0],
+        "attributes.llm.token_count.completion": [None, 1.0],
+    })  # fmt: skip
+    assert usage(formats.read(rows), "tokens") == [("clerk", 8)]
+
+
+# -- Langfuse --------------------------------------------------------------------------------------
+
+
+def observation(name, kind, parent, start, end, **more):
+    times = {
+        "startTime": f"2026-03-02T12:00:0{start}.000Z",
+        "endTime": end and f"2026-03-02T12:00:0{end}.000Z",
+    }
+    return (
+        {"id": name, "traceId": "t", "parentObservationId": parent, "type": kind, "name": name}
+        | times
+        | more
+    )
+
+
+OBSERVATIONS = [
+    observation("clerk", "AGENT", None, 0, 9, level="ERROR", statusMessage="gave up"),
+    observation(
+        "answer", "GENERATION", "clerk", 1, 2, model="small", input="my salary",
+        usageDetails={"input": 5, "input_cached_tokens": 10, "output": 2, "total": 17},
+        costDetails={}, calculatedTotalCost=0,
+    ),
+    observation("find", "TOOL", "clerk", 3, 4),
+    observation("noted", "EVENT", "clerk", 5, None),
+]  # fmt: skip
+
+
+def as_csv(rows):
+    cells = [
+        {k: json.dumps(v) if isinstance(v, dict) else v for k, v in row.items()} for row in rows
+    ]
+    return pl.DataFrame(cells).write_csv()
+
+
+def as_export(rows):
+    names = {
+        "traceId": "trace_id",
+        "parentObservationId": "parent_observation_id",
+        "startTime": "start_time",
+    }
+    lines = (json.dumps({names.get(key, key): row[key] for key in row}) for row in rows)
+    return "\n".join(lines).replace("02T", "02 ").replace(".000Z", ".000000")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        json.dumps({"data": OBSERVATIONS, "meta": {"page": 1}}),
+        json.dumps({"trace": {"id": "t"}, "observations": OBSERVATIONS}, indent=2),
+        as_export(OBSERVATIONS),
+        as_csv(OBSERVATIONS),
+    ],
+    ids=["page", "download", "export", "csv"],
+)
+def test_observations_of_langfuse_are_traces(tmp_path, text):
+    (tmp_path / "observations").write_text(text)
+    recording = formats.read(tmp_path / "observations")
+    assert services(recording) == ["clerk", "small", "find"]
+    requests = recording.frame("request.finished").select("duration", "outcome", "error")
+    assert requests.rows() == [(9, "error", "gave up")]
+    assert usage(recording, "prompt_tokens", "tokens", "cost") == [("clerk", 15, 17, None)]
+    assert "salary" not in recording.frame("call.finished").write_json()
+
+
+def test_trace_of_langfuse_without_an_outermost_observation_is_one_request(tmp_path):
+    older = {"usage": {"input": 3, "output": 1, "unit": "TOKENS"}, "calculatedTotalCost": 0.25}
+    rows = [
+        observation(name, "GENERATION", None, n, n + 2, **older) for name, n in (("a", 1), ("b", 4))
+    ]
+    (tmp_path / "desk.json").write_text(json.dumps([*rows, observation("c", "SPAN", "a", 1, None)]))
+    with pytest.warns(formats.NotAllRead, match="not ended"):
+        recording = formats.read(tmp_path / "desk.json")
+    assert recording.frame("request.finished")["duration"].to_list() == [5]
+    assert usage(recording, "tokens", "cost") == [("desk", 8, 0.5)]
