@@ -89,7 +89,7 @@ def _searched(rounds: Rounds, first: Round) -> tuple[Round | None, Verdict]:
         return None, Verdict(problem="its subtests would be reported in each run")
     plain = rounds.run_plainly()
     if plain.is_endless:
-        return None, Verdict(problem=f"it takes more than {MOST_STEPS:,} callbacks and lines")
+        return None, Verdict(problem=f"it is too long: more than {MOST_STEPS:,} steps")
     if plain.error is not None:
         return None, Verdict(problem=f"it fails when it is repeated: {plain.outcome().failure}")
     guidance = Guidance(Streams(plan.trials[0].seed).new("search"), plan.without)
@@ -218,6 +218,8 @@ def _repeated(item: Any, plan: Plan, first: Round) -> Iterator[Rounds]:
 
 def _collect_garbage(*, is_full: bool) -> None:
     """Collect garbage without the warnings and logs of abandoned tasks and sockets."""
+    for name in ("last_exc", "last_type", "last_value", "last_traceback"):  # pytest sets them
+        vars(sys).pop(name, None)
     level = logging.root.manager.disable
     logging.disable()
     try:

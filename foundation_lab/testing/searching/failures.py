@@ -27,12 +27,14 @@ class Failure(NamedTuple):
     Attributes:
         error: The name of the exception's class.
         line: The innermost line of the code under test in its traceback.
+        function: The function of this line.
         is_hang: Whether the test waited forever, or until a time limit ran out.
         waits: The lines at which tasks waited then.
     """
 
     error: str
     line: str
+    function: str
     is_hang: bool = False
     waits: frozenset[str] = frozenset()
 
@@ -41,15 +43,15 @@ class Failure(NamedTuple):
         """Return the failure for an exception, given the waits at the last limit that ran out."""
         while isinstance(error, BaseExceptionGroup):
             error = error.exceptions[0]
-        lines = [
-            f"{file_name(frame.f_code.co_filename)}:{number}"
-            for frame, number in walk_tb(error.__traceback__)
-            if is_under_test(frame.f_code.co_filename)
-        ]
-        name, line = type(error).__name__, lines[-1] if lines else ""
+        line = function = ""
+        for frame, number in walk_tb(error.__traceback__):
+            code = frame.f_code
+            if is_under_test(code.co_filename):
+                line, function = f"{file_name(code.co_filename)}:{number}", code.co_qualname
+        failure = cls(type(error).__name__, line, function)
         if hang is not None and has_timed_out(error):
-            return cls(name, line, is_hang=True, waits=frozenset(one.place for one in hang.waits))
-        return cls(name, line, is_hang=isinstance(error, DeadlockError | LivelockError))
+            return failure._replace(is_hang=True, waits=frozenset(one.place for one in hang.waits))
+        return failure._replace(is_hang=isinstance(error, DeadlockError | LivelockError))
 
     def is_like(self, other: Failure | None) -> bool:
         """Return whether another failure has the same error at the same line."""

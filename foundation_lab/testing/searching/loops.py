@@ -70,10 +70,12 @@ class LoopDisturbances:
 
     Attributes:
         ran_out: The lines of the limits that ran out in full.
+        functions: The function of each line that has set a limit.
     """
 
     def __init__(self, run: Run) -> None:
         self.ran_out: set[str] = set()
+        self.functions: dict[object, str] = {}
         self._run = run
         self._limits: list[Limit] = []
         self._expired: list[Limit] = []
@@ -90,6 +92,7 @@ class LoopDisturbances:
         frame = None if task is None else _setter(sys._getframe(1))
         if frame is not None:
             self._limits.append(Limit(handle, task, frame, place_of(frame)))
+            self.functions[place_of(frame)] = frame.f_code.co_qualname
 
     def before_callback(self, loop: VirtualLoop, handle: Any) -> None:
         """Offer expiries just before a timer or a sleep, and note where a task continues."""

@@ -30,7 +30,7 @@ class Overtaking:
     def choose(self, actors: Sequence[object]) -> int:
         """Return the index of the actor that runs first."""
         run, first = self._run, _line_of(actors[0])
-        run.count_step()
+        run.count_steps(1)
         for index, actor in enumerate(actors[1 : MOST_OVERTAKEN + 1], 1):
             if hasattr(actor, "get_loop"):  # a task or a future
                 continue

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import threading
 from contextlib import contextmanager, nullcontext
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.errors import LivelockError
 from foundation_lab.simulation.kernel.timer import Timer
@@ -29,6 +29,9 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.searching.tracing import Monitoring, TraceFunction
+
+CALLBACK_STEPS: Final = 5
+"""The steps that a callback counts as, since it costs about as much as five lines of a thread."""
 
 
 class Taken(NamedTuple):
@@ -73,13 +76,13 @@ class Run(HangWatch):
         tracer: Reports the lines of threads.
         traces_threads: Whether the test has threads; a test without them pays nothing for tracing.
         threads_may_fail: Whether an exception that ends a thread is normal for the test.
-        most_steps: Callbacks and lines after which the run counts as endless.
+        most_steps: Steps after which the run counts as endless.
         tells: Whether to keep the story.
 
     Attributes:
         sites: The sites offered so far.
         taken: The disturbances so far.
-        steps: The callbacks and lines so far.
+        steps: The work so far, in lines of threads; see `CALLBACK_STEPS`.
         story: The steps in words, if they are kept.
         error: The first exception of the test's setup, call or teardown.
         thread_error: The first exception that ended a thread.
@@ -199,9 +202,9 @@ class Run(HangWatch):
             for site in self.sites.values():
                 site.overlap_until = site.offers
 
-    def count_step(self) -> None:
-        """Count a callback or a line, and end a run that polls forever."""
-        self.steps += 1
+    def count_steps(self, steps: int) -> None:
+        """Count the work of a line or a callback, and end a run that polls forever."""
+        self.steps += steps
         if self.steps > self._step_limit and self._sim is not None:
             self._step_limit += self._most_steps  # for the code that cleans up
             self.is_endless = True
@@ -256,7 +259,7 @@ class Run(HangWatch):
     def after_callback(self, loop: VirtualLoop, handle: Any) -> None:
         """Offer the points after a callback."""
         if self._sim is not None:
-            self.count_step()
+            self.count_steps(CALLBACK_STEPS)
             self.loop_points.after_callback(loop, handle)
 
     def thread_added(self) -> None:

@@ -189,7 +189,11 @@ class Search:
         return []
 
     def _reliance(self, failure: Failure, expiry: Taken) -> str | None:
-        """Return the evidence that the test relies on when a limit expires, if there is any."""
+        """Return the evidence that the test relies on when a limit expires, if there is any.
+
+        A race needs the right moment. Such a test also fails if the limit expires at once, and
+        either at most other moments, too, or in the function that has set the limit.
+        """
         if expiry.subject[1] in self._plain.loop_points.ran_out:
             return "also runs out in the plain run, only later"
         offered = [
@@ -200,8 +204,9 @@ class Search:
         ]
         spread = offered[:: len(offered) // CONTROLS + 1]
         alike = sum(failure.is_like(self._outcome((point,)).finding) for point in spread)
-        is_anywhere = bool(spread) and failure.is_like(self._outcome((spread[0],)).finding)
-        if is_anywhere and 2 * alike > len(spread):
+        is_at_once = bool(spread) and failure.is_like(self._outcome((spread[0],)).finding)
+        is_beside = failure.function == self._plain.loop_points.functions.get(expiry.subject[1])
+        if is_at_once and (is_beside or 2 * alike > len(spread)):
             return f"failed the test at {alike} of {len(spread)} arbitrary moments"
         return None
 

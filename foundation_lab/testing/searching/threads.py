@@ -112,7 +112,7 @@ class ThreadDisturbances:
         line.count += 1
         previous, self._previous = self._previous, line
         run, sim = self._run, scheduler.sim
-        run.count_step()
+        run.count_steps(1)
         self._turn += 1
         due_in = sim._later[0][0] - sim._now if sim._later else NAP * 2
         can_switch = sim._ready or sim._urgent or due_in <= 0 or poller_of(sim)._watches

@@ -153,6 +153,25 @@ def test_tasks_change_places_and_call_soon_stays_first_in_first_out() -> None:
 
 
 @pytest.mark.parametrize("schedule", ["shuffle", "pct"])
+def test_ready_tasks_keep_the_order_that_asyncio_guarantees(schedule: str) -> None:
+    def run(seed: int) -> str:
+        order: list[str] = []
+
+        async def worker(name: str) -> None:
+            for _ in range(2):
+                order.append(name)
+                await asyncio.sleep(0)
+
+        async def main() -> None:
+            await asyncio.gather(*map(worker, "abc"))
+
+        Exploration(seed, schedule=schedule).run_async(main())
+        return "".join(order)
+
+    assert {run(seed) for seed in range(20)} == {"abcabc"}
+
+
+@pytest.mark.parametrize("schedule", ["shuffle", "pct"])
 def test_debug_mode_does_not_change_the_order(schedule: str) -> None:
     def way(*, debug: bool) -> tuple[str, str]:
         sim = Exploration(5, schedule=schedule)

@@ -1,0 +1,240 @@
+"""The options and the marker of the search, its summary, and repetitions of unchanged tests."""
+
+from __future__ import annotations
+
+import gc
+from importlib.util import find_spec
+
+import pytest
+
+from tests.testing.searching.programs import POOL, RUN_POOL, RUN_STOCK, STOCK, replay_of, run
+
+pytest_plugins = ["pytester"]
+
+COUNTED = """
+import asyncio, random, pytest
+
+def log(*words):
+    with open("log", "a") as file:
+        print(*words, file=file)
+"""
+
+
+def logged(pytester):
+    return (pytester.path / "log").read_text().splitlines()
+
+
+def test_a_marker_searches_its_test_and_leaves_the_others_in_real_time(pytester):
+    tests = """
+@pytest.mark.lab(search=50)
+def test_it():
+    asyncio.run(clients(Pool()))
+
+def test_other():
+    async def loop_class():
+        return type(asyncio.get_running_loop())
+    assert asyncio.run(loop_class()).__module__.startswith("asyncio.")
+"""
+    run(pytester, POOL, tests, options=[]).assert_outcomes(failed=1, passed=1)
+    assert gc.isenabled()
+
+
+@pytest.mark.parametrize("marker", ["lab(search=0)", "lab(without='expire')"])
+def test_a_marker_excludes_a_test_or_a_kind(pytester, marker):
+    result = run(
+        pytester, POOL, f"pytestmark = pytest.mark.{marker}", RUN_POOL, options=["--lab-search=5"]
+    )
+
+    result.assert_outcomes(passed=1)
+
+
+@pytest.mark.parametrize(
+    ("marker", "message"),
+    [("search=-1", "give a number of runs"), ("without=['stal']", "give some of expire, stall")],
+)
+def test_an_invalid_marker_is_refused(pytester, marker, message):
+    result = run(pytester, POOL, f"pytestmark = pytest.mark.lab({marker})", RUN_POOL)
+
+    result.assert_outcomes(errors=1)
+    assert message in result.stdout.str()
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        (["--lab-search=0"], "give a number of runs from 1"),
+        (["--lab-search", "--lab-flaky=2"], "leave one out"),
+        (["--lab-replay=0+hold.12"], "names no disturbance"),
+    ],
+)
+def test_an_invalid_option_is_refused(pytester, options, message):
+    result = run(pytester, options=options)
+
+    assert result.ret == pytest.ExitCode.USAGE_ERROR
+    assert message in result.stderr.str()
+
+
+@pytest.mark.slow
+def test_a_path_after_the_option_is_not_a_number_of_runs(pytester):
+    pytester.makepyfile(test_other="def test_other(): pass")
+
+    result = run(pytester, POOL, RUN_POOL, options=["--lab-search", "test_it.py"])
+
+    result.assert_outcomes(failed=1)
+
+
+@pytest.mark.slow
+def test_a_replay_that_misses_its_point_does_not_pass(pytester):
+    option = replay_of(run(pytester, POOL, RUN_POOL))
+
+    moved = run(pytester, "# one line more", POOL, RUN_POOL, options=[option])
+    mended = run(pytester, POOL, RUN_POOL, options=[option], is_mended=True)
+
+    moved.stdout.fnmatch_lines(["The run has not reached expire.*search again*"])
+    mended.assert_outcomes(passed=1)
+
+
+@pytest.mark.slow
+def test_the_search_can_continue_and_groups_the_failures(pytester):
+    tests = """
+def test_it():
+    stock, items = Stock(), [1]
+
+    def work():
+        stock.sell()
+        if len(items):
+            items.pop()
+
+    in_threads(work, work)
+    assert stock.sold == 1
+"""
+    first = run(pytester, STOCK, tests, options=["--lab-search=60", "-W", "default"])
+    both = run(
+        pytester, STOCK, tests, options=["--lab-search=60", "-W", "default", "--lab-keep-going"]
+    )
+
+    assert first.stdout.str().count("again: pytest") == 1
+    assert both.stdout.str().count("again: pytest") == 2
+    both.stdout.fnmatch_lines(["*ended with AssertionError at*; * of 60 runs failed in this way."])
+    both.stdout.fnmatch_lines(["*ended with IndexError at*"])
+
+
+@pytest.mark.slow
+def test_a_failed_teardown_is_a_finding(pytester):
+    tests = """
+@pytest.fixture
+def stock():
+    stock = Stock()
+    yield stock
+    assert stock.left == 0
+
+def test_it(stock):
+    in_threads(stock.sell, stock.sell)
+"""
+    result = run(pytester, STOCK, tests)
+
+    result.assert_outcomes(passed=1, errors=1)
+    assert "+hold." in replay_of(result)
+
+
+@pytest.mark.slow
+def test_a_known_race_can_be_expected(pytester):
+    marker = "pytestmark = pytest.mark.xfail(strict=True)"
+
+    run(pytester, STOCK, marker, RUN_STOCK).assert_outcomes(xfailed=1)
+
+
+@pytest.mark.slow
+def test_tests_that_cannot_be_repeated_pass_and_are_named(pytester):
+    tests = """
+SEEN, SHARED = [], Pool()
+
+def test_once():
+    SEEN.append(1)
+    assert len(SEEN) == 1
+
+def test_shared():
+    asyncio.run(clients(SHARED))
+
+def test_parts(subtests):
+    with subtests.test():
+        pass
+"""
+    result = run(pytester, POOL, tests)
+
+    assert result.ret == 0
+    result.stdout.fnmatch_lines(
+        [
+            "not fully searched: *test_once: it fails when it is repeated: AssertionError at*",
+            "not fully searched: *test_parts: its subtests*",
+            "not fully searched: *test_shared: *state outlives a run*--lab-replay=0+expire.*",
+        ]
+    )
+
+
+@pytest.mark.slow
+def test_a_process_overtakes_another_in_a_test_of_a_simulation(pytester):
+    tests = """
+def test_it(sim):
+    order = []
+
+    def step(name):
+        yield 1.0
+        order.append(name)
+
+    for name in "abc":
+        sim.process(step(name), name=name)
+    sim.run()
+    assert order[0] != "c"
+"""
+    found = run(pytester, tests)
+
+    found.stdout.fnmatch_lines([">* c  goes before a, b, at test_it.py:*"])
+    assert replay_of(found).count("+overtake.") == 1
+    run(pytester, tests, options=[replay_of(found)]).assert_outcomes(failed=1)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not (find_spec("xdist") and find_spec("pytest_cov")), reason="needs both")
+def test_the_search_works_with_xdist_and_coverage(pytester):
+    plugins = ["-p", "xdist.plugin", "-p", "pytest_cov.plugin", "-n", "1", "--cov=test_it"]
+
+    result = run(pytester, STOCK, RUN_STOCK, options=[*plugins, "--lab-search"], inside=False)
+
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines([">*is held*"])
+    result.stdout.fnmatch_lines(["1 test searched in * 1 with a finding"])
+    result.stdout.fnmatch_lines(["test_it.py * 100%"])
+
+
+def test_seeds_repeat_an_unchanged_test_and_the_command_repeats_one(pytester):
+    tests = "def test_it():\n    log(random.random())"
+    run(pytester, COUNTED, tests, options=["--lab-virtual", "--lab-seeds=3"])
+    run(pytester, COUNTED, tests, options=["--lab-virtual", "--lab-replay=2"])
+
+    *numbers, again = logged(pytester)
+    assert len(set(numbers)) == 3
+    assert again == numbers[2]
+
+
+@pytest.mark.slow
+def test_flaky_varies_the_order_of_an_unchanged_test(pytester):
+    tests = """
+async def main():
+    order = []
+
+    async def sleeper(name):
+        await asyncio.sleep(1)
+        order.append(name)
+
+    await asyncio.gather(*map(sleeper, "abc"))
+    assert order == list("abc")
+
+def test_it():
+    asyncio.run(main())
+"""
+    result = run(pytester, COUNTED, tests, options=["--lab-virtual", "--lab-flaky=5"])
+
+    result.stdout.fnmatch_lines(["schedule-dependent *", "*--lab-replay=0:shuffle:* --lab-virtual"])
+    again = run(pytester, COUNTED, tests, options=["--lab-virtual", replay_of(result)])
+    again.assert_outcomes(failed=1)

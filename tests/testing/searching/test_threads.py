@@ -1,0 +1,184 @@
+"""The search finds races of threads, by holding one before a line."""
+
+from __future__ import annotations
+
+import sys
+
+import pytest
+
+from tests.testing.searching.programs import RUN_STOCK, STOCK, place_of, replay_of, run, story_of
+
+pytest_plugins = ["pytester"]
+
+
+def test_a_check_and_act_is_found_told_and_replayed(pytester):
+    tracer = sys.gettrace()
+
+    found = run(pytester, STOCK, RUN_STOCK)
+
+    found.assert_outcomes(failed=1)
+    story = story_of(found)
+    [held] = [line for line in story if line.startswith(">")]
+    assert "Thread-1 (sell)  is held" in held
+    sale = f"Thread-2 (sell)  runs {place_of(STOCK, 'self.left -= 1')}:  self.left -= 1"
+    assert any(line.endswith(sale) for line in story)
+    found.stdout.no_fnmatch_line("This *")  # no note
+    assert story_of(run(pytester, STOCK, RUN_STOCK, options=[replay_of(found)])) == story
+    assert sys.gettrace() is tracer
+
+
+@pytest.mark.slow
+def test_the_stock_with_a_lock_passes(pytester):
+    result = run(pytester, STOCK, RUN_STOCK, is_mended=True)
+
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["1 test searched in 100 runs: 0 with a finding"])
+
+
+@pytest.mark.slow
+def test_a_find_is_replayed_in_another_process_with_other_hashes(pytester, monkeypatch):
+    found = run(pytester, STOCK, RUN_STOCK)
+    monkeypatch.setenv("PYTHONHASHSEED", "4711")
+
+    again = run(pytester, STOCK, RUN_STOCK, options=[replay_of(found)], inside=False)
+
+    again.assert_outcomes(failed=1)
+    assert story_of(again) == story_of(found)
+
+
+@pytest.mark.slow
+def test_a_race_that_needs_two_switches_is_shrunk_to_two(pytester):
+    tests = """
+class Lazy(Stock):
+    lock = None
+
+    def __init__(self):
+        self.left, self.sold = 1, 0
+
+    def sell(self):
+        with self.lock or self.new_lock():
+            if self.has_some():
+                self.take_one()
+
+    def new_lock(self):
+        self.lock = lock = threading.Lock()
+        return lock
+
+def test_it():
+    stock = Lazy()
+    in_threads(stock.sell, stock.sell)
+    assert stock.sold == 1
+"""
+    result = run(pytester, STOCK, tests, options=["--lab-search"])
+
+    result.assert_outcomes(failed=1)
+    assert replay_of(result).count("+hold.") == 2
+
+
+@pytest.mark.slow
+def test_a_switch_that_the_gil_does_not_make_says_so(pytester):
+    tests = """
+class Counter:
+    value = 0
+
+    def add(self):
+        value = self.value
+        self.value = value + 1
+
+def test_it():
+    counter = Counter()
+    in_threads(counter.add, counter.add)
+    assert counter.value == 2
+"""
+    result = run(pytester, STOCK, tests, options=["--lab-search=20"])
+
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["This switch of threads may need free-threaded Python*"])
+
+
+@pytest.mark.slow
+def test_a_test_that_needs_a_prompt_thread_says_so(pytester):
+    tests = """
+def test_it():
+    order = []
+    in_threads(lambda: order.append(1), lambda: order.append(2))
+    assert order == [1, 2]
+"""
+    result = run(pytester, STOCK, tests)
+
+    result.stdout.fnmatch_lines(["*the machine's speed: it needs only a thread that starts late*"])
+
+
+@pytest.mark.slow
+def test_an_exception_that_ends_a_thread_is_a_finding(pytester):
+    tests = """
+def test_it():
+    items = [1]
+
+    def take():
+        if len(items):
+            items.pop()
+
+    in_threads(take, take)
+"""
+    result = run(pytester, STOCK, tests, options=["--lab-search", "-W", "default"])
+
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["*ended with IndexError at test_it.py:*"])
+
+
+@pytest.mark.slow
+def test_a_thread_that_spins_lets_a_held_one_continue(pytester):
+    tests = """
+def test_it():
+    done = []
+
+    def spin():
+        while not done:
+            pass
+
+    in_threads(lambda: done.append(1), spin)
+"""
+    run(pytester, STOCK, tests, options=["--lab-search=3"]).assert_outcomes(passed=1)
+
+
+@pytest.mark.slow
+def test_the_thread_of_a_wider_fixture_serves_all_runs(pytester):
+    tests = """
+from concurrent.futures import ThreadPoolExecutor
+
+@pytest.fixture(scope="module")
+def worker():
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(int).result()
+        yield pool
+
+def test_it(worker):
+    stock = Stock()
+    sale = worker.submit(stock.sell)
+    stock.sell()
+    sale.result()
+    assert stock.sold == 1
+
+def test_next(worker):
+    assert worker.submit(int).result() == 0
+"""
+    result = run(pytester, STOCK, tests, options=["--lab-search=30"])
+
+    result.assert_outcomes(failed=1, passed=1)
+    result.stdout.no_fnmatch_line("not fully searched*")
+
+
+def test_a_thread_behind_a_limit_is_named_without_a_search(pytester):
+    tests = """
+import threading
+
+def test_it():
+    thread = threading.Thread(target=lambda: threading.Event().wait(), name="stuck", daemon=True)
+    thread.start()
+    thread.join(30)
+    assert not thread.is_alive()
+"""
+    result = run(pytester, tests, options=["--lab-virtual"])
+
+    result.stdout.fnmatch_lines(["*waits at the failure*", "  stuck in <lambda> (test_it.py:4):*"])
