@@ -32,7 +32,7 @@ def _usage(calls: pl.DataFrame) -> Iterator[str]:
     prompt, completion, cost = calls["prompt_tokens"], calls["completion_tokens"], calls["cost"]
     is_answered = calls["outcome"] == "ok"
     if prompt.count() or completion.count():
-        yield f"{prompt.sum() + completion.sum():,} tokens"
+        yield f"{int(prompt.sum()) + int(completion.sum()):,} tokens"
     if unmetered := (prompt + completion).filter(is_answered).null_count():
         yield f"{unmetered:,} without counts of tokens"
     if unpriced := cost.filter(is_answered).null_count():

@@ -26,14 +26,11 @@ def with_agents(rows: pl.DataFrame) -> pl.DataFrame:
 
     `rows` has whole traces in columns of `ROWS`; without such spans, it is returned as it is.
     """
-    if "attributes" not in rows:
-        return rows
-    is_marked = rows["attributes"].str.contains_any(list(MARKS))
+    is_marked = may_have_agents(rows)
     if not is_marked.any():
         return rows
     absent = [name for name in _NEEDED if name not in rows]
     spans = rows.with_columns(pl.lit(None, pl.String).alias(name) for name in absent)
-    is_marked = is_marked.fill_null(value=False) & (rows["event"] == CALL)
     marked = spans.with_row_index("row").filter(is_marked).select("row", "operation", "attributes")
     parts = {row: part for row, *span in marked.iter_rows() if (part := part_of(*span))}
     if not parts:
@@ -44,6 +41,14 @@ def with_agents(rows: pl.DataFrame) -> pl.DataFrame:
     names = _service_names(nodes, spans)
     calls = model_calls(nodes, spans, names)
     return pl.concat([_with_services(spans, nodes, names), calls], how="diagonal")
+
+
+def may_have_agents(rows: pl.DataFrame) -> pl.Series:
+    """Return which rows are spans with attributes of agents; the search takes little time."""
+    if "attributes" not in rows:
+        return pl.repeat(value=False, n=len(rows), eager=True)
+    is_marked = rows["attributes"].str.contains_any(list(MARKS)).fill_null(value=False)
+    return is_marked & (rows["event"] == CALL)
 
 
 def _remove_workflows(nodes: list[Node]) -> None:

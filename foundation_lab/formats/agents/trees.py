@@ -64,7 +64,9 @@ def trees_of(spans: pl.DataFrame, parts: Mapping[int, Part]) -> list[Node]:
     in_traces = pl.col("correlation_id").is_in(traces.implode(), nulls_equal=True)
     rows = rows.filter(in_traces, event=CALL)
     fields = rows.select("row", "service", "kind", "outcome", pl.coalesce("start", "end"))
-    nodes = [Node(*each, part=parts.get(each[0])) for each in fields.iter_rows()]
+    nodes = [Node(*each) for each in fields.iter_rows()]
+    for node in nodes:
+        node.part = parts.get(node.row)
     by_id = dict(zip(rows.select("correlation_id", "span").iter_rows(), nodes, strict=True))
     parent_ids = rows.select("correlation_id", "parent_span").iter_rows()
     for node, (trace, parent_span) in zip(nodes, parent_ids, strict=True):

@@ -2,5 +2,6 @@
 
 `estimate` predicts the memory. `chunks` divides the files, and `staging` writes the rows of each
 chunk to disk. `slices` turns the rows of one slice of time after the other into parts of a
-recording. `workers` spreads chunks and slices over processes.
+recording. `workers` spreads chunks and slices over processes. `agent_traces` is a step between
+staging and slicing, for traces of agents.
 """

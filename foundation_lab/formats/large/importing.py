@@ -15,6 +15,7 @@ from foundation_lab.errors import TooLarge
 from foundation_lab.formats.assembly.ordering import joined
 from foundation_lab.formats.assembly.recordings import Tally, described, origin_of, require_rows
 from foundation_lab.formats.large import slices
+from foundation_lab.formats.large.agent_traces import restaged
 from foundation_lab.formats.large.chunks import chunks_of
 from foundation_lab.formats.large.estimate import bytes_text, total
 from foundation_lab.formats.large.staging import moved, stage, written
@@ -170,6 +171,7 @@ class LargeImport:
     def _assembled(self, workers: Workers, files: list[Path], staged: list[Staged]) -> Recording:
         contents = self.contents
         require_rows(files, contents, len(staged))
+        staged, repeated = restaged(staged, self._folder / "staged" / "agents")
         ordered = self._ordered(workers, staged)
         require_rows(files, contents, len(ordered))
         offsets = [0, *accumulate(each.rows for each in ordered)][:-1]
@@ -187,7 +189,7 @@ class LargeImport:
         tally = Tally(
             origin,
             until=linked[-1].until,
-            repeated=sum(each.repeated for each in ordered),
+            repeated=repeated + sum(each.repeated for each in ordered),
             rates=sum((each.rates for each in linked), Counter()),
         )
         return described([each.part for each in linked], files, contents, tally, keep_alive=self)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import re
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.errors import InvalidFile
+from foundation_lab.formats.agents.services import may_have_agents
 from foundation_lab.formats.assembly.consistency import check_times
 from foundation_lab.formats.assembly.ordering import joined
 from foundation_lab.formats.pieces import line_breaks
@@ -39,6 +41,7 @@ class Staged(NamedTuple):
     path: Path
     rows: int
     marks: list[int]
+    has_agents: bool
 
 
 class Result(NamedTuple):
@@ -76,7 +79,9 @@ def written(rows: pl.DataFrame, path: Path) -> Staged:
     with disk_named(path):
         rows.write_parquet(path, compression="lz4", row_group_size=_ROW_GROUP)
     ends = rows["end"]
-    return Staged(path, len(rows), [*ends.gather_every(MARKED_EVERY), ends[-1]])
+    return Staged(
+        path, len(rows), [*ends.gather_every(MARKED_EVERY), ends[-1]], may_have_agents(rows).any()
+    )
 
 
 def moved(message: str, lines: int, renamed: tuple[Path, Path] | None = None) -> str:
@@ -128,6 +133,8 @@ class _Stager:
         copy.parent.mkdir(exist_ok=True)
         with disk_named(copy):
             copy.write_bytes(headings + text)
+        changed = chunk.file.path.stat().st_mtime  # it gives the year to lines without one
+        os.utime(copy, (changed, changed))
         lines_above = self.lines - headings.count(b"\n")
         correct = partial(moved, lines=lines_above, renamed=(copy, chunk.file.path))
         try:

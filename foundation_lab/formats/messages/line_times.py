@@ -100,7 +100,7 @@ def _with_years(times: pl.Series, reference: _Reference) -> pl.Series:
     steps = months.cast(pl.Int64).diff().fill_null(0)
     new_years = ((steps < -6).cast(pl.Int64) - (steps > 6).cast(pl.Int64)).cum_sum()
     latest = reference.latest_day
-    years = new_years - new_years[-1] + latest.year - (days[-1] > f"{latest:%m-%d}")
+    years: pl.Series = new_years - new_years[-1] + latest.year - (str(days[-1]) > f"{latest:%m-%d}")
     leap_years = years.filter(days == "02-29")
     if len(leap_years):
         years -= next(back for back in range(8) if isleap(leap_years[-1] - back))

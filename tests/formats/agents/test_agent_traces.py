@@ -6,6 +6,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, formats
+from foundation_lab.formats.large import importing, slices
 from foundation_lab.reporting.sequence_diagram import mermaid
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*whole seconds")
@@ -212,6 +213,22 @@ def test_export_gives_the_same_services(read, tmp_path):
     assert services(again) == services(recording)
 
 
+@pytest.mark.slow
+def test_import_in_parts_finds_the_same_agents(read, monkeypatch):
+    runs = [
+        agent("clerk", n, n + 9.5, tool("find", n, n + 1.5), chat(n + 2, n + 3, (n, 1)))
+        for n in range(12)
+    ]
+    whole = read(*runs)
+    monkeypatch.setattr(importing, "IN_MEMORY", 0)
+    monkeypatch.setattr(slices, "ROWS", 10)
+    monkeypatch.setattr("foundation_lab.formats.large.staging.MARKED_EVERY", 2)
+    parts = read(*runs, workers=0)
+    assert usage(parts, "calls", "tokens") == [("clerk", 12, 78)]
+    assert parts.digest == whole.digest
+
+
+@pytest.mark.slow
 def test_slow_tool_is_named_as_the_cause(read):
     def run(n):
         start, took = 20 * n, 0.3 + n % 7 / 100 + 6 * (n >= 40)
