@@ -70,12 +70,15 @@ def learn(
             warnings.simplefilter("ignore", in_the_remarks)
         recording = read_traces(traces, options or [])
     model = lab.learn(recording, form=form.value, sample_rate=sample_rate)
+    kept = [] if out is None else model.edits_in(out)
     saved = None if out is None else str(model.save(out, force=force))
     if as_json:
         tables = {"fit": model.fit.to_dicts(), "services": model.services.to_dicts()}
-        print_json({"scenario": saved, **tables, "remarks": model.remarks()})
+        print_json({"scenario": saved, **tables, "remarks": model.remarks(), "kept": kept})
         return
     show(repr(model))
+    if kept:
+        say(f"note: kept your edits of {', '.join(kept)}; delete {saved} to start afresh")
     if saved is None:
         say("note: nothing was saved; add --out FILE")
     else:

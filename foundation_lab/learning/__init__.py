@@ -3,11 +3,11 @@
 Start with `model`, then read `system`. Requests pass through these steps:
 
 1. `arrivals` removes what distorts the load, and finds the rates of requests from outside.
-2. `workers` separates waiting from work; `sampling` and `histograms` do so for sampled traces.
+2. `limits` finds workers, pools, locks and cores, and so separates waiting from work.
 3. `policies` finds retries and time limits, and `plans` the order of each request's calls.
-4. The exact form stores the plans. For the readable form, `alignment` and `readable` merge them
-   into steps, whose times `durations` and `correlation` describe.
-5. `scenario_text` writes the file, and `assessment` compares a run of it with the traces.
+4. `exact` stores the plans; `readable` merges them into steps with chances and quantiles.
+5. `scenario_text` writes the file, and `edits` keeps what the user entered in an earlier one.
+6. `assessment` compares a run with the traces, and `cautions` says what they did not show.
 
 Times are whole nanoseconds until they are written to a scenario. No step changes the requests that
 it is given; see `copies`.

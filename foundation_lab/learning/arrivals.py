@@ -19,7 +19,7 @@ from foundation_lab.recording.traces.requests import NANO
 from foundation_lab.scenario.schema.coarse_times import coarse_tick, random_nanoseconds
 
 if TYPE_CHECKING:
-    from foundation_lab.learning.limits.workers import Numbers
+    from foundation_lab.learning.limits.ceilings import Numbers
     from foundation_lab.recording.traces.requests import Request
 
 _STREAM_RARITY: Final = 30

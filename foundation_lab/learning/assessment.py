@@ -43,7 +43,7 @@ def fit_of(system: System, scenario: Scenario, least_requests: int = 0) -> pl.Da
     """
     recorded = _recorded(system)
     seeds = min(least_requests // len(recorded) + 1, _MAX_SEEDS)
-    share_of_horizon = min(1, _MAX_SERVED * system.sample_rate / len(recorded))
+    share_of_horizon = min(1, _MAX_SERVED * system.quality.sample_rate / len(recorded))
     until = scenario.horizon * share_of_horizon
     runs = [_simulated(scenario, scenario.seed + number, until) for number in range(seeds)]
 
@@ -69,9 +69,7 @@ def services_of(system: System) -> pl.DataFrame:
     rows = []
     for name, workers in system.workers.items():
         busy = _busy_workers(system, name)
-        at_least = workers.number
-        if workers.basis == "unknown":
-            at_least = max(workers.least, math.ceil(busy))
+        at_least = workers.number or max(workers.least, math.ceil(busy))
         utilisation = busy / at_least
         work_share = work[name] / total_work
         decides = (
@@ -88,9 +86,11 @@ def services_of(system: System) -> pl.DataFrame:
                 "utilisation": utilisation,
                 "work_share": work_share,
                 "decides": decides,
+                "replicas": workers.replicas,
             }
         )
-    return pl.DataFrame(rows).sort("decides", "utilisation", descending=True, maintain_order=True)
+    services = pl.DataFrame(rows, schema_overrides={"workers": pl.Int64})
+    return services.sort("decides", "utilisation", descending=True, maintain_order=True)
 
 
 def _own_work(system: System) -> dict[str, int]:
@@ -112,7 +112,7 @@ def _busy_workers(system: System, service: str) -> float:
     busy_until = [(np.clip(edge, begins, ends) - begins).sum() for edge in edges]
     busiest = np.diff(busy_until).max()
     period = system.horizon / _PERIODS
-    return float(busiest / period / system.sample_rate)
+    return float(busiest / period / system.quality.sample_rate)
 
 
 def _recorded(system: System) -> pl.DataFrame:
@@ -129,7 +129,13 @@ def _simulated(scenario: Scenario, seed: int, until: float) -> pl.DataFrame:
     sim.run(until=until)
     sim.telemetry.seal()
     served = sim.recording.frame("server.finished")
-    target = pl.format("{}.{}", "service_id", "endpoint")
+    of_replicas = {
+        f"{name}-{number}": name
+        for name, spec in scenario.services.items()
+        for number in range(1, getattr(spec, "replicas", 0) + 1)
+    }
+    service = pl.col("service_id").cast(pl.String).replace(of_replicas)
+    target = pl.format("{}.{}", service, "endpoint")
     return served.select("duration", "outcome", endpoint=target)
 
 

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
     from foundation_lab.recording.traces.requests import Request
 
 
 def changed_copies(
     requests: list[Request],
-    changes: Callable[[Request], dict[str, int]],
+    changes: Callable[[Request], Mapping[str, int | str]],
 ) -> dict[Request, Request]:
     """Return the copy of each request, in the same order.
 

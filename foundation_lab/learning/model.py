@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+import warnings
 from contextlib import ExitStack
 from functools import cached_property
 from pathlib import Path
@@ -10,10 +12,13 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 import polars as pl
 
-from foundation_lab.errors import InvalidRecording
+from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.formats import read
 from foundation_lab.learning.arrivals import spread_within_ticks, without_gaps, without_streams
 from foundation_lab.learning.assessment import MORE_LOAD, PERCENTILES, fit_of, services_of
+from foundation_lab.learning.cautions import cautions_of, observations_of
+from foundation_lab.learning.edits import Edited, has_record, record_of, with_edits
+from foundation_lab.learning.limits.search import Quality
 from foundation_lab.learning.readable.correlation import CALIBRATED, calibrated, with_correlations
 from foundation_lab.learning.scenario_text import HEADER, INDENT, scenario_text
 from foundation_lab.learning.system import System
@@ -22,13 +27,14 @@ from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.traces.requests import traces_of, valid_name
 from foundation_lab.reporting.units import count_text, duration_text, share_text
+from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.documents.yaml_text import MAX_DEPTH
 from foundation_lab.scenario.load import load_scenario
 from foundation_lab.scenario.recorded import COLUMNS
 from foundation_lab.scenario.schema.coarse_times import resolution_text
 
 if TYPE_CHECKING:
-    from foundation_lab.learning.limits.workers import Numbers
+    from foundation_lab.learning.limits.ceilings import Numbers
     from foundation_lab.learning.readable.steps import Own
     from foundation_lab.recording.traces.requests import Request
     from foundation_lab.scenario.model import Scenario
@@ -62,7 +68,17 @@ _MAX_LEVELS: Final = MAX_DEPTH - 10
 _SLOWER: Final = 2
 """The factor on a service's own times in its variant ``slow_NAME``."""
 
+_FORMAT: Final = 1
+"""The number in the section `learned`. Files without that section have no holds or replicas."""
+
+_REPEATS: Final = (
+    "The model repeats the recorded times, so the first table does not test its forecasts; "
+    "`check` does, with traces of a busier period."
+)
+
 _NARROW: Final = "Seeds differ less than days do, so confidence intervals are too narrow."
+
+_ENTERED: Final = "entered; kept from the earlier file"
 
 _BASIS_COMMENTS: Final = {
     "observed": "observed: at times all were busy",
@@ -87,11 +103,22 @@ class Model:
       only in ids are merged. If a name had to change, a comment in the scenario file gives the
       original. If a service has more than 50 operations, rare words in operation names are also
       treated as ids. Operations that are still rare after merging share one endpoint.
-    - Workers: inferred from requests that began just as another ended, counted per host and then
-      summed. `queue_limit`: learned if rejections happen only when the queue is at its longest.
-    - If the traces show no queue, the model gets about 1.5 times as many workers as the peak number
-      of concurrent requests. With a `sample_rate` below 1, workers are estimated from how latency
-      rises with the load. Without `sample_rate`, a model of sampled traces has too little load.
+    - Replicas: several pods (`k8s.pod.name`), hosts, or else values of `service.instance.id` become
+      a replica set. Processes on one host that each serve one request at a time are the workers of
+      one replica.
+    - Workers: if spans begin after the queue, the number of spans that is never exceeded although
+      requests arrive. If spans include the wait, the number that explains their order and lengths.
+      `queue_limit`: learned if rejections happen only when the queue is at its longest. With a
+      single caller, a pool of that caller looks like workers of the callee.
+    - If the traces show no queue, the service gets no limit (``workers: null``); nor do agents,
+      their tools and hosted models. With a `sample_rate` below 1, workers are estimated from how
+      latency rises with the load. Without `sample_rate`, a model of sampled traces has too little
+      load.
+    - `hold`: pools of connections, and locks such as that of a hot row, found by the same count
+      over calls and transactions. A span such as ``connect`` shows a pool even if it is never full.
+    - `serial` or `cores`: if requests take longer the more others are at work. Own times are then
+      those of a request that is alone.
+    - ``abandoned: served``: for imported traces, unless their spans show that work is cancelled.
     - Order: two calls are parallel if they overlap in more than 5 % of the requests.
     - Own work: the time between calls. `delay`: the duration of the client span minus that of the
       server span. Queueing time also counts as the caller's own work if server spans exclude it and
@@ -103,6 +130,8 @@ class Model:
     - `background`: messages, calls that outlast their caller, and calls in which the callee keeps
       working after it has responded. A consumer whose spans have no parent gets a workload of its
       own.
+    - In the readable form, statements of one name get several endpoints if their times differ by
+      the place that sends them.
     - `correlation`, in the readable form: how much a slow request is slow throughout.
     - `stratify`, in the readable form: the number of requests in the recorded period. Random draws
       are stratified over that many requests, so a run has the recorded mix of slow and rare cases,
@@ -133,9 +162,10 @@ class Model:
     Attributes:
         name: The name of the scenario.
         form: ``exact`` or ``readable``.
-        services: One row per service. `workers` is the number of workers in the model. `basis` says
-            whether that number is ``observed``, ``estimated`` (uncertain) or ``unknown`` (only the
-            lower bound `at_least` is known). `utilisation` assumes `at_least` workers and covers
+        services: One row per service. `workers` is the number of workers in all its `replicas`
+            together. `basis` says whether that number is ``observed``, ``estimated`` (uncertain) or
+            ``unknown``; it is then null, and only the lower bound `at_least` is known.
+            `utilisation` assumes `at_least` workers and covers
             the busiest tenth of the time. `work_share` is the service's share of all own work.
             `decides` marks the services that determine a forecast. A service is marked if it has
             the most work, has at least a fifth of the work, or would exceed 80 % utilisation under
@@ -179,8 +209,12 @@ class Model:
         self._originals = traces.originals
         self._notes = [*traces.notes, *prepared.notes]
 
-        self._system = System(prepared.requests, sample_rate, is_coarse=prepared.is_coarse)
+        quality = Quality(sample_rate, prepared.is_coarse, is_imported=bool(recording.facts.files))
+        self._system = System(prepared.requests, quality, by_site=form == "readable")
         self.services = services_of(self._system)
+        deciding = self.services.filter("decides")["service"].to_list()
+        self._cautions = cautions_of(self._system, deciding)
+        self._observations = observations_of(self._system)
         if form == "exact":
             self._table = self._system.table()
         else:
@@ -201,12 +235,15 @@ class Model:
     def text(self) -> str:
         """The scenario file."""
         table = table_beside(Path(self.name))
-        return self._text(table.name)
+        return scenario_text(self._data(table.name), self._comments())
 
     def scenario(self, **changes: Any) -> Scenario:
         """Return the scenario, with changes as in `load_scenario`: `variant`, `overrides`, ..."""
         with TemporaryDirectory() as folder:
-            path = self.save(Path(folder, f"{self.name}.yaml"))
+            path = Path(folder, f"{self.name}.yaml")
+            path.write_text(self.text, "utf-8")
+            if self.form == "exact":
+                self._table.write_parquet(table_beside(path))
             return load_scenario(path, **changes)
 
     def save(self, path: str | Path, *, force: bool = False) -> Path:
@@ -214,18 +251,36 @@ class Model:
 
         The exact form also writes the recorded requests, as ``NAME.requests.parquet`` beside it.
 
+        If `force` replaces an earlier model, the values that you added, changed or deleted in its
+        file are carried over, but not your comments. A warning names edits that no longer fit. To
+        start afresh, delete the file.
+
         Raises:
             FileExistsError: A file exists and `force` is not set, or it is not a learned model.
+            InvalidFile: The earlier model was edited, and is not valid YAML.
         """
         with ExitStack() as stack:
             output = stack.enter_context(reserved(path, SCENARIO, force=force))
             table = table_beside(output.path)
+            data = self._data(table.name)
+            edited = _with_edits_of(output.path, data)
+            comments = self._comments()
+            as_learned = read_yaml(scenario_text(data, comments)).data
+            text = scenario_text(edited.data, comments | dict.fromkeys(edited.kept, _ENTERED))
+
             file = stack.enter_context(output.written())
-            file.write_text(self._text(table.name), "utf-8")
+            file.write_text(text + record_of(as_learned, edited.kept), "utf-8")
             if self.form == "exact":
                 with reserved(table, TABLE, force=force) as other, other.written() as aside:
                     self._table.write_parquet(aside)
+        _warn_of_misfits(output.path, edited)
         return output.path
+
+    def edits_in(self, path: str | Path) -> list[str]:
+        """Return the paths of the values that `save` would carry over from an earlier file."""
+        file = expanded(path)
+        edited = _with_edits_of(file, self._data(table_beside(file).name))
+        return [_dotted(each) for each in edited.kept]
 
     def __repr__(self) -> str:
         """Return the tables `fit` and `services` as text, with remarks."""
@@ -239,16 +294,11 @@ class Model:
 
     def remarks(self) -> list[str]:
         """Return what to know before trusting a forecast, in sentences."""
-        deciding = self.services.filter("decides")
-        names = ", ".join(deciding["service"])
-        remarks = [f"These services decide a forecast: {names}."]
-
-        unsure = deciding.filter(pl.col("basis") != "observed")
-        if not unsure.is_empty():
-            names = ", ".join(unsure["service"])
-            remarks.append(
-                f"The traces do not show the workers of {names}; enter the real numbers."
-            )
+        names = ", ".join(self.services.filter("decides")["service"])
+        remarks = [f"These services decide a forecast: {names}.", *self._shared_resources()]
+        if self.form == "exact":
+            remarks.append(_REPEATS)
+        remarks += [each["text"] for each in self._cautions]
 
         traces = sum(len(roots) for roots in self._system.entries.values())
         if traces < _FEW_TRACES:
@@ -263,6 +313,23 @@ class Model:
 
     # -- private -------------------------------------------------------------------------------
 
+    def _shared_resources(self) -> list[str]:
+        """Return a sentence on each pool, lock and core that requests waited for."""
+        system = self._system
+        sentences = []
+        for name, pool in system.pools.items():
+            if pool.is_lock:
+                sentences.append(f"Requests to {pool.service} waited for a lock, {name}.")
+            elif pool.size is not None:
+                size = count_text(system.size_of(name), "connection")
+                sentences.append(f"Requests to {pool.service} waited for {name}, of {size}.")
+        for name, (key, value) in system.contention.items():
+            shared = f"they share {value:g} cores"
+            if key == "serial":
+                shared = f"only one at a time can do {_whole_percent(value)} of its work"
+            sentences.append(f"Requests to {name} slow each other down: {shared}.")
+        return sentences
+
     def _for_wider_intervals(self) -> list[str]:
         """Return the edits that remove what all seeds have in common with the recording."""
         if self.form == "exact":
@@ -270,7 +337,7 @@ class Model:
         services = self._sections["services"].values()
         workloads = self._sections["workloads"].values()
         remedies = []
-        if any("stratify" in each for each in services):
+        if any("stratify" in each.get("backend", each) for each in services):
             remedies.append("delete `stratify`")
         if any("counts" in each["arrivals"] for each in workloads):
             remedies.append("replace `counts` by rates")
@@ -319,17 +386,17 @@ class Model:
             f"in {duration_text(system.horizon)}."
         )
 
-    def _text(self, table: str) -> str:
+    def _data(self, table: str) -> dict[str, Any]:
         sections = self._system.exact(table) if self.form == "exact" else self._sections
-        data = {
+        return {
             "name": self.name,
             "description": self._summary(),
             "seed": 1,
             "horizon": self._system.horizon,
             **sections,
             "variants": self._variants(list(sections["workloads"])),
+            "learned": {"format": _FORMAT, **self._observations, "cautions": self._cautions},
         }
-        return scenario_text(data, self._comments())
 
     def _variants(self, workloads: list[str]) -> dict[str, list[str]]:
         """Return the first questions to ask: more load, and each deciding service slower."""
@@ -349,16 +416,29 @@ class Model:
         if self._for_wider_intervals():
             comments["seed",] = _NARROW
 
+        system = self._system
         for name, basis, least in self.services["service", "basis", "at_least"].iter_rows():
-            comments["services", name, "workers"] = _BASIS_COMMENTS[basis].format(least=least)
-            comments["services", name, "stratify"] = "requests per repetition of the recorded mix"
+            server = system.path_of(name)
+            of_replica = math.ceil(least / system.workers[name].replicas)
+            comments[*server, "workers"] = _BASIS_COMMENTS[basis].format(least=of_replica)
+            if name in system.on_demand:
+                comments[*server, "workers"] = "no limit: it starts on demand"
+            comments[*server, "stratify"] = "requests per repetition of the recorded mix"
+            for key in ("serial", "cores"):
+                comments[*server, key] = "estimated: requests slowed each other down"
+        for name in system.assumed_to_serve:
+            comments[*system.path_of(name), "abandoned"] = "assumed; dropped if it cancels work"
+        for name, pool in system.pools.items():
+            text = "unknown: the traces never show it full" if pool.size is None else "observed"
+            comments["services", name, "size"] = text
+            comments[*system.path_of(pool.service), "pools", name] = text
 
-        for target, original in self._originals.items():
+        for target, original in (self._originals | system.sites).items():
             service, _, endpoint = target.partition(".")
-            if endpoint:
-                comments["services", service, "endpoints", endpoint] = original
-            else:
+            if not endpoint:
                 comments["services", service] = original
+            elif service in system.workers:
+                comments[*system.path_of(service), "endpoints", endpoint] = original
         return comments
 
 
@@ -396,6 +476,31 @@ def _without_flaws(imported: list[Request]) -> _Prepared:
     return _Prepared(requests, notes, is_coarse=tick is not None)
 
 
+def _with_edits_of(file: Path, data: dict[str, Any]) -> Edited:
+    """Return the data of a model with the edits in the file that it replaces, if there is one."""
+    text = file.read_text("utf-8", errors="replace") if file.is_file() else ""
+    if not has_record(text):
+        return Edited(data, [], [])
+    return with_edits(data, read_yaml(file).data, text)
+
+
+def _warn_of_misfits(file: Path, edited: Edited) -> None:
+    if edited.lost:
+        names = ", ".join(map(_dotted, edited.lost))
+        message = f"{file}: the new model has no place for these edits; enter them again: {names}"
+        warnings.warn(message, stacklevel=3)
+    if edited.kept:
+        try:
+            load_scenario(file)
+        except InvalidFile as error:
+            message = f"your edits were kept, but do not fit the new model:\n{error}"
+            warnings.warn(message, stacklevel=3)
+
+
+def _dotted(path: tuple[str, ...]) -> str:
+    return ".".join(map(str, path))
+
+
 def _is_within_limits(text: str) -> bool:
     is_too_long = len(text.split()) > _MAX_WORDS
     is_too_deep = INDENT * _MAX_LEVELS in text
@@ -425,7 +530,7 @@ def _fit_text(fit: pl.DataFrame) -> str:
 
 
 def _services_text(services: pl.DataFrame) -> str:
-    rows = [["service", "workers", "peak utilisation", "share of work"]]
+    rows = [["service", "workers", "peak utilisation", "share of work", "replicas"]]
     for row in services.iter_rows(named=True):
         of_workers, of_utilisation = _BASIS_PREFIXES[row["basis"]]
         rows.append(
@@ -434,9 +539,11 @@ def _services_text(services: pl.DataFrame) -> str:
                 of_workers + str(row["at_least"]),
                 of_utilisation + _whole_percent(row["utilisation"]),
                 _whole_percent(row["work_share"]),
+                str(row["replicas"]),
             ]
         )
-    return _aligned(rows)
+    has_replicas = (services["replicas"] > 1).any()
+    return _aligned(rows if has_replicas else [row[:-1] for row in rows])
 
 
 def _whole_percent(share: float) -> str:

@@ -49,6 +49,10 @@ class Policy(NamedTuple):
     background: bool
 
 
+_PLAIN: Final = Policy(retry=None, timeout=None, ignore_errors=False, background=False)
+"""The policy for a hold, which is a part of its caller; the calls within it have their own."""
+
+
 class _Call(NamedTuple):
     caller: Request
     attempts: list[Request]
@@ -65,7 +69,7 @@ def policies_of(requests: list[Request]) -> dict[str, Policy]:
         for attempts in attempts_of(request):
             target = attempts[0].target
             calls[target].append(_Call(request, attempts))
-    return {target: _policy(own) for target, own in calls.items()}
+    return {target: _PLAIN if own[0].last.holds else _policy(own) for target, own in calls.items()}
 
 
 def attempts_of(request: Request, policies: dict[str, Policy] | None = None) -> list[list[Request]]:

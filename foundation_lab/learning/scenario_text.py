@@ -35,11 +35,39 @@ _DIGITS: Final = 4
 _TIMES: Final = {"work", "delay", "seconds", "base", "interval", "largest", *LEVELS}
 """The keys whose values are written in milliseconds if they are below a second."""
 
-_BLOCKS: Final = {"services", "endpoints", "workloads", "variants", "calls", "recorded"}
+_BLOCKS: Final = {
+    "services",
+    "endpoints",
+    "workloads",
+    "variants",
+    "calls",
+    "recorded",
+    "pools",
+    "cautions",
+}
 """The keys whose entries always get a line each."""
+
+_WHOLE_WORDS: Final[dict[str, Any]] = {
+    "subsequent_indent": INDENT,
+    "break_long_words": False,
+    "break_on_hyphens": False,
+}
 
 _PLAIN: Final = re.compile(r"(?!(?i:true|false|null)$)[A-Za-z][\w.-]*")
 """Text that needs no quotes."""
+
+
+class _Entered(float):
+    """A number that is written with all its digits."""
+
+
+def entered(value: Any) -> Any:
+    """Return a copy of a value from a user, whose numbers `scenario_text` does not round."""
+    if isinstance(value, dict):
+        return {key: entered(each) for key, each in value.items()}
+    if isinstance(value, list):
+        return [entered(each) for each in value]
+    return _Entered(value) if isinstance(value, float) else value
 
 
 def scenario_text(data: dict[str, Any], comments: Comments) -> str:
@@ -73,7 +101,9 @@ def _entry(key: str, value: Any, path: tuple[str, ...], comments: Comments) -> I
     comment = _comment(comments[place]) if place in comments else ""
     head = f"{_flow(key)}:"
     line = f"{head} {_flow(value, key)}"
-    if not _is_block(key, value, line, path):
+    if key == "text" and place[0] == "learned":  # YAML joins the lines of a quoted text
+        yield from textwrap.wrap(line, _room(path) - len(INDENT), **_WHOLE_WORDS)
+    elif not _is_block(key, value, line, path):
         yield line + comment
     elif key == "counts" and place[0] == "workloads" and isinstance(value, list):
         # A line for each count would fill pages.
@@ -106,7 +136,7 @@ def _is_block(key: str, value: Any, line: str, path: tuple[str, ...]) -> bool:
     if isinstance(value, dict):
         if value.get("kind") == "quantiles":
             return False
-        if not _BLOCKS.isdisjoint(value):
+        if not _BLOCKS.isdisjoint(value) or value.get("kind") == "connection_manager":
             return True
     width = len(line) - 1  # without the space after the key
     return key in _BLOCKS or width > _room(path)
@@ -119,6 +149,8 @@ def _flow(value: Any, key: str = "") -> str:
         return "{" + ", ".join(entries) + "}"
     if isinstance(value, list):
         return "[" + ", ".join(map(_flow, value)) + "]"
+    if isinstance(value, _Entered):
+        return repr(value).replace("inf", ".inf").replace("nan", ".nan")
     if isinstance(value, float):
         return _number(value, key)
     if isinstance(value, str) and _PLAIN.fullmatch(value):

@@ -1,14 +1,13 @@
 """Everything that traces show about a system, as the data of a scenario.
 
-Workers are found first, because a plan must not count the wait for a worker as own work. Policies
-and plans follow for each endpoint. Both forms of a model have the same servers and policies; they
-differ in the steps of the endpoints and in the arrivals.
+Limits are found first, because a plan must not count a wait as own work. Policies and plans follow
+for each endpoint, and then the cores, which need the own times of plans. Both forms of a model have
+the same servers and policies; they differ in the endpoints' steps and in the arrivals.
 """
 
 from __future__ import annotations
 
 import math
-from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -16,24 +15,33 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.learning.arrivals import entries_of, rates_of
-from foundation_lab.learning.copies import changed_copies
-from foundation_lab.learning.limits.sampling import sampled_queueing
-from foundation_lab.learning.limits.workers import queueing_of, unknown_queueing
+from foundation_lab.learning.exact import PER_SECOND, ExactSteps
+from foundation_lab.learning.groups import grouped
+from foundation_lab.learning.limits.contention import contention_of
+from foundation_lab.learning.limits.instances import algorithm_of, end_to_end, instances_of
+from foundation_lab.learning.limits.search import limits_of
+from foundation_lab.learning.limits.workers import has_workers
 from foundation_lab.learning.plans import plans_of
 from foundation_lab.learning.policies import GIVEN_UP, policies_of
+from foundation_lab.learning.readable.call_sites import by_call_site
+from foundation_lab.learning.readable.durations import duration_of
 from foundation_lab.learning.readable.steps import readable_of
 from foundation_lab.quantities import MOST_OBJECTS
-from foundation_lab.recording.traces.requests import NANO, TOLERANCE, valid_name
+from foundation_lab.recording.traces.requests import NANO, valid_name
 from foundation_lab.scenario.recorded import COLUMNS
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
-    from foundation_lab.learning.limits.workers import Queueing
-    from foundation_lab.learning.plans import Call, Plan, Stage
+    from foundation_lab.learning.limits.search import Quality
+    from foundation_lab.learning.plans import Plan
     from foundation_lab.learning.policies import Policy
-    from foundation_lab.learning.readable.steps import Own
+    from foundation_lab.learning.readable.steps import Own, Readable
     from foundation_lab.recording.traces.requests import Request
+
+UNKNOWN_SIZE: Final = 1000
+"""The size of a pool that was never full. It is above the connections that databases allow."""
+
+_LEAST_DELIVERY: Final = 0.02
+"""Messages get a delay if their delivery took this share of the time for handling them."""
 
 _STRATIFIED: Final = 200
 """The number of recorded requests to an endpoint from which the readable form stratifies draws.
@@ -45,69 +53,96 @@ _SHORTEST_HORIZON: Final = 0.001
 _HORIZON_DIGITS: Final = 4
 """The significant digits of the horizon, which are those of the scenario file."""
 
-_PER_SECOND: Final = 1e9
-"""Dividing by this gives the shortest decimals; multiplying by `NANO` does not."""
-
 
 class System:
     """The services, endpoints and arrivals behind some requests.
 
-    It holds copies of the requests, with the `row`, `start` and `begin` that it has found.
+    Its requests are those of `Limits`, with the waits that were found.
 
     Args:
         requests: The requests in order of their start.
-        sample_rate: The share of the traces that were recorded.
-        is_coarse: Whether the times are too coarse to show a queue.
+        quality: What kind of traces they come from.
+        by_site: Whether statements get an endpoint for each place from which they differ.
 
     Attributes:
         services: The requests by service.
         endpoints: The requests by target.
         entries: The requests from outside by target.
+        workloads: The target of each workload, by its name.
         workers: The workers by service.
-        plans: The plans by target.
+        pools: The pools and locks by name.
+        contention: The key `serial` or `cores` with its value, by service.
+        sites: A description of each endpoint that `by_site` has added, by target.
+        on_demand: The services that have no workers to limit.
+        plans: The plans by target, also those of holds.
         horizon: The length of the traces in seconds.
     """
 
-    def __init__(self, requests: list[Request], sample_rate: float, *, is_coarse: bool) -> None:
-        self.sample_rate = sample_rate
+    def __init__(self, requests: list[Request], quality: Quality, *, by_site: bool = False) -> None:
+        self.quality = quality
         self.horizon = _horizon(requests)
-        queueing = _queueing(requests, sample_rate, is_coarse=is_coarse)
-        self.workers = {name: found.workers for name, found in queueing.items()}
+        with_holds, self.workers, self.pools = limits_of(requests, quality)
+        self.sites: dict[str, str] = {}
+        if by_site:
+            with_holds, self.sites = by_call_site(with_holds)
 
-        copies = _with_waits_and_rows(requests, queueing)
-        self.services = _grouped(copies.values(), lambda each: each.service)
-        self.endpoints = _grouped(copies.values(), lambda each: each.target)
-        entries = entries_of(_grouped(requests, lambda each: each.target))
-        self.entries = {target: [copies[each] for each in own] for target, own in entries.items()}
+        real = [each for each in with_holds if each.holds is None]
+        self.services = grouped(real, lambda each: each.service)
+        self.endpoints = grouped(real, lambda each: each.target)
+        self.entries = entries_of(self.endpoints)
+        names: set[str] = set()
+        self.workloads = {valid_name(target, names): target for target in self.entries}
+        self.on_demand = {name for name, own in self.services.items() if not has_workers(own)}
+        self._instances = {name: instances_of(own) for name, own in self.services.items()}
 
         self.plans: dict[str, list[Plan]] = {}
         self._policy_services: dict[str, dict[str, Any]] = {}
         self._calls: dict[str, dict[str, Any]] = {}  # the step by caller and callee
         for target, own in self.endpoints.items():
-            policies = policies_of(own)
-            self.plans[target] = plans_of(self._admitted(own), policies)
-            self._calls[target] = {
-                callee: self._add_call(callee, policy) for callee, policy in policies.items()
-            }
+            self._add_plans(target, own)
+
+        self.contention: dict[str, tuple[str, float]] = {}
+        for name, own in self.services.items():
+            if quality.allows_counting and name not in self.on_demand and own[0].has_span:
+                self._add_contention(name)
+
+    @property
+    def assumed_to_serve(self) -> list[str]:
+        """The services whose spans do not show what they do with abandoned requests."""
+        if not self.quality.is_imported:
+            return []
+        return [name for name in self.services if not self._abandoned(name)]
+
+    def path_of(self, service: str) -> tuple[str, ...]:
+        """Return the path of a service's server in the scenario."""
+        is_replicated = self.workers[service].replicas > 1
+        return ("services", service, "backend") if is_replicated else ("services", service)
+
+    def size_of(self, pool: str) -> int:
+        """Return the size of a pool in the scenario, which is that of one replica."""
+        service, size, is_lock = self.pools[pool]
+        if size is None:
+            return UNKNOWN_SIZE
+        return size if is_lock else size * self._queues_per_replica(service)
 
     def readable(self, kinds: int) -> tuple[dict[str, Any], list[Own]]:
         """Return `services` and `workloads` in the readable form, and the steps with quantiles."""
         found = {
-            target: readable_of(plans, self._calls[target], kinds)
-            for target, plans in self.plans.items()
+            target: self._readable(target, self._calls[target], kinds) for target in self.endpoints
         }
-        steps = {target: each.steps for target, each in found.items()}
-        sections = self._sections(steps, arrivals_file=None)
+        servers = self._servers({target: each.steps for target, each in found.items()})
 
         # Over as many requests as were recorded, a run is like the recording in another order.
-        for target, plans in self.plans.items():
-            if len(plans) >= _STRATIFIED and found[target].own:
+        for target, each in found.items():
+            recorded = len(self.plans[target])
+            if recorded >= _STRATIFIED and each.own:
                 service, _, endpoint = target.partition(".")
-                number = min(round(len(plans) / self.sample_rate), MOST_OBJECTS)
-                sections["services"][service].setdefault("stratify", {})[endpoint] = number
+                number = recorded / self.quality.sample_rate / self.workers[service].replicas
+                strata = min(math.ceil(round(number, 6)), MOST_OBJECTS)
+                servers[service].setdefault("stratify", {})[endpoint] = strata
 
         with_quantiles = [step for each in found.values() for step in each.own]
-        return sections, with_quantiles
+        return self._sections(servers, arrivals_file=None), with_quantiles
 
     def exact(self, file: str) -> dict[str, Any]:
         """Return `services` and `workloads` in the exact form, which reads `table` from a file."""
@@ -118,23 +153,62 @@ class System:
                 recorded["calls"] = calls
             steps[target] = {"recorded": recorded}
         # The arrivals of a sample are only a part of the load.
-        return self._sections(steps, arrivals_file=file if self.sample_rate == 1 else None)
+        is_complete = self.quality.sample_rate == 1
+        return self._sections(self._servers(steps), arrivals_file=file if is_complete else None)
 
     def table(self) -> pl.DataFrame:
         """Return the recorded requests; see `foundation_lab.scenario.recorded`."""
+        plan_of = {plan.request: plan for plans in self.plans.values() for plan in plans}
+        places = {each: row for own in self.endpoints.values() for row, each in enumerate(own)}
+        exact = ExactSteps(places, plan_of)
         rows = []
-        for target, plans in self.plans.items():
-            plan_of = {plan.request: plan for plan in plans}
-            for request in self.endpoints[target]:
+        for target, requests in self.endpoints.items():
+            plans = self.plans[target]
+            for row, request in enumerate(requests):
                 # A request that a full queue rejected borrows the steps of another one.
-                plan = plan_of.get(request) or plans[request.row % len(plans)]
-                steps = msgspec.json.encode(_steps(plan)).decode()
+                plan = plan_of.get(request) or plans[row % len(plans)]
+                steps = msgspec.json.encode(exact.of(plan)).decode()
                 is_arrival = request.is_root and target in self.entries
-                arrival = request.start / _PER_SECOND if is_arrival else None
+                arrival = request.start / PER_SECOND if is_arrival else None
                 rows.append((target, arrival, steps))
         types = (pl.String, pl.Float64, pl.String)
         schema = dict(zip(COLUMNS, types, strict=True))
         return pl.DataFrame(rows, schema=schema, orient="row")
+
+    # -- learning ------------------------------------------------------------------------------
+
+    def _add_plans(self, target: str, requests: list[Request]) -> None:
+        """Add the plans and the policies of an endpoint and of the holds within it."""
+        parts = list(requests)
+        for part in parts:  # grows by its holds
+            parts += [call for call in part.calls if call.holds is not None]
+        policies = policies_of(parts)
+        holds = grouped(parts[len(requests) :], lambda each: each.target)
+
+        self.plans[target] = plans_of(self._admitted(requests), policies)
+        self.plans |= {name: plans_of(own, policies) for name, own in holds.items()}
+        self._calls[target] = {
+            callee: self._add_call(callee, policy)
+            for callee, policy in policies.items()
+            if callee not in holds
+        }
+
+    def _add_contention(self, name: str) -> None:
+        """Add the cores of a service, if its requests share any, and shorten their own times."""
+        targets = [each for each, plans in self.plans.items() if plans[0].request.service == name]
+        requests, shifts = end_to_end(self._instances[name].queues)
+        found = contention_of(
+            [plan for target in targets for plan in self.plans[target]],
+            dict(zip(requests, shifts.tolist(), strict=True)),
+        )
+        if found is None:
+            return
+        # The processes of a replica become one server with the capacity of all.
+        processes = self._queues_per_replica(name)
+        value = found.value * processes if found.key == "cores" else found.value / processes
+        self.contention[name] = (found.key, float(f"{value:.3g}"))
+        for target in targets:
+            self.plans[target] = [found.plans.get(p.request, p) for p in self.plans[target]]
 
     def _admitted(self, requests: list[Request]) -> list[Request]:
         """Return the requests to an endpoint, without those that the model rejects by itself."""
@@ -158,65 +232,129 @@ class System:
         if policy.background:
             options["background"] = True
 
+        if policy.background and (delay := self._delivery(target)):
+            call = {"call": [*through, target]} if through else target
+            return {"steps": [{"delay": delay}, call], **options}
         if not through and not options:
             return target
         return {"call": [*through, target], **options}
 
+    def _delivery(self, target: str) -> Any:
+        """Return the time from publishing a message until it is in the queue, if that matters."""
+        messages = [each for each in self.endpoints[target] if each.is_timed_by_caller]
+        delays = np.array([max(each.start - each.sent, 0) for each in messages])
+        handling = sum(each.end - each.begin for each in messages)
+        return duration_of(delays) if delays.sum() > _LEAST_DELIVERY * handling else None
+
     def _add_policy(self, target: str, kind: str, keys: dict[str, Any]) -> str:
         """Add a service that stands in front of a target, and return its name."""
         service, _, _ = target.partition(".")
-        taken = {*self.services, *self._policy_services}
+        taken = {*self.services, *self.pools, *self._policy_services}
         name = valid_name(f"{service}_{kind}", taken)
         self._policy_services[name] = {"kind": kind, **keys}
         return name
 
-    def _sections(self, steps: dict[str, Any], arrivals_file: str | None) -> dict[str, Any]:
+    def _queues_per_replica(self, service: str) -> int:
+        return math.ceil(self._instances[service].concurrent / self.workers[service].replicas)
+
+    def _abandoned(self, service: str) -> list[Request]:
+        """Return the requests whose own spans show what happened after their callers gave up."""
+        return [
+            each
+            for each in self.services[service]
+            if each.answer in GIVEN_UP and (each.has_span or not self.quality.is_imported)
+        ]
+
+    def _serves_abandoned(self, service: str) -> bool:
+        """Return whether a service completes such requests. Most real servers do not notice."""
+        abandoned = self._abandoned(service)
+        if not abandoned:
+            return self.quality.is_imported
+        return 2 * sum(each.outcome not in GIVEN_UP for each in abandoned) > len(abandoned)
+
+    # -- the scenario --------------------------------------------------------------------------
+
+    def _readable(self, target: str, calls: dict[str, Any], kinds: int) -> Readable:
+        """Return the steps of an endpoint or of a hold, with those of the holds within it."""
+        plans = self.plans[target]
+        holds = {
+            call.target: call.holds
+            for plan in plans
+            for call in plan.request.calls
+            if call.holds is not None
+        }
+        inner = {name: self._readable(name, calls, kinds) for name in holds}
+        steps = {name: {"hold": holds[name], "steps": each.steps} for name, each in inner.items()}
+        found = readable_of(plans, calls | steps, kinds)
+        return found._replace(own=[*found.own, *(own for i in inner.values() for own in i.own)])
+
+    def _servers(self, steps: dict[str, Any]) -> dict[str, dict[str, Any]]:
         servers = {name: self._server(name) for name in self.workers}
         for target, own in steps.items():
             service, _, endpoint = target.partition(".")
             servers[service].setdefault("endpoints", {})[endpoint] = own
-
-        workloads: dict[str, Any] = {}
-        for target in self.entries:
-            name = valid_name(target, set(workloads))
-            workloads[name] = {
-                "call": [target],
-                "arrivals": self._arrivals(target, arrivals_file),
-            }
-        return {"services": servers | self._policy_services, "workloads": workloads}
+        return servers
 
     def _server(self, name: str) -> dict[str, Any]:
-        """Return the keys of a server, without its endpoints."""
+        """Return the keys of one replica of a service, without its endpoints."""
         workers = self.workers[name]
-        keys: dict[str, Any] = {"kind": "server", "workers": workers.number}
+        number = None if workers.number is None else workers.number // workers.replicas
+        keys: dict[str, Any] = {"kind": "server", "workers": number}
         if workers.queue_limit is not None:
             keys["queue_limit"] = workers.queue_limit
-
-        abandoned = [each for each in self.services[name] if each.answer in GIVEN_UP]
-        served_anyway = sum(each.outcome == "ok" for each in abandoned)
-        if 2 * served_anyway > len(abandoned):
+        if name in self.contention:
+            key, value = self.contention[name]
+            keys[key] = value
+        if self._serves_abandoned(name):
             keys["abandoned"] = "served"
+        own_pools = [each for each in self.pools if self._owner_of(each) == name]
+        if own_pools:
+            keys["pools"] = {each: self.size_of(each) for each in own_pools}
         return keys
+
+    def _owner_of(self, pool: str) -> str | None:
+        """Return the service whose replicas each have a pool; ``None`` if there is only one."""
+        service, _, is_lock = self.pools[pool]
+        return service if self.workers[service].replicas > 1 and not is_lock else None
+
+    def _sections(self, servers: dict[str, Any], arrivals_file: str | None) -> dict[str, Any]:
+        services = {name: self._replicated(name, server) for name, server in servers.items()}
+        pools = {
+            name: {
+                "kind": "connection_manager",
+                "size": self.size_of(name),
+                "checkout_timeout": None,
+            }
+            for name in self.pools
+            if self._owner_of(name) is None
+        }
+        workloads = {
+            name: {"call": [target], "arrivals": self._arrivals(target, arrivals_file)}
+            for name, target in self.workloads.items()
+        }
+        return {"services": services | pools | self._policy_services, "workloads": workloads}
+
+    def _replicated(self, name: str, server: dict[str, Any]) -> dict[str, Any]:
+        replicas = self.workers[name].replicas
+        if replicas == 1:
+            return server
+        algorithm = algorithm_of(self._instances[name].of_replicas)
+        return {
+            "kind": "replica_set",
+            "replicas": replicas,
+            "algorithm": algorithm,
+            "backend": server,
+        }
 
     def _arrivals(self, target: str, file: str | None) -> dict[str, Any]:
         if file is None:
-            return rates_of(self.entries[target], self.horizon, self.sample_rate)
+            return rates_of(self.entries[target], self.horizon, self.quality.sample_rate)
         return {
             "kind": "recorded",
             "file": file,
             "endpoint": target,
             "period": self.horizon,
         }
-
-
-def _grouped(
-    requests: Iterable[Request],
-    key: Callable[[Request], str],
-) -> dict[str, list[Request]]:
-    groups = defaultdict(list)
-    for request in requests:
-        groups[key(request)].append(request)
-    return dict(groups)
 
 
 def _horizon(requests: list[Request]) -> float:
@@ -227,78 +365,3 @@ def _horizon(requests: list[Request]) -> float:
     unit = 10.0 ** (first_digit - _HORIZON_DIGITS + 1)
     # One unit rounds up. The other leaves room for a run that is slightly slower.
     return (math.floor(length / unit) + 2) * unit
-
-
-def _queueing(
-    requests: list[Request],
-    sample_rate: float,
-    *,
-    is_coarse: bool,
-) -> dict[str, Queueing]:
-    """Return the workers and waits of each service."""
-    trace_starts = np.array([each.start for each in requests if each.is_root])
-    found = {}
-    for name, own in _grouped(requests, lambda each: each.service).items():
-        if is_coarse:
-            found[name] = unknown_queueing(own, sample_rate)
-        elif sample_rate < 1:
-            found[name] = sampled_queueing(own, sample_rate, trace_starts)
-        else:
-            found[name] = queueing_of(own)
-    return found
-
-
-def _with_waits_and_rows(
-    requests: list[Request],
-    queueing: dict[str, Queueing],
-) -> dict[Request, Request]:
-    """Return the copy of each request that has its wait, and its row among those to its target."""
-    rows = Counter[str]()
-
-    def changes(request: Request) -> dict[str, int]:
-        waits = queueing[request.service]
-        row = rows[request.target]
-        rows[request.target] += 1
-        return {
-            "row": row,
-            "start": waits.arrivals.get(request, request.start),
-            "begin": waits.begins.get(request, request.begin),
-        }
-
-    return changed_copies(requests, changes)
-
-
-# -- The steps of the exact form -------------------------------------------------------------------
-
-
-def _steps(plan: Plan) -> list[Any]:
-    steps = _work(plan.works[0])
-    for stage, work in zip(plan.stages, plan.works[1:], strict=True):
-        steps += _steps_of_stage(stage)
-        steps += _work(work)
-    if plan.fails:
-        steps.append({"error_rate": 1})
-    return steps
-
-
-def _steps_of_stage(stage: Stage) -> list[Any]:
-    branches = [_steps_of_branch(calls) for calls in stage]
-    if len(branches) == 1:
-        return branches[0]
-    return [{"parallel": branches}]
-
-
-def _steps_of_branch(calls: list[Call]) -> list[Any]:
-    steps = []
-    for call in calls:
-        steps += _work(call.work)
-        if call.network > TOLERANCE:
-            steps.append({"delay": call.network / _PER_SECOND})
-        rows = [attempt.row for attempt in call.attempts]
-        steps.append({"call": call.target, "rows": rows})
-    return steps
-
-
-def _work(nanoseconds: int) -> list[Any]:
-    """Return a step of own work, which is its seconds; no step if they are a rounding error."""
-    return [nanoseconds / _PER_SECOND] if nanoseconds > TOLERANCE else []

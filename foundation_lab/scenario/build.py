@@ -8,7 +8,12 @@ from typing import TYPE_CHECKING, Any
 from foundation_lab.faults import Node, inject
 from foundation_lab.scenario.checks.call_graph import CallGraph
 from foundation_lab.scenario.checks.fault_growth import is_unlimited, limit_load, limit_triggers
-from foundation_lab.scenario.checks.fault_targets import directions, node_of, nodes_of
+from foundation_lab.scenario.checks.fault_targets import (
+    affects_replicas,
+    directions,
+    node_of,
+    nodes_of,
+)
 from foundation_lab.scenario.checks.volume import call_rates
 from foundation_lab.scenario.sections.faults import ClockSkewSpec, LoadStepSpec, OnServices
 from foundation_lab.scenario.services.recorded_times import REPLAYING, ServiceTimes
@@ -125,8 +130,12 @@ def _affects_agents(fault: FaultSection, services: Mapping[str, Any]) -> bool:
     return any(name not in services for _, name in fault.targets())
 
 
-def _targets(name: str, parts: Mapping[str, Any], registry: AgentRegistry | None) -> Any:
-    """Return the services, agents or links with a name."""
+def _targets(
+    fault: FaultSection, name: str, parts: Mapping[str, Any], registry: AgentRegistry | None
+) -> Any:
+    """Return the services, replicas, agents or links that a fault names."""
+    if name in parts and isinstance(parts, Parts) and affects_replicas(fault, name, parts.specs):
+        return list(parts[name].backends())  # type: ignore[attr-defined]
     if name in parts or registry is None:
         return [parts[name]]
     links = [registry.network.link(*ends) for ends in directions(name)]  # type: ignore[union-attr]
@@ -148,9 +157,9 @@ def _schedule(
         case OnServices(node=str(node)):
             target = Node(node)
         case OnServices(services=[*names]):
-            target = [each for name in names for each in _targets(name, parts, registry)]
+            target = [each for name in names for each in _targets(fault, name, parts, registry)]
         case OnServices():
-            found = _targets(str(fault.service), parts, registry)
+            found = _targets(fault, str(fault.service), parts, registry)
             target = found if len(found) > 1 else found[0]
     inject(sim, target, fault.build(), when=fault.time())
 

@@ -50,7 +50,9 @@ def traces(tmp_path):
 
 
 def endpoints(path):
-    return read_yaml(lab.learn(path, form="readable").text).data["services"]["web"]["endpoints"]
+    return read_yaml(lab.learn(path, form="readable").text).data["services"]["web"]["backend"][
+        "endpoints"
+    ]
 
 
 def test_spans_of_clients_give_the_network_and_services_without_spans(traces):

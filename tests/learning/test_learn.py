@@ -5,6 +5,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import formats, lab
+from foundation_lab.learning.limits.search import Quality
 from foundation_lab.learning.readable.correlation import correlations
 from foundation_lab.learning.system import System
 from foundation_lab.recording.traces.requests import traces_of
@@ -56,7 +57,7 @@ def test_workers_are_found_for_random_and_constant_times(work, workers):
     assert found["workers", "basis"].rows() == [(workers, "observed")]
 
 
-def test_service_without_a_queue_gets_a_lower_bound_and_room():
+def test_service_without_a_queue_gets_a_lower_bound_and_no_limit():
     model = lab.learn(run(api=server(WORK)))
     assert f"# at least {model.services['at_least'].item()}:" in model.text
     assert "do not show the workers of api" in repr(model)
@@ -76,7 +77,7 @@ def test_queue_limit_is_learned_from_rejections(limit):
 def test_workers_are_found_if_spans_begin_after_the_queue():
     served = run(api=server(WORK, workers=2)).frame("server.finished")
     spans = served.select("time", start=pl.col("time") - pl.col("busy"), service="service_id")
-    assert lab.learn(imported(spans)).services["workers", "basis"].rows() == [(2, "observed")]
+    assert lab.learn(imported(spans)).services["workers", "basis"].rows() == [(2, "estimated")]
 
 
 @pytest.mark.slow
@@ -276,7 +277,7 @@ def test_correlation_across_services_survives_a_limit_on_kinds_of_requests(kinds
     alike = {"work": {"kind": "quantiles", "p50": 0.01, "p99": 0.2}, "correlation": 0.9}
     api = server(alike, "a", alike, "b", *({"call": name, "chance": 0.5} for name in "cdef"))
     recording = run(api=api, a=server(alike), **dict.fromkeys("bcdef", server(0.001)))
-    _, own = System(traces_of(recording).requests, 1, is_coarse=False).readable(kinds)
+    _, own = System(traces_of(recording).requests, Quality()).readable(kinds)
     assert correlations(own, np.ones(2)) == pytest.approx([0.9] * 3, abs=0.15)
 
 

@@ -43,7 +43,7 @@ def test_text_has_the_summary_the_variants_and_the_recorded_names(learn):
         "slow_db": ["faults=[{kind: slow_down, service: 'db', factor: 2, start: 0}]"],
         "slow_api": ["faults=[{kind: slow_down, service: 'api', factor: 2, start: 0}]"],
     }
-    for line in ("  db:  # my db", "      get:  # GET /", "    workers: 3  # at least 1: the"):
+    for line in ("  db:  # my db", "      get:  # GET /", "    workers: null  # at least 1: the"):
         assert f"\n{line}" in text
     assert "file: my_shop.requests.parquet" in text
 
@@ -70,9 +70,9 @@ def test_tables_show_the_fit_and_the_services(learn):
 def test_remarks_name_only_deciding_services_with_unsure_workers(learn):
     others = request(0, 6000, "db.get"), request(0, 1, "idle.get")
     model = learn(*with_waits(bursts(20, 3, 1)), *others, notes=["A note."])
-    deciding, unsure, *_, note = model.remarks()
+    deciding, _, unsure, *_, note = model.remarks()
     assert deciding == "These services decide a forecast: db, api."
-    assert unsure == "The traces do not show the workers of db; enter the real numbers."
+    assert unsure.startswith("The traces do not show the workers of db, so the model has no limit")
     assert note == "A note."
     assert "workers: 1  # observed" in model.text
 

@@ -6,15 +6,16 @@ import pytest
 
 from foundation_lab.learning import assessment
 from foundation_lab.learning.assessment import fit_of, services_of
+from foundation_lab.learning.limits.search import Quality
 from foundation_lab.learning.limits.workers import Workers
 from foundation_lab.learning.system import System
 from tests.learning.by_hand import MS, request, sequence, snapshot, traces
-from tests.learning.limits.test_workers import bursts, hand_overs, with_waits
+from tests.learning.limits.test_workers import behind_a_queue, bursts, with_waits
 from tests.learning.random_systems import scenario
 
 
-def system(*roots, sample_rate=1, is_coarse=False):
-    return System(traces(*roots), sample_rate, is_coarse=is_coarse)
+def system(*roots, **quality):
+    return System(traces(*roots), Quality(**quality))
 
 
 def steps(found):
@@ -30,24 +31,25 @@ def test_horizon_is_just_after_the_last_request_from_outside(end, horizon):
 def test_system_has_the_waits_in_copies_of_its_requests():
     requests = traces(*with_waits(bursts(20, 3, 1)))
     before = snapshot(requests)
-    found = System(requests, 1, is_coarse=False)
+    found = System(requests, Quality())
     assert steps(found) == [[0.1]] * 60
-    assert [each.row for each in found.entries["api.get"]] == list(range(60))
     assert snapshot(requests) == before
 
 
 def test_wait_before_a_span_becomes_part_of_the_request():
-    third = system(*hand_overs(16, 0.1)).services["api"][3]
-    assert (third.start, third.begin) == (50 * MS, 100.1 * MS)
+    calls = behind_a_queue(bursts(16, 3, 2))
+    callers = [request(each.sent / MS, each.received / MS, "web.get", each) for each in calls]
+    third = system(*callers).services["api"][2]
+    assert (third.start / MS, third.begin / MS) == pytest.approx((1000.2, 1100))
 
 
 @pytest.mark.parametrize(
     ("options", "workers"),
     [
         ({}, Workers(1, 1, "observed")),
-        ({"is_coarse": True}, Workers(6, 1, "unknown")),
-        ({"is_coarse": True, "sample_rate": 0.5}, Workers(10, 1, "unknown")),
-        ({"sample_rate": 0.5}, Workers(4, 1, "unknown")),
+        ({"is_coarse": True}, Workers(None, 1, "unknown")),
+        ({"is_coarse": True, "sample_rate": 0.5}, Workers(None, 1, "unknown")),
+        ({"sample_rate": 0.5}, Workers(None, 1, "unknown")),
     ],
 )
 def test_coarse_and_sampled_traces_have_their_own_methods(options, workers):
@@ -96,8 +98,8 @@ def test_exact_form_reads_steps_and_arrivals_from_the_table():
     arrivals = {"kind": "recorded", "file": "t", "endpoint": "api.get", "period": found.horizon}
     assert found.exact("t") == {
         "services": {
-            "api": {"kind": "server", "workers": 3, "endpoints": {"get": api}},
-            "db": {"kind": "server", "workers": 3, "endpoints": {"get": db}},
+            "api": {"kind": "server", "workers": None, "endpoints": {"get": api}},
+            "db": {"kind": "server", "workers": None, "endpoints": {"get": db}},
         },
         "workloads": {"api_get": {"call": ["api.get"], "arrivals": arrivals}},
     }
@@ -139,6 +141,21 @@ def test_server_serves_abandoned_requests_if_most_of_them_succeeded(outcomes, ab
 
 
 @pytest.mark.parametrize(
+    ("given_up", "abandoned", "assumed"),
+    [
+        ({}, "served", ["api"]),
+        ({"outcome": "ok", "answer": "timeout"}, "served", []),
+        ({"outcome": "cancelled", "answer": "timeout"}, None, []),
+        ({"outcome": "timeout", "has_span": False}, "served", ["api"]),
+    ],
+)
+def test_real_server_serves_abandoned_requests_unless_spans_cancel(given_up, abandoned, assumed):
+    found = system(request(0, 9, **given_up), request(20, 21), is_imported=True)
+    assert found.exact("t")["services"]["api"].get("abandoned") == abandoned
+    assert found.assumed_to_serve == assumed
+
+
+@pytest.mark.parametrize(
     ("count", "spread", "sample_rate", "stratify"),
     [(200, 9, 1, {"get": 200}), (200, 9, 0.1, {"get": 2000}), (199, 9, 1, None), (200, 1, 1, None)],
 )
@@ -175,9 +192,9 @@ def test_utilisation_is_that_of_the_busiest_tenth_for_all_traces(sample_rate, ut
 @pytest.mark.parametrize(("least", "at_least"), [(1, 3), (5, 5)])
 def test_unknown_workers_are_at_least_those_that_were_busy(least, at_least):
     requests = [request(20_000, 20_750, "db.get") for _ in range(3)]  # its clock is ahead
-    workers = {"db": Workers(99, least, "unknown")}
+    workers = {"db": Workers(None, least, "unknown")}
     db = assessed(request(0, 1, "api.get", *requests), workers=workers)["db"]
-    assert (db["workers"], db["at_least"]) == (99, at_least)
+    assert (db["workers"], db["at_least"]) == (None, at_least)
     assert db["utilisation"] == pytest.approx(2.25 / at_least)
 
 

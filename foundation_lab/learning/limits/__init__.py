@@ -1,4 +1,11 @@
 """The limits that requests waited for, and the length of each wait.
 
-Start with `workers`. For sampled traces, `sampling` and `histograms` take its place.
+Start with `search`, then read `workers`. It uses:
+
+- `instances` for the pods and processes of a service, each of which has its own queue;
+- `visits` for waits within spans, and `ceilings` for waits before them;
+- `sampling` and `histograms` if the traces are a sample.
+
+`holds` finds pools of connections and locks, also with `ceilings`. `contention` finds the cores
+that requests share.
 """

@@ -23,17 +23,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.learning.limits.histograms import edges_for, smooth_shares
-from foundation_lab.learning.limits.workers import (
-    GOLDEN,
-    Numbers,
-    Queueing,
-    Visits,
-    Workers,
-    ample,
-    maximum,
-)
+from foundation_lab.learning.limits.instances import end_to_end
+from foundation_lab.learning.limits.visits import GOLDEN, Visits, maximum
+from foundation_lab.learning.limits.workers import Queueing, Workers, of_all_instances
 
 if TYPE_CHECKING:
+    from foundation_lab.learning.limits.ceilings import Numbers
+    from foundation_lab.learning.limits.instances import Instances
     from foundation_lab.recording.traces.requests import Request
 
 # -- The load
@@ -121,23 +117,31 @@ class _Fit(NamedTuple):
     after_wait: Numbers
 
 
-def sampled_queueing(requests: list[Request], sample_rate: float, arrivals: Numbers) -> Queueing:
+def sampled_queueing(instances: Instances, sample_rate: float, arrivals: Numbers) -> Queueing:
     """Return the workers of a service, and when its requests got one.
 
     Args:
-        requests: The recorded requests to the service.
+        instances: The recorded requests to the service.
         sample_rate: The share of the traces that were recorded.
         arrivals: The starts of all recorded traces, in order.
     """
-    sample = _Sample(requests, sample_rate, arrivals)
+    requests, shifts = end_to_end(instances.queues)
+    visits = Visits(requests, shifts)
+    # The load of one among several queues is known only from its own requests.
+    of_the_load = arrivals if len(instances.queues) == 1 else visits.starts
+    found = _of_one_queue(requests, _Sample(requests, visits, sample_rate, of_the_load))
+    return found._replace(workers=of_all_instances(found.workers, instances))
+
+
+def _of_one_queue(requests: list[Request], sample: _Sample) -> Queueing:
     least = sample.visits.least()
     # By Little's law, at the highest rate. In a short burst, all requests are the limit.
     in_progress = float(sample.rates[-1] * sample.visits.durations.mean())
-    in_progress = min(in_progress, len(requests) / sample_rate)
+    in_progress = min(in_progress, len(requests) / sample.sample_rate)
     peak = math.ceil(in_progress + _DEVIATIONS * math.sqrt(in_progress))
     most = max(least, peak)
 
-    unknown = Queueing(Workers(ample(most), least, "unknown"), {}, {})
+    unknown = Queueing(Workers(None, least, "unknown"), {}, {})
     if len(requests) < _NEIGHBOURS or not in_progress:
         return unknown
 
@@ -160,13 +164,15 @@ class _Sample:
 
     Attributes:
         visits: The requests.
+        sample_rate: The share of the traces that were recorded.
         rates: The levels of the service's whole load, in requests per nanosecond, rising.
     """
 
-    def __init__(self, requests: list[Request], sample_rate: float, arrivals: Numbers) -> None:
-        visits = Visits(requests)
+    def __init__(
+        self, requests: list[Request], visits: Visits, sample_rate: float, arrivals: Numbers
+    ) -> None:
         self.visits = visits
-        self._sample_rate = sample_rate
+        self.sample_rate = sample_rate
         self._until_sign = visits.signs - visits.starts
         self._rows_by_endpoint = [
             np.flatnonzero(visits.endpoints == name) for name in np.unique(visits.endpoints)
@@ -201,7 +207,7 @@ class _Sample:
         load = np.clip(self.rates[level] * service_time / workers, _MIN_LOAD, _MAX_LOAD)
         fewest = workers - int(present.max()) - _IDLE_DEVIATIONS * math.isqrt(workers)
         hidden = np.arange(max(fewest, 0), workers + _LONGEST_QUEUE)
-        chances = _hidden_chances(hidden, unrelated, load, workers, self._sample_rate)
+        chances = _hidden_chances(hidden, unrelated, load, workers, self.sample_rate)
 
         awaited = np.clip(hidden + present - workers + 1, 0, hidden)
         chance = (chances * (awaited > 0)).sum(axis=1)
@@ -235,7 +241,7 @@ class _Sample:
         candidates = np.linspace(0, duration, _SERVICE_TIMES)[1:]
         waits = _mean_waits(self.rates, candidates[:, None], workers)
         level_shares = np.bincount(self._level, minlength=_RATES) / len(self._level)
-        hidden_share = 1 - self._sample_rate
+        hidden_share = 1 - self.sample_rate
         hidden = waits @ level_shares * self._variability * hidden_share
         return float(np.interp(duration, candidates + hidden, candidates))
 

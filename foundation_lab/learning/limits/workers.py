@@ -1,54 +1,39 @@
 """The number of workers of a service, and the time that each request waited for one.
 
-The model is a queue in order of arrival with c workers: a request begins as soon as fewer than c
-earlier ones remain. Its first call or its end is its *sign of life*, since by then it certainly had
-a worker. Traces can show c in three ways, which are tried in this order:
+Traces can show the number in four ways:
 
-1. Spans include the wait. A sign of life before the request could have begun proves that there are
-   more workers. Among the numbers without such a contradiction, the estimate is the one under which
-   the times from the begin to the sign of life are most likely: a wrong number adds noise to them.
+1. Spans include the wait; see `visits`.
 2. Requests are rejected exactly when the most requests are present.
-3. Spans begin after the wait. Then the peak of concurrent spans is c, if requests start just as
-   others end, or if the spans of their callers show the wait.
+3. Spans begin after the wait; see `ceilings`.
+4. Each of several processes serves one request at a time; see `instances`.
 
 A change must keep three things:
 
-- Without evidence of a queue, the basis is ``unknown`` and no recorded request waits in the model.
-  An invented limit would make every forecast for more load wrong.
+- Without evidence of a limit, the service gets none. An invented limit would make every forecast
+  for more load wrong.
 - A request never begins after its sign of life, so own times are not negative.
-- No random numbers are drawn, so the same traces give the same workers.
+- The same traces give the same workers and waits.
 """
 
 from __future__ import annotations
 
 import math
-from bisect import bisect_left
-from collections import defaultdict
-from functools import cache
-from heapq import heappushpop
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 import numpy as np
-from msgspec.structs import replace
 
-from foundation_lab.recording.traces.requests import TOLERANCE
+from foundation_lab.learning.groups import numbered
+from foundation_lab.learning.limits.ceilings import ceiling_at_entry, ceiling_behind_senders
+from foundation_lab.learning.limits.contention import slow_each_other
+from foundation_lab.learning.limits.instances import end_to_end
+from foundation_lab.learning.limits.visits import Visits, maximum
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Mapping
 
+    from foundation_lab.learning.limits.ceilings import Ceiling, Numbers
+    from foundation_lab.learning.limits.instances import Instances
     from foundation_lab.recording.traces.requests import Request
-
-Numbers = np.ndarray[Any, Any]
-
-GOLDEN: Final = (math.sqrt(5) - 1) / 2
-"""Multiples of this number, modulo 1, fill the unit interval evenly without a random seed."""
-
-_MICROSECOND: Final = 1000
-
-_ROOM: Final = 1.5
-"""Unknown workers are this multiple of the peak, so that 50 % more load meets no invented limit."""
-
-# -- Evidence from spans that include the wait
 
 _EVIDENCE: Final = 8.0
 """The logarithm of the likelihood ratio from which a queue counts as shown: about 3,000 to 1."""
@@ -56,87 +41,33 @@ _EVIDENCE: Final = 8.0
 _HINT: Final = 3.5
 """The same for an estimate, as after a few short waits: about 30 to 1."""
 
-_WAITS_PER_CONTRADICTION: Final = 500
-"""One in this many waiting requests may overtake others: real queues are not strictly in order."""
+_MANY_WAIT: Final = 0.1
+"""If this share of the requests waited within their spans and kept their order, nothing but a queue
+explains it. A few slow ones at the peak may also come from a shared core or a pause of the host."""
 
-# -- Evidence from rejections
+_LEAST_UTILISATION: Final = 0.1
+"""Of real services whose workers would be less busy, a few such waits are taken for pauses."""
 
-_FEWEST_REJECTIONS: Final = 8
-"""Fewer rejections could meet the peak by chance."""
-
-_REJECTED_WHEN_FULL: Final = 0.9
-"""The share of rejections at the peak that shows a limit. Rounded times let a few miss it."""
-
-# -- Evidence from spans that begin after the wait
-
-_FEWEST_WAITS: Final = 16
-"""Fewer requests that seem to have waited could be one burst."""
-
-_LONGEST_HAND_OVER: Final = 200 * _MICROSECOND
-"""Time enough for a worker to take the next request from its queue."""
-
-_HAND_OVERS_PER_GAP: Final = 50
-"""A hand-over is this many times shorter than the usual gap between the ends of two requests.
-Otherwise, in a quick service, every arrival would be close to some end."""
-
-_LEAST_COINCIDENCE: Final = 1 / _HAND_OVERS_PER_GAP
-"""The share of independent arrivals that look like a hand-over, even if none was seen."""
-
-_ABOVE_COINCIDENCE: Final = 5
-"""Hand-overs show a queue only if they are this many times as frequent as by coincidence."""
-
-_QUICKEST_DELIVERIES: Final = 0.05
-"""This quantile of the times from sending to the start is taken as the network without a wait."""
-
-_WORK_PER_IDLE_TIME: Final = 4
-"""With a queue, a worker is busy for this many times longer than it takes to get a request."""
-
-# -- The search and the likelihood
-
-_CANDIDATES: Final = 16
-"""The numbers tried in one round of the search. Each costs a pass over all requests."""
-
-_TICKS: Final = (1000 * _MICROSECOND, 100 * _MICROSECOND, 10 * _MICROSECOND)
-"""The resolutions of coarse clocks of spans. All others are taken to have microseconds."""
-
-_LEAST_SPREAD: Final = 0.3
-"""The least standard deviation of log-times for the first kernel, which must not have width 0."""
-
-_BANDWIDTH_POWER: Final = -0.2
-"""The best width of a kernel falls with this power of the size of the sample (Scott's rule)."""
-
-_NARROWINGS: Final = 10.0 ** np.arange(6)
-"""The divisors of a kernel's width. The last suits times of 0.1 s that vary by a microsecond."""
-
-_LEAST_NEIGHBOURS: Final = 0.1
-"""The weight of neighbours that a lone time is given, as a density of 0 has no logarithm."""
-
-_BINS_PER_WIDTH: Final = 8
-"""The resolution of the kernel. With bins, the cost is linear in the number of requests."""
-
-_KERNEL_BINS: Final = np.arange(-3 * _BINS_PER_WIDTH, 3 * _BINS_PER_WIDTH + 1)
-_KERNEL: Final = np.exp(-0.5 * (_KERNEL_BINS / _BINS_PER_WIDTH) ** 2)
-"""A Gaussian kernel over three standard deviations to each side."""
-
-_LONG_AGO: Final = -(2**62)
-"""A time before all requests that fits into 64 bits."""
+_FEWEST_COLLISIONS: Final = 12
+"""If processes could serve several requests at once, so many would have met a busy one."""
 
 
 class Workers(NamedTuple):
-    """What traces show about the workers of a service.
+    """What traces show about the workers of a service, in all its replicas together.
 
     Attributes:
-        number: The number for the model.
+        number: The number for the model; ``None`` if the traces show no limit.
         least: A lower bound.
-        basis: Whether `number` is ``observed``, ``estimated`` with some doubt, or ``unknown``:
-            so large that no recorded request would have waited.
-        queue_limit: The length of the queue at which requests were rejected, if there is one.
+        basis: Whether `number` is ``observed``, ``estimated`` with some doubt, or ``unknown``.
+        queue_limit: The length of one replica's queue at which requests were rejected, if any.
+        replicas: The number of equal replicas.
     """
 
-    number: int
+    number: int | None
     least: int
     basis: Literal["observed", "estimated", "unknown"]
     queue_limit: int | None = None
+    replicas: int = 1
 
 
 class Queueing(NamedTuple):
@@ -144,7 +75,7 @@ class Queueing(NamedTuple):
 
     Attributes:
         workers: The workers.
-        begins: When requests got a worker, if their spans include the wait.
+        begins: When requests got a worker, if not at the start of their spans.
         arrivals: When requests joined the queue, if their spans begin after the wait.
     """
 
@@ -152,272 +83,201 @@ class Queueing(NamedTuple):
     begins: dict[Request, int]
     arrivals: dict[Request, int]
 
-
-def queueing_of(requests: list[Request]) -> Queueing:
-    """Return the workers of all instances of a service together, and the waits of its requests."""
-    with_spans = [each for each in requests if each.has_span]
-    by_instance: dict[str | None, list[Request]] = defaultdict(list)
-    for request in with_spans or requests:
-        by_instance[request.instance].append(request)
-    instances = list(by_instance.values())
-    found = [_of_instance(own) for own in instances]
-    if len(found) == 1:
-        return found[0]
-
-    begins: dict[Request, int] = {}
-    arrivals: dict[Request, int] = {}
-    for each in found:
-        begins |= each.begins
-        arrivals |= each.arrivals
-
-    together = [found[place].workers for place in _concurrent(instances)]
-    number = sum(each.number for each in together)
-    if all(each.basis == "observed" for each in together):
-        return Queueing(Workers(number, number, "observed"), begins, arrivals)
-
-    from_arrival = [replace(each, start=arrivals.get(each, each.start)) for each in requests]
-    number = max(number, ample(Visits(from_arrival).peak))
-    least = sum(each.least for each in together)
-    return Queueing(Workers(number, least, "unknown"), begins, arrivals)
+    def has_waited(self, request: Request) -> bool:
+        """Return whether a request waited for a worker."""
+        return self.begins.get(request, request.start) > self.arrivals.get(request, request.start)
 
 
-def unknown_queueing(requests: list[Request], sample_rate: float) -> Queueing:
-    """Return the workers of a service whose times are too coarse to show a queue."""
-    peak = Visits(requests).peak / sample_rate
-    return Queueing(Workers(ample(peak), 1, "unknown"), {}, {})
-
-
-def ample(peak: float) -> int:
-    """Return a number of workers that leaves room for half as much again as the peak."""
-    return math.ceil(_ROOM * peak) + 1
-
-
-def maximum(value: Callable[[int], float], low: int, high: int) -> int:
-    """Return the number with the largest value, searching most finely near the lower limit."""
-    while high - low >= _CANDIDATES:
-        distances = np.geomspace(1, high - low + 1, _CANDIDATES)
-        tried = sorted({low - 1 + round(each) for each in distances})
-        best = tried.index(max(tried, key=value))
-        low = tried[max(best - 1, 0)]
-        high = tried[min(best + 1, len(tried) - 1)]
-    return max(range(low, high + 1), key=value)
-
-
-class Visits:
-    """The requests to one instance, in order of arrival.
+class Sender(NamedTuple):
+    """The earliest time at which a call can have been made, and what its caller did then.
 
     Attributes:
-        starts, signs, ends: The start, the sign of life and the end of each request.
-        durations: The time from its start to its end.
-        endpoints: Its endpoint.
-        present: The number of earlier requests that had not ended at its start.
-        peak: The largest number of requests at one time.
+        lead: The nanoseconds from then until its span started.
+        kind: Equal for calls whose leads are alike if they do not wait.
     """
 
-    def __init__(self, requests: list[Request]) -> None:
-        self.starts = np.array([each.start for each in requests])
-        self.signs = np.array([each.sign_of_life for each in requests])
-        self.ends = [each.end for each in requests]
-        self.durations = np.array(self.ends) - self.starts
-        self.endpoints = np.array([each.endpoint for each in requests])
-        self._was_served = np.array([_had_a_worker(each) for each in requests])
-
-        self._departures = np.sort(self.ends)
-        self._departed = np.searchsorted(self._departures, self.starts + TOLERANCE, side="right")
-        arrived = np.arange(len(requests))
-        self.present = np.maximum(arrived - self._departed, 0)
-        self.peak = int(self.present.max()) + 1
-
-    def begins(self, workers: int, arrivals: Numbers | None = None) -> Numbers:
-        """Return when each request would have got a worker; by default it arrives at its start."""
-        if arrivals is None:
-            arrivals = self.starts
-        busy_until = [_LONG_AGO] * workers  # a heap
-        first_free = []
-        for end in self.ends:
-            first_free.append(busy_until[0])
-            heappushpop(busy_until, end)
-        return np.maximum(arrivals, first_free)
-
-    def least(self) -> int:
-        """Return the smallest number of workers that hardly any request contradicts."""
-
-        def fits(workers: int) -> bool:
-            too_early = self.signs + TOLERANCE < self.begins(workers)
-            contradictions = (too_early & self._was_served).sum()
-            waits = (self.present >= workers).sum()
-            return bool(contradictions <= waits // _WAITS_PER_CONTRADICTION)
-
-        return 1 + bisect_left(range(1, self.peak), 1, key=fits)
-
-    def likelihood(self) -> Callable[[int], float]:
-        """Return the log-likelihood as a function of the number of workers."""
-        # Times are spread over one tick of their clock, or rounding would look like regularity.
-        fractions = np.arange(len(self.starts)) * GOLDEN % 1
-        dither = self._tick() * (1 + fractions)
-        without_waits = np.log(self.signs - self.starts + dither)
-
-        groups = []  # each endpoint has its own distribution of times
-        for endpoint in np.unique(self.endpoints[self._was_served]):
-            rows = self._was_served & (self.endpoints == endpoint)
-            spread = max(without_waits[rows].std(), _LEAST_SPREAD)
-            width = spread * rows.sum() ** _BANDWIDTH_POWER
-            groups.append((rows, width))
-
-        @cache
-        def likelihood(workers: int) -> float:
-            own_times = np.abs(self.signs - self.begins(workers))
-            logs = np.log(own_times + dither)
-            return sum(_best_likelihood(np.sort(logs[rows]), width) for rows, width in groups)
-
-        return likelihood
-
-    def rejects_when_full(self, rejected: list[Request]) -> bool:
-        """Return whether rejections happened only at the largest number of requests present."""
-        if len(rejected) < _FEWEST_REJECTIONS:
-            return False
-        times = [each.start for each in rejected]
-        arrived = np.searchsorted(self.starts, times)
-        departed = np.searchsorted(self._departures, times)
-        was_full = arrived - departed >= self.peak
-        return bool(was_full.mean() > _REJECTED_WHEN_FULL)
-
-    def handed_over(self) -> Numbers:
-        """Return which requests took over a worker, if spans begin only after the queue.
-
-        Such a request starts right after another one has ended, and restores the peak. If there
-        are too few of them to show a queue, none is marked.
-        """
-        usual_gap = self.durations.mean() / self.peak
-        longest = min(usual_gap / _HAND_OVERS_PER_GAP, _LONGEST_HAND_OVER)
-        since_last_end = self.starts - self._departures[self._departed - 1]
-        at_once = since_last_end <= longest
-        at_peak = (self.present == self.peak - 1) & (self._departed > 0)
-        found: Numbers = at_peak & at_once
-
-        # Below the peak no request waits, so a start right after an end is a coincidence. With a
-        # peak of 1 there is nothing to compare with: one caller in a loop would look the same.
-        coincidence = at_once[~at_peak].mean() if self.peak > 1 else 1
-        by_coincidence = max(coincidence, _LEAST_COINCIDENCE) * at_peak.sum()
-        needed = max(_FEWEST_WAITS, _ABOVE_COINCIDENCE * by_coincidence)
-        return found if found.sum() >= needed else np.zeros_like(found)
-
-    def delayed(self, sent: Numbers) -> Numbers:
-        """Return which requests waited before their spans, as the times of their senders show.
-
-        Waiting for the most workers that were seen must explain most of the delays, and a worker
-        that becomes free must soon take the next request. Otherwise none is marked.
-        """
-        network = int(np.quantile(self.starts - sent, _QUICKEST_DELIVERIES))
-        arrivals = np.minimum(sent + network, self.starts)
-        delays = self.starts - arrivals
-        waits = self.begins(self.peak, arrivals) - arrivals
-        found: Numbers = waits > TOLERANCE
-        if found.sum() < _FEWEST_WAITS:
-            return np.zeros_like(found)
-
-        explains_most = 2 * waits.sum() > delays.sum()
-        idle_time = np.median((delays - waits)[found])
-        is_prompt = _WORK_PER_IDLE_TIME * idle_time < self.durations.mean()
-        return found if explains_most and is_prompt else np.zeros_like(found)
-
-    def _tick(self) -> int:
-        """Return the resolution of the clock in nanoseconds."""
-        starts = self.starts.round(-1)  # floats of seconds are off by a few nanoseconds
-        for tick in _TICKS:
-            if not (starts % tick).any():
-                return tick
-        return _MICROSECOND
+    lead: int
+    kind: object
 
 
-def _had_a_worker(request: Request) -> bool:
-    """Return whether that is certain: one that failed without a call may have left the queue."""
-    return request.outcome == "ok" or bool(request.calls)
+def has_workers(requests: list[Request]) -> bool:
+    """Return whether a service can have a limit of workers; see `Request.has_workers`."""
+    return 2 * sum(each.has_workers for each in requests) > len(requests)
 
 
-def _concurrent(instances: list[list[Request]]) -> list[int]:
-    """Return the positions of the most instances that served at one time.
+def queueing_of(instances: Instances, *, is_noisy: bool = False) -> Queueing:
+    """Return the workers of all instances of a service together, and the waits of its requests.
 
-    Instances that replaced each other, as in a deployment, do not add up.
+    Args:
+        instances: The requests to the service.
+        is_noisy: Whether the times come from real hosts, which sometimes pause.
     """
-    lives = [(own[0].start, own[-1].start) for own in instances]
+    queues = instances.queues
+    if len(queues) > 1 and (found := _of_unequal_queues(instances, is_noisy=is_noisy)):
+        return found
+    found = _of_equal_queues(queues, is_noisy=is_noisy)
+    workers = _with_processes(found.workers, instances)
+    return found._replace(workers=of_all_instances(workers, instances))
 
-    def alive_at(time: int) -> list[int]:
-        return [place for place, (first, last) in enumerate(lives) if first <= time <= last]
 
-    return max((alive_at(first) for first, _ in lives), key=len)
+def queueing_behind_callers(
+    instances: Instances, senders: Mapping[Request, Sender]
+) -> Queueing | None:
+    """Return the same from `senders`, which stand in for spans of clients; if it shows a limit."""
+    requests, shifts = end_to_end(instances.queues)
+    found = _before_spans(requests, Visits(requests, shifts), senders)
+    return found and found._replace(workers=of_all_instances(found.workers, instances))
 
 
-def _of_instance(requests: list[Request]) -> Queueing:
-    rejected = [each for each in requests if each.outcome == "rejected"]
+def unknown_queueing(instances: Instances) -> Queueing:
+    """Return the workers of a service whose spans cannot show a queue."""
+    return Queueing(of_all_instances(Workers(None, 1, "unknown"), instances), {}, {})
+
+
+def of_all_instances(one: Workers, instances: Instances) -> Workers:
+    """Return the workers of a service from those behind one of its queues."""
+    replicas = instances.replicas
+    queues = math.ceil(instances.concurrent / replicas)  # of each replica
+    return Workers(
+        number=None if one.number is None else one.number * queues * replicas,
+        least=one.least * queues * replicas,
+        basis=one.basis,
+        queue_limit=None if one.queue_limit is None else one.queue_limit * queues,
+        replicas=replicas,
+    )
+
+
+def _of_unequal_queues(instances: Instances, *, is_noisy: bool) -> Queueing | None:
+    """Return one server with the sum of the workers, if each queue shows a different number."""
+    numbers = []
+    begins: dict[Request, int] = {}
+    arrivals: dict[Request, int] = {}
+    for queue in instances.queues:
+        found = _of_equal_queues([queue], is_noisy=is_noisy)
+        if found.workers.basis != "observed":
+            return None
+        numbers.append(found.workers.least)
+        begins |= found.begins
+        arrivals |= found.arrivals
+    if len(set(numbers)) == 1:
+        return None
+    number = round(sum(numbers) * instances.concurrent / len(numbers))
+    return Queueing(Workers(number, number, "observed"), begins, arrivals)
+
+
+def _of_equal_queues(queues: list[list[Request]], *, is_noisy: bool) -> Queueing:
+    """Return the workers behind each of some queues."""
+    requests, shifts = end_to_end(queues)
+    was_rejected = np.array([each.outcome == "rejected" for each in requests])
+    rejections = (np.array([each.start for each in requests]) + shifts)[was_rejected]
     # A request that made calls had a worker; it only passed on the rejection of a callee.
-    admitted = [each for each in requests if each.outcome != "rejected" or each.calls]
-    admitted = admitted or requests
-    visits = Visits(admitted)
-    least = visits.least()
-    peak = visits.peak
-    has_limit = visits.rejects_when_full(rejected)
+    was_admitted = ~was_rejected | np.array([bool(each.calls) for each in requests])
+    if was_admitted.any():
+        requests = [requests[place] for place in np.flatnonzero(was_admitted)]
+        shifts = shifts[was_admitted]
+    visits = Visits(requests, shifts)
+    has_limit = visits.rejects_when_full(rejections)
 
+    within = _within_spans(visits, has_limit=has_limit, is_noisy=is_noisy)
+    number = within.number
+    is_plain = number is not None and (has_limit or (visits.present >= number).mean() >= _MANY_WAIT)
+    if not is_plain and not has_limit and (found := _before_spans(requests, visits, {})):
+        return found
+    if number is None:
+        return Queueing(within, {}, {})
+    begins = np.minimum(visits.begins(number), visits.signs) - shifts
+    return Queueing(within, dict(zip(requests, begins.tolist(), strict=True)), {})
+
+
+def _within_spans(visits: Visits, *, has_limit: bool, is_noisy: bool) -> Workers:
+    least, peak = visits.least(), visits.peak
     likelihood = visits.likelihood()
     best = maximum(likelihood, least, peak)
     evidence = likelihood(best) - likelihood(peak)  # with `peak` workers, no request waits
-    if evidence >= _HINT:
-        if has_limit:
-            workers = Workers(best, best, "observed", queue_limit=peak - best)
-        elif evidence >= _EVIDENCE:
-            workers = Workers(best, best, "observed")
-        else:
-            workers = Workers(best, least, "estimated")
-        times = np.minimum(visits.begins(best), visits.signs)
-        begins = dict(zip(admitted, times.tolist(), strict=True))
-        return Queueing(workers, begins, {})
-
     if has_limit:
-        return Queueing(Workers(peak, peak, "observed", queue_limit=0), {}, {})
-    if arrivals := _arrivals_before_spans(admitted, visits):
-        return Queueing(Workers(peak, peak, "observed"), {}, arrivals)
-    return Queueing(Workers(ample(peak), least, "unknown"), {}, {})
+        number = best if evidence >= _HINT else peak
+        return Workers(number, number, "observed", queue_limit=peak - number)
+    if evidence < _HINT or _has_another_cause(visits, best, is_noisy=is_noisy):
+        return Workers(None, least, "unknown")
+    if evidence >= _EVIDENCE:
+        return Workers(best, best, "observed")
+    return Workers(best, least, "estimated")
 
 
-def _arrivals_before_spans(requests: list[Request], visits: Visits) -> dict[Request, int]:
-    """Return when the requests arrived that waited before their spans began.
+def _has_another_cause(visits: Visits, workers: int, *, is_noisy: bool) -> bool:
+    """Return whether something other than a queue may have slowed the requests at the peak."""
+    found_a_worker = visits.present < workers
+    if 1 - found_a_worker.mean() >= _MANY_WAIT:
+        return False
+    capacity = workers * (visits.ends.max() - visits.starts.min())
+    if is_noisy and visits.durations.sum() < _LEAST_UTILISATION * capacity:
+        return True
+    own_times = visits.signs - visits.starts
+    columns = (visits.present, own_times, visits.endpoints)
+    return slow_each_other(*(each[found_a_worker] for each in columns))
 
-    Without these times, the spans of clients would count the wait as time in the network.
+
+def _before_spans(
+    requests: list[Request], visits: Visits, senders: Mapping[Request, Sender]
+) -> Queueing | None:
+    """Return the limit that requests waited for before their spans began, if there is one."""
+    is_root = np.array([each.is_root for each in requests])
+    is_entry = 2 * is_root.sum() > len(requests)
+    if is_entry:
+        ceiling = ceiling_at_entry(visits.starts, visits.ends)
+        room = np.full(len(requests), np.iinfo(np.int64).max)
+    else:
+        known = [senders.get(each) or _client_of(each) for each in requests]
+        leads = np.array([each.lead for each in known])
+        kinds = numbered(each.kind for each in known)
+        ceiling = ceiling_behind_senders(visits.starts - leads, visits.starts, visits.ends, kinds)
+        room = _room(requests, leads)
+    if ceiling is None:
+        return None
+    # The users of a load test have a ceiling, too; only spans of clients show the difference.
+    workers = Workers(ceiling.number, ceiling.number, "estimated" if is_entry else "observed")
+    return _with_waits(workers, requests, ceiling, room)
+
+
+def _client_of(request: Request) -> Sender:
+    return Sender(request.start - request.sent, (request.instance, request.is_timed_by_caller))
+
+
+def _room(requests: list[Request], leads: Numbers) -> Numbers:
+    """Return by how much the start of each call can move back without passing its sending.
+
+    For an awaited call, that is its whole time in the network, which does not depend on clocks.
     """
-    sent = np.array([each.sent for each in requests])
-    waited = visits.handed_over()
-    if not waited.any():
-        waited = visits.delayed(sent)
-    if not waited.any():
-        return {}
-
-    network = int(np.median((visits.starts - sent)[~waited]))
-    queued = [requests[place] for place in np.flatnonzero(waited)]
-    return {each: min(each.start, each.sent + network) for each in queued}
+    is_awaited = [each.is_timed_by_caller and not each.is_detached for each in requests]
+    network = [(each.received - each.sent) - (each.end - each.start) for each in requests]
+    room: Numbers = np.maximum(np.where(is_awaited, network, leads), 0)
+    return room
 
 
-def _best_likelihood(logs: Numbers, width: float) -> float:
-    """Return the log-likelihood of times under a kernel estimate from their sorted logarithms.
-
-    The kernel is narrowed as long as that helps, as it does for times that hardly vary.
-    """
-    least_density = _LEAST_NEIGHBOURS / width
-    best = -math.inf
-    for narrowed in width / _NARROWINGS:
-        densities = _neighbours(logs, narrowed) / narrowed + least_density
-        # The density of a time is that of its logarithm, divided by the time.
-        likelihood = float((np.log(densities) - logs).sum())
-        if likelihood <= best:
-            break
-        best = likelihood
-    return best
+def _with_waits(
+    workers: Workers, requests: list[Request], ceiling: Ceiling, room: Numbers
+) -> Queueing:
+    """Move the waits out of the network's time, and count a worker's turnaround as work."""
+    starts = np.array([each.start for each in requests])
+    arrivals = np.maximum(starts - np.minimum(ceiling.waits + ceiling.turnaround, room), 0)
+    arrivals = np.minimum(arrivals, starts)
+    begins = np.maximum(starts - ceiling.turnaround, arrivals)
+    return Queueing(
+        workers,
+        begins=dict(zip(requests, begins.tolist(), strict=True)),
+        arrivals=dict(zip(requests, arrivals.tolist(), strict=True)),
+    )
 
 
-def _neighbours(values: Numbers, width: float) -> Numbers:
-    """Return for each of some sorted values the sum of the kernel over all the others."""
-    cells = (values * _BINS_PER_WIDTH / width).astype(int)
-    gaps = np.diff(cells, prepend=0)
-    bins = np.minimum(gaps, len(_KERNEL)).cumsum()  # without long runs of empty bins
-    smoothed = np.convolve(np.bincount(bins), _KERNEL)
-    with_itself: Numbers = smoothed[bins + len(_KERNEL) // 2]
-    return with_itself - 1
+def _with_processes(workers: Workers, instances: Instances) -> Workers:
+    """Return the workers behind one queue, with what the processes of a pre-fork server show."""
+    processes = instances.processes
+    if processes is None:
+        return workers
+    if workers.number is not None:
+        return workers._replace(basis="observed") if workers.number == processes else workers
+    visits = Visits(*end_to_end(instances.queues))
+    if visits.present.sum() / processes < _FEWEST_COLLISIONS or visits.peak > processes:
+        return workers
+    # Some servers leave further processes idle until all others are busy.
+    return Workers(processes, processes, "estimated")

@@ -26,7 +26,7 @@ from foundation_lab.recording.traces.requests import NANO
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from foundation_lab.learning.limits.workers import Numbers
+    from foundation_lab.learning.limits.ceilings import Numbers
     from foundation_lab.learning.readable.steps import Own
 
 # -- The fit

@@ -17,7 +17,7 @@ from foundation_lab.distributions.percentiles import LEVELS, quantiles
 from foundation_lab.recording.traces.requests import NANO
 
 if TYPE_CHECKING:
-    from foundation_lab.learning.limits.workers import Numbers
+    from foundation_lab.learning.limits.ceilings import Numbers
 
 _TOLERANCE: Final = 0.025
 """The accepted distance between model and sample, as a share of the mean. It is a quarter of the

@@ -25,7 +25,7 @@ from foundation_lab.learning.readable.alignment import aligned
 from foundation_lab.learning.readable.durations import duration_of
 
 if TYPE_CHECKING:
-    from foundation_lab.learning.limits.workers import Numbers
+    from foundation_lab.learning.limits.ceilings import Numbers
     from foundation_lab.learning.plans import Call, Plan, Stage
 
 _NEGLIGIBLE: Final = 100

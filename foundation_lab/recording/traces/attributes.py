@@ -72,6 +72,14 @@ def route_sources(recording: Recording) -> pl.DataFrame:
     return sources.with_columns(_decoded(texts, routes.ATTRIBUTES).get_columns())
 
 
+def attribute_values(recording: Recording, keys: Collection[str]) -> pl.DataFrame:
+    """Return `sequence` and some attributes, as text, of the calls that have any attributes."""
+    texts = _texts(recording)
+    if texts.is_empty():
+        return pl.DataFrame(schema={"sequence": pl.Int64, **dict.fromkeys(keys, pl.String)})
+    return texts.select("sequence").with_columns(_decoded(texts["attributes"], keys).get_columns())
+
+
 def columns_of(texts: pl.Series) -> pl.DataFrame:
     """Return a column for each key of JSON objects, the most frequent first.
 

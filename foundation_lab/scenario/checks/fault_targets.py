@@ -34,6 +34,8 @@ def invalid_targets(fault: FaultSection, scenario: Scenario) -> Iterator[tuple[D
     for place, name in fault.targets():
         if name not in services:
             yield from _invalid_agent(fault, place, name, scenario)
+        elif affects_replicas(fault, name, services):
+            continue
         elif wrong := _unsupported(fault, service_class(services[name]), name):
             yield place, wrong + _alternative(fault, name, scenario)
         elif isinstance(fault, ClockSkewSpec) and (node := node_of(name, scenario.nodes)):
@@ -42,6 +44,22 @@ def invalid_targets(fault: FaultSection, scenario: Scenario) -> Iterator[tuple[D
         yield from _invalid_redrive(fault, scenario)
     if isinstance(fault, OnServices) and fault.node is not None:
         yield from _invalid_node(fault, fault.node, scenario)
+
+
+def affects_replicas(
+    fault: FaultSection, name: str, services: Mapping[str, ServiceSection]
+) -> bool:
+    """Return whether a fault on a replica set stands for that fault on each of its replicas.
+
+    This needs a fixed number of replicas, since those that start later would not be affected.
+    """
+    section = services[name]
+    if not _replicas_support(section, fault) or supports(section, fault.fault):
+        return False
+    is_scaled = any(
+        each.tag() == "autoscaler" and each.replicas == name for each in services.values()
+    )
+    return bool(section.replicas) and not is_scaled
 
 
 def _invalid_node(

@@ -224,10 +224,11 @@ class _Replay:
             raise spec.unread("requests")
         self._endpoint = spec.endpoint
         self._services = services
-        self._all = requests_in(spec.requests)
-        self._from_outside = cycle(
-            [each for each in self._all if each.is_from_outside] or self._all
-        )
+        if id(spec) not in services.replays:  # replicas take turns in one sequence
+            requests = requests_in(spec.requests)
+            from_outside = cycle([each for each in requests if each.is_from_outside] or requests)
+            services.replays[id(spec)] = requests, from_outside
+        self._all, self._from_outside = services.replays[id(spec)]
         self._calls = {name: handler_of(steps, services) for name, steps in spec.calls.items()}
 
     def __call__(self, call: ServerCall) -> Running:

@@ -61,6 +61,7 @@ class Parts(dict[str, Service]):
         redrives_repeat: Whether events can send dead letters back any number of times.
         own_pools: The `pools` of servers, by the name of the server or replica and their own.
         work_factor: The factor on the own work of all servers.
+        replays: The recorded requests, and the next ones from outside, by the id of their section.
         scores: Draws the factor that correlated steps share, if there are any.
     """
 
@@ -78,6 +79,7 @@ class Parts(dict[str, Service]):
         self.redrives_repeat = False
         self.own_pools: dict[tuple[str, str], ConnectionManager] = {}
         self.work_factor = 1.0
+        self.replays: dict[int, tuple[list[Any], Iterator[Any]]] = {}
         self.scores: Any = None
 
     def child(self, name: str) -> Supervised:

@@ -6,7 +6,8 @@ import numpy as np
 import pytest
 
 from foundation_lab.learning.limits import sampling
-from foundation_lab.learning.limits.sampling import sampled_queueing
+from foundation_lab.learning.limits.instances import instances_of
+from foundation_lab.learning.limits.visits import Visits
 from foundation_lab.learning.limits.workers import Workers
 from tests.learning.by_hand import MS, random_queue, request, snapshot, traces
 
@@ -16,7 +17,11 @@ def starts(requests):
 
 
 def sample_of(requests, sample_rate):
-    return sampling._Sample(requests, sample_rate, starts(requests))
+    return sampling._Sample(requests, Visits(requests), sample_rate, starts(requests))
+
+
+def sampled_queueing(requests, sample_rate, arrivals):
+    return sampling.sampled_queueing(instances_of(requests), sample_rate, arrivals)
 
 
 def evenly(count, gap, *lengths):
@@ -63,7 +68,7 @@ def test_rate_in_a_large_sample_is_that_of_a_twentieth():
 
 def test_load_counts_all_traces_and_each_call_in_them():
     requests = evenly(200, 100, 1)
-    rates = sampling._Sample(requests, 0.1, starts(requests)[::2]).rates
+    rates = sampling._Sample(requests, Visits(requests), 0.1, starts(requests)[::2]).rates
     assert rates * MS == pytest.approx([0.1] * 12)
 
 
@@ -148,15 +153,22 @@ def test_sample_without_waits_keeps_its_times():
 
 
 @pytest.mark.parametrize(
-    ("requests", "workers"),
-    [
-        (evenly(149, 100, 89), Workers(28, 1, "unknown")),  # 8.9 in progress, and 3 * 2.98 more
-        (evenly(10, 0.001, 1000), Workers(196, 1, "unknown")),  # at most all 100 at once
-        (evenly(200, 100, 0), Workers(3, 1, "unknown")),
-    ],
+    "requests", [evenly(149, 100, 89), evenly(10, 0.001, 1000), evenly(200, 100, 0)]
 )
-def test_small_sample_gets_room_for_the_load_of_all_traces(requests, workers):
-    assert sampled_queueing(requests, 0.1, starts(requests)).workers == workers
+def test_small_sample_shows_no_limit(requests):
+    assert sampled_queueing(requests, 0.1, starts(requests)).workers == Workers(None, 1, "unknown")
+
+
+def test_sampled_replicas_have_the_workers_that_they_show_together():
+    kept = np.random.default_rng(2).random(1500) < 0.2
+    requests = [
+        request(arrival, end, instance=f"pod{seed}")
+        for seed in (1, 2)
+        for arrival, _, end in np.array(random_queue(2, 0.75, 1500, seed=seed))[kept].tolist()
+    ]
+    requests = traces(*requests)
+    workers = sampled_queueing(requests, 0.2, starts(requests)).workers
+    assert (workers.number, workers.basis, workers.replicas) == (4, "estimated", 2)
 
 
 @pytest.mark.parametrize(("evidence", "basis"), [(0.49, "unknown"), (0.5, "estimated")])

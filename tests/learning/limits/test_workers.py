@@ -4,16 +4,10 @@ import numpy as np
 import pytest
 from scipy.stats import norm
 
-from foundation_lab.learning.limits.workers import (
-    Visits,
-    Workers,
-    _best_likelihood,
-    _neighbours,
-    ample,
-    maximum,
-    queueing_of,
-    unknown_queueing,
-)
+from foundation_lab.learning.limits import workers as module
+from foundation_lab.learning.limits.instances import instances_of
+from foundation_lab.learning.limits.visits import Visits, _best_likelihood, _neighbours, maximum
+from foundation_lab.learning.limits.workers import Workers, unknown_queueing
 from tests.learning.by_hand import (
     MS,
     first_come_first_served,
@@ -22,6 +16,10 @@ from tests.learning.by_hand import (
     snapshot,
     traces,
 )
+
+
+def queueing_of(requests, **options):
+    return module.queueing_of(instances_of(requests), **options)
 
 
 def with_waits(rows, **more):
@@ -39,7 +37,6 @@ def test_visits_count_the_earlier_requests_that_are_present():
     assert (visits.present.tolist(), visits.peak) == ([0, 1, 2, 1], 3)
     assert (visits.begins(1) / MS).tolist() == [0, 10, 10, 20]
     assert (visits.begins(2) / MS).tolist() == [0, 1, 3, 10]
-    assert (visits.begins(2, np.array([5, 5, 5, 5]) * MS) / MS).tolist() == [5, 5, 5, 10]
 
 
 @pytest.mark.parametrize(
@@ -85,7 +82,7 @@ def test_waits_within_spans_give_the_workers_and_each_begin(workers):
 @pytest.mark.parametrize(
     ("evidence", "workers"),
     [
-        (3.4, Workers(6, 1, "unknown")),
+        (3.4, Workers(None, 1, "unknown")),
         (3.5, Workers(2, 1, "estimated")),
         (7.9, Workers(2, 1, "estimated")),
         (8, Workers(2, 2, "observed")),
@@ -103,12 +100,10 @@ def test_request_that_gave_up_in_the_queue_begins_at_its_end():
     assert (found.workers.number, found.begins[gave_up]) == (1, -5 * MS)
 
 
-def test_service_without_a_queue_gets_room_above_its_peak():
+def test_service_without_a_queue_gets_no_limit():
     requests = [request(0, 10), request(1, 5), request(2, 4), request(3, 30)]
-    assert queueing_of(requests) == (Workers(7, 3, "unknown"), {}, {})
-    assert unknown_queueing(requests, 1).workers == Workers(7, 1, "unknown")
-    assert unknown_queueing(requests, 0.1).workers.number == 61
-    assert [ample(peak) for peak in (1, 2, 3)] == [3, 4, 6]
+    assert queueing_of(requests) == (Workers(None, 3, "unknown"), {}, {})
+    assert unknown_queueing(instances_of(requests)).workers == Workers(None, 1, "unknown")
 
 
 @pytest.mark.parametrize(
@@ -119,7 +114,7 @@ def test_rejections_at_the_peak_show_workers_without_a_queue(when_full, when_idl
     times = [3] * when_full + [7] * when_idle
     rejected = [request(each, each, outcome="rejected") for each in times]
     found = queueing_of([request(0, 10), request(1, 5), *rejected]).workers
-    assert found == (Workers(2, 2, "observed", 0) if shows_a_limit else Workers(4, 2, "unknown"))
+    assert found == (Workers(2, 2, "observed", 0) if shows_a_limit else Workers(None, 2, "unknown"))
 
 
 def test_queue_limit_is_the_peak_without_the_workers():
@@ -131,7 +126,7 @@ def test_queue_limit_is_the_peak_without_the_workers():
 def test_request_that_passes_on_a_rejection_had_a_worker():
     passed_on = request(1, 5, "api.get", request(2, 2, "db.get"), outcome="rejected")
     assert queueing_of([request(0, 10), passed_on]).workers.least == 2
-    assert queueing_of([request(0, 1, outcome="rejected")]).workers == Workers(3, 1, "unknown")
+    assert queueing_of([request(0, 1, outcome="rejected")]).workers == Workers(None, 1, "unknown")
 
 
 def instance(name, workers, first=0):
@@ -139,7 +134,7 @@ def instance(name, workers, first=0):
     return with_waits(rows.tolist(), instance=name)
 
 
-def test_workers_of_instances_are_summed_and_each_keeps_its_waits():
+def test_unequal_instances_become_one_server_and_each_keeps_its_waits():
     requests = traces(*instance("a", 2), *instance("b", 3, first=7))
     found = queueing_of(requests)
     assert found.workers == Workers(5, 5, "observed")
@@ -151,11 +146,12 @@ def test_instances_that_replace_each_other_are_not_summed():
     assert queueing_of(requests).workers.number == 2
 
 
-def test_one_instance_without_a_queue_leaves_the_sum_unknown():
-    idle = [request(1, 2, instance="b"), request(50_000, 50_001, instance="b")]
-    assert queueing_of(traces(*instance("a", 2), *idle)).workers == Workers(12, 3, "unknown")
+def test_replica_without_a_queue_has_the_workers_of_the_others():
+    idle = [request(1, 2, instance="b"), request(300_000, 300_001, instance="b")]
+    found = queueing_of(traces(*instance("a", 2), *idle))
+    assert found.workers == Workers(4, 4, "observed", replicas=2)
     others = [request(0, 1, instance=name) for name in "abcd"]
-    assert queueing_of(others).workers == Workers(12, 4, "unknown")
+    assert queueing_of(others).workers == Workers(None, 4, "unknown", replicas=4)
 
 
 def test_requests_that_only_their_callers_saw_do_not_count_beside_real_spans():
@@ -164,70 +160,62 @@ def test_requests_that_only_their_callers_saw_do_not_count_beside_real_spans():
     assert queueing_of([request(0, 10, has_span=False), unseen]).workers.least == 2
 
 
-def hand_overs(count, gap, work=100, *, unqueued=0, coincidences=0):
-    """Two workers; in each round, a request starts `gap` after the end of one of two others."""
-    found = [request(-2 * work, -work)]
-    for n in range(count + unqueued + coincidences):
-        now = 10 * work * n
-        found.append(request(now, now + work))
-        if n < count + unqueued:
-            found.append(request(now + work / 2, now + 1.5 * work))
-        if n < count or n >= count + unqueued:
-            found.append(request(now + work + gap, now + 2 * work + gap, sent=now + work / 2))
-    return found
+def behind_a_queue(rows, *, skew=0, turnaround=0, **more):
+    """Return calls whose spans begin after the wait; the network takes 3 ms each way."""
+    options = {"is_root": False, "is_timed_by_caller": True, **more}
+    return [
+        request(1000 + begin + turnaround + skew, 1000 + end + skew,
+                sent=997 + arrival, received=1003 + end, **options)
+        for arrival, begin, end in rows
+    ]  # fmt: skip
+
+
+@pytest.mark.parametrize("skew", [0, 500, -500])
+def test_wait_before_a_span_is_found_whatever_the_clocks_say(skew):
+    rows = random_queue(3, 0.6, 300)
+    requests = behind_a_queue(rows, skew=skew, turnaround=1)
+    found = queueing_of(requests)
+    assert found.workers == Workers(3, 3, "observed")
+    arrivals = [found.arrivals[each] / MS - 1000 - skew for each in requests]
+    begins = [found.begins[each] / MS - 1000 - skew for each in requests]
+    assert arrivals == pytest.approx([row[0] for row in rows], abs=1.01)
+    assert begins == pytest.approx([row[1] for row in rows], abs=0.01)
+
+
+def test_limit_of_an_entry_is_an_estimate_with_waits_of_the_right_mean():
+    rows = random_queue(4, 0.65, 2000)
+    requests = [request(begin, end) for _, begin, end in rows]
+    found = queueing_of(requests)
+    waits = [(found.begins[each] - found.arrivals[each]) / MS for each in requests]
+    assert found.workers == Workers(4, 4, "estimated")
+    assert np.mean(waits) == pytest.approx(np.mean([b - a for a, b, _ in rows]), rel=0.1)
+    assert (np.diff([found.arrivals[each] for each in requests]) >= 0).all()
+
+
+def forked(utilisation):
+    """Return requests to three processes that take them from one queue."""
+    requests, busy_until = [], [0, 0, 0]
+    for _, begin, end in random_queue(3, utilisation, 600):
+        process = int(np.argmin(busy_until))
+        busy_until[process] = end
+        requests.append(request(begin, end, instance="host", process=f"p{process}"))
+    return requests
 
 
 @pytest.mark.parametrize(
-    ("requests", "marked"),
-    [
-        (hand_overs(16, 0.2), 16),
-        (hand_overs(15, 0.2), 0),
-        (hand_overs(16, 0.21), 0),
-        (hand_overs(16, 0.099, work=10), 16),  # ends are 5 ms apart, and a fiftieth is 0.1 ms
-        (hand_overs(16, 0.101, work=10), 0),
-        (hand_overs(16, 0, unqueued=128), 16),  # a tenth of the requests at the peak
-        (hand_overs(16, 0, unqueued=132), 0),
-        (hand_overs(30, 0, coincidences=2), 30),
-        (hand_overs(30, 0, coincidences=3), 0),
-        ([request(10 * n, 10 * n + 10) for n in range(99)], 0),  # one caller in a loop
-    ],
+    ("utilisation", "workers"),
+    [(0.7, Workers(3, 3, "observed")), (0.1, Workers(3, 3, "estimated")), (0.005, None)],
 )
-def test_starts_right_after_an_end_show_a_queue_if_chance_does_not_explain_them(requests, marked):
-    assert Visits(requests).handed_over().sum() == marked
+def test_processes_that_serve_one_request_at_a_time_are_workers(utilisation, workers):
+    found = queueing_of(forked(utilisation)).workers
+    assert found == workers if workers else found.number is None
 
 
-def test_arrival_before_a_span_is_the_time_of_sending_and_the_usual_network():
-    requests = hand_overs(16, 0.1)
-    for each in requests:
-        each.sent -= 2 * MS
-    found = queueing_of(requests)
-    assert (found.workers, found.begins) == (Workers(2, 2, "observed"), {})
-    assert found.arrivals == {each: each.sent + 2 * MS for each in requests[3::3]}
-
-
-def consumer(count, idle, wait=99):
-    """One worker; of two messages, the second waits. The network takes 3 ms."""
-    found = []
-    for now in range(0, 1000 * count, 1000):
-        found.append(request(now, now + 100, sent=now - 3))
-        found.append(request(now + 100 + idle, now + 200 + idle, sent=now + 97 - wait))
-    return found
-
-
-@pytest.mark.parametrize(
-    ("requests", "marked"),
-    [
-        (consumer(16, 24), 16),
-        (consumer(15, 24), 0),
-        (consumer(16, 25), 0),  # the worker is idle for a quarter of its work
-        (consumer(16, 10, wait=11), 16),
-        (consumer(16, 10, wait=10), 0),  # the queue explains only half of the delay
-    ],
-)
-def test_delays_after_sending_show_a_queue_if_busy_workers_explain_them(requests, marked):
-    found = queueing_of(requests)
-    assert len(found.arrivals) == marked
-    assert found.workers.basis == ("observed" if marked else "unknown")
+def test_few_slow_requests_of_an_idle_real_service_are_taken_for_a_pause_of_its_host():
+    alone = [request(-1000 * n, -1000 * n + 100) for n in range(300, 0, -1)]
+    requests = [*alone, *with_waits(bursts(10, 4, 2))]
+    assert queueing_of(requests).workers.number == 2
+    assert queueing_of(requests, is_noisy=True).workers.number is None
 
 
 def test_kernel_weighs_the_other_values_by_their_distance():

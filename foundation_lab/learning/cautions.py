@@ -1,0 +1,220 @@
+"""What the traces behind a model did not show, and what that means for its forecasts.
+
+The table of fit cannot say that: a wait that was taken for work or for the network is repeated by
+the model, and so fits. But such a time is longer after many arrivals than after few, although the
+model treats it as fixed. That is tested here, for every own time and every time in the network.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import TYPE_CHECKING, Any, Final
+
+import numpy as np
+
+from foundation_lab.learning.limits.ceilings import is_closed_loop
+from foundation_lab.recording.traces.requests import NANO
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.learning.limits.ceilings import Numbers
+    from foundation_lab.learning.system import System
+    from foundation_lab.recording.traces.requests import Request
+
+_BUSY: Final = 0.75
+"""A trace is in a busy moment if more traces arrived just before it than before this share."""
+
+_FEWEST_CASES: Final = 30
+"""The busy and the other cases from which their means are compared."""
+
+_STANDARD_ERRORS: Final = 3.5
+"""How much longer a time must be in busy moments; a model has dozens of times that are tested."""
+
+_LEAST_EXCESS: Final = 0.01
+"""A smaller excess, as a share of the mean duration of a trace, changes no forecast."""
+
+_MAX_NAMED: Final = 5
+"""More names make a sentence unreadable."""
+
+
+def cautions_of(system: System, deciding: list[str]) -> list[dict[str, Any]]:
+    """Return the cautions as in the section `learned` of a scenario file.
+
+    Args:
+        system: The system.
+        deciding: The services that decide a forecast.
+    """
+    return [
+        *_of_growing_times(system),
+        *_of_workers(system, deciding),
+        *_of_pools(system),
+        *_of_cores(system),
+        *_of_load(system),
+        *_of_abandoned_work(system),
+    ]
+
+
+def observations_of(system: System) -> dict[str, Any]:
+    """Return the keys `workloads` and `in_progress` of that section."""
+    seconds = system.horizon * system.quality.sample_rate
+    workloads = {}
+    for name, target in system.workloads.items():
+        requests = system.entries[target]
+        times = [(each.end - each.start) * NANO for each in requests if each.outcome == "ok"]
+        workloads[name] = {"rate": len(requests) / seconds, "success": len(times) / len(requests)}
+        if times:
+            p50, p95 = np.quantile(times, [0.5, 0.95]).tolist()
+            workloads[name] |= {"p50": p50, "p95": p95}
+    in_progress = {
+        name: sum(each.end - each.start for each in requests) * NANO / seconds
+        for name, requests in system.services.items()
+    }
+    return {"workloads": workloads, "in_progress": in_progress}
+
+
+def growing_times(system: System) -> list[str]:
+    """Return the times that are fixed in the model, but were longer in busy moments.
+
+    The one with the largest excess is the first.
+    """
+    requests = [each for own in system.services.values() for each in own]
+    traces, starts, ends = np.array([(each.trace, each.start, each.end) for each in requests]).T
+    is_root = np.array([each.is_root for each in requests])
+    arrivals = np.sort(starts[is_root])
+    trace_starts = np.zeros(traces.max() + 1, dtype=np.int64)
+    trace_starts[traces[is_root]] = starts[is_root]
+    trace_ends = trace_starts.copy()
+    np.maximum.at(trace_ends, traces, ends)
+    window = float((trace_ends - trace_starts)[traces[is_root]].mean())
+    recent = np.searchsorted(arrivals, trace_starts) - np.searchsorted(
+        arrivals, trace_starts - window
+    )
+
+    excesses = {}
+    for name, rows in _fixed_times(system).items():
+        of_traces, times = np.array(rows).T
+        excess = _excess_when_busy(times, recent[of_traces])
+        if excess > _LEAST_EXCESS * window:
+            excesses[name] = excess
+    return sorted(excesses, key=lambda name: -excesses[name])
+
+
+def _fixed_times(system: System) -> dict[str, list[tuple[int, int]]]:
+    """Return the trace and the length of each time that the model repeats, by its description."""
+    times: dict[str, list[tuple[int, int]]] = defaultdict(list)
+    for target, plans in system.plans.items():
+        endpoint, *pools = target.split()
+        holding = f" while it holds {pools[0]}" if pools else ""
+        own = times[f"the own time of {endpoint}{holding}"]
+        for plan in plans:
+            if plan.is_cut_short:  # some of its times are borrowed
+                continue
+            trace = plan.request.trace
+            own.append((trace, sum(plan.works)))
+            for call in plan.request.calls:
+                if call.holds is None and call.has_span and call.is_timed_by_caller:
+                    times[f"the way to {call.service}"].append((trace, _way(call)))
+    return {name: rows for name, rows in times.items() if rows}
+
+
+def _way(call: Request) -> int:
+    """Return the time from sending until a message is handled, or that of a call in the network."""
+    if call.is_detached:
+        return call.start - call.sent
+    return max((call.received - call.sent) - (call.end - call.start), 0)
+
+
+def _excess_when_busy(times: Numbers, recent_arrivals: Numbers) -> float:
+    """Return by how much times are longer in busy moments; 0 if chance can explain that."""
+    is_busy = recent_arrivals > np.quantile(recent_arrivals, _BUSY)
+    busy, others = times[is_busy], times[~is_busy]
+    if min(len(busy), len(others)) < _FEWEST_CASES:
+        return 0.0
+    excess = float(busy.mean() - others.mean())
+    standard_error = np.sqrt(busy.var() / len(busy) + others.var() / len(others))
+    return excess if excess > _STANDARD_ERRORS * standard_error else 0.0
+
+
+def _of_growing_times(system: System) -> Iterator[dict[str, Any]]:
+    if names := growing_times(system):
+        text = (
+            f"In busy moments, these times were longer: {_listed(names, '; ')}. The model treats "
+            "them as fixed and lacks the queue behind them, so its forecasts for more load are too "
+            "good."
+        )
+        yield {"when": "busier", "text": text}
+
+
+def _of_workers(system: System, deciding: list[str]) -> Iterator[dict[str, Any]]:
+    unknown = [
+        name
+        for name, workers in system.workers.items()
+        if workers.number is None and name not in system.on_demand
+    ]
+    for name in deciding:
+        path = ".".join((*system.path_of(name), "workers"))
+        if name in unknown:
+            text = (
+                f"The traces do not show the workers of {name}, so the model has no limit there. "
+                f"If there is one, forecasts for more load are too good; enter it as {path}."
+            )
+            yield {"service": name, "when": "busier", "unless": path, "text": text}
+        elif system.workers[name].basis == "estimated":
+            text = f"The workers of {name} were estimated; compare {path} with the real number."
+            yield {"service": name, "when": "busier", "text": text}
+    if others := [name for name in unknown if name not in deciding]:
+        text = f"These less busy services showed no limit of workers: {_listed(others, ', ')}."
+        yield {"when": "busier", "text": text}
+
+
+def _of_pools(system: System) -> Iterator[dict[str, Any]]:
+    for name, pool in system.pools.items():
+        if pool.size is None:
+            text = (
+                f"The traces do not show the size of {name}. Unless you have entered it, the pool "
+                "is never full in the model, and forecasts for more load may be too good."
+            )
+            yield {"service": pool.service, "when": "busier", "text": text}
+
+
+def _of_cores(system: System) -> Iterator[dict[str, Any]]:
+    for name, (key, _) in system.contention.items():
+        text = (
+            f"`{key}` of {name} is an estimate, which lacks computation outside of spans. Near "
+            "full use of its cores, a small error there changes the latency a lot."
+        )
+        yield {"service": name, "when": "busier", "text": text}
+
+
+def _of_load(system: System) -> Iterator[dict[str, Any]]:
+    quality = system.quality
+    if quality.sample_rate < 1:
+        text = (
+            "A sample of traces shows neither pools, locks and shared cores, nor queues in front "
+            "of spans. For forecasts of more load, learn from a few minutes of complete traces."
+        )
+        yield {"when": "busier", "text": text}
+    roots = [each for own in system.entries.values() for each in own]
+    starts, ends = np.array([(each.start, each.end) for each in roots]).T
+    if quality.allows_counting and is_closed_loop(starts, ends):
+        text = (
+            "Nearly every request began as another one ended, as in a load test with a fixed "
+            "number of users or at an overloaded entry. The model sends them at the recorded rate "
+            "instead, and lacks any queue at the entry."
+        )
+        yield {"when": "always", "text": text}
+
+
+def _of_abandoned_work(system: System) -> Iterator[dict[str, Any]]:
+    if names := system.assumed_to_serve:
+        text = (
+            f"These services are assumed to complete abandoned requests: {_listed(names, ', ')}. "
+            "For one that cancels them, as gRPC and Go servers can, set abandoned: dropped."
+        )
+        yield {"when": "abandoned", "text": text}
+
+
+def _listed(names: list[str], separator: str) -> str:
+    more = len(names) - _MAX_NAMED
+    return separator.join(names[:_MAX_NAMED]) + (f" and {more} more" if more > 0 else "")

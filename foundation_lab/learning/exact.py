@@ -1,0 +1,64 @@
+"""The exact form of an endpoint: the steps of each recorded request, as the table stores them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.recording.traces.requests import TOLERANCE
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from foundation_lab.learning.plans import Call, Plan, Stage
+    from foundation_lab.recording.traces.requests import Request
+
+PER_SECOND: Final = 1e9
+"""Dividing by this gives the shortest decimals; multiplying by `NANO` does not."""
+
+
+class ExactSteps:
+    """Writes plans as steps; see `foundation_lab.scenario.recorded`.
+
+    Args:
+        rows: The place of each request among those to its endpoint.
+        holds: The plan of each hold.
+    """
+
+    def __init__(self, rows: Mapping[Request, int], holds: Mapping[Request, Plan]) -> None:
+        self._rows = rows
+        self._holds = holds
+
+    def of(self, plan: Plan) -> list[Any]:
+        """Return the steps of a plan."""
+        steps = _work(plan.works[0])
+        for stage, work in zip(plan.stages, plan.works[1:], strict=True):
+            steps += self._of_stage(stage)
+            steps += _work(work)
+        if plan.fails:
+            steps.append({"error_rate": 1})
+        return steps
+
+    def _of_stage(self, stage: Stage) -> list[Any]:
+        branches = [self._of_branch(calls) for calls in stage]
+        if len(branches) == 1:
+            return branches[0]
+        return [{"parallel": branches}]
+
+    def _of_branch(self, calls: list[Call]) -> list[Any]:
+        steps = []
+        for call in calls:
+            steps += _work(call.work)
+            if call.network > TOLERANCE:
+                steps.append({"delay": call.network / PER_SECOND})
+            first = call.attempts[0]
+            if first.holds is None:
+                rows = [self._rows[attempt] for attempt in call.attempts]
+                steps.append({"call": call.target, "rows": rows})
+            else:
+                steps.append({"hold": first.holds, "steps": self.of(self._holds[first])})
+        return steps
+
+
+def _work(nanoseconds: int) -> list[Any]:
+    """Return a step of own work, which is its seconds; no step if they are a rounding error."""
+    return [nanoseconds / PER_SECOND] if nanoseconds > TOLERANCE else []

@@ -1,0 +1,35 @@
+"""Groups of requests and of other things, in the order in which they first appear."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import numpy as np
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Hashable, Iterable
+
+T = TypeVar("T")
+
+
+def grouped(items: Iterable[T], key: Callable[[T], str]) -> dict[str, list[T]]:
+    """Return the items by their keys.
+
+    >>> grouped(["ant", "Bee", "Ant"], str.lower)
+    {'ant': ['ant', 'Ant'], 'bee': ['Bee']}
+    """
+    groups = defaultdict(list)
+    for item in items:
+        groups[key(item)].append(item)
+    return dict(groups)
+
+
+def numbered(labels: Iterable[Hashable]) -> np.ndarray[Any, Any]:
+    """Return a number for each label, from 0 on; equal labels get equal numbers.
+
+    >>> numbered("abab").tolist()
+    [0, 1, 0, 1]
+    """
+    numbers: dict[Hashable, int] = {}
+    return np.array([numbers.setdefault(each, len(numbers)) for each in labels], dtype=int)

@@ -1,0 +1,403 @@
+"""Pools of connections and locks, which a request holds across some of its steps.
+
+Each is found by `ceilings`, over the intervals in which it would be held:
+
+- A pool of HTTP connections: during each call, to one service or to all of them.
+- A pool of a database: from a span such as ``connect``, which contains the wait, to the last
+  statement or the end of the request. Without such spans, the wait is in the request's own time.
+- A lock: the same from a statement that waits for it, such as an ``UPDATE`` of a hot row.
+
+The calls within such an interval are replaced by a *hold*: a `Request` whose `holds` is set. It has
+the wait between its `start` and its `begin`, and its own plan, as a real request has. So the later
+steps of learning need to know about holds only when they write them.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from itertools import pairwise
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+from msgspec.structs import replace
+
+from foundation_lab.learning.copies import changed_copies
+from foundation_lab.learning.groups import grouped, numbered
+from foundation_lab.learning.limits.ceilings import (
+    FEWEST_WAITS,
+    Ceiling,
+    ceiling_behind_senders,
+    quickest,
+)
+from foundation_lab.learning.limits.instances import end_to_end, instances_of
+from foundation_lab.learning.limits.workers import Sender, has_workers
+from foundation_lab.learning.policies import attempts_of
+from foundation_lab.recording.traces.requests import TOLERANCE, valid_name
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Mapping
+
+    from foundation_lab.learning.limits.ceilings import Numbers
+    from foundation_lab.recording.traces.requests import Request
+
+_CHECKOUT: Final = re.compile(r"(?i)(^|[_-])(connect|acquire|checkout|get_?connection)$")
+"""The names that instrumented pools give the span in which a request obtains a connection."""
+
+_MORE_WAITS: Final = 1.2
+"""A caller's pool must explain this many times the waits that its callees' workers do. With one
+caller and one callee both explain the same waits, and workers are the more common limit."""
+
+
+class Pool(NamedTuple):
+    """A pool or a lock.
+
+    Attributes:
+        service: The service whose requests hold it.
+        size: The number of connections behind one queue of that service; ``None`` if the traces
+            show a pool, but not its size.
+        is_lock: Whether it is a lock, which all replicas share.
+    """
+
+    service: str
+    size: int | None
+    is_lock: bool = False
+
+
+class Held(NamedTuple):
+    """Requests with their holds, and the pools and locks by name."""
+
+    requests: list[Request]
+    pools: dict[str, Pool]
+
+
+class _Use(NamedTuple):
+    """An interval in which a request may have held something.
+
+    Attributes:
+        caller: The request.
+        calls: Its calls within the interval.
+        asked: When it asked for the slot, or the earliest time at which it can have.
+        start, end: The time in which it certainly had the slot, if there is one.
+        until: The time at which it has released the slot at the latest.
+    """
+
+    caller: Request
+    calls: list[Request]
+    asked: int
+    start: int
+    end: int
+    until: int
+
+    @property
+    def waits_in_a_call(self) -> bool:
+        return self.asked == self.calls[0].sent < self.start
+
+
+class _Found(NamedTuple):
+    uses: list[_Use]
+    ceiling: Ceiling | None
+
+    @property
+    def evidence(self) -> int:
+        return 0 if self.ceiling is None else self.ceiling.evidence
+
+
+def with_pools_of_calls(held: Held, waits_for_worker: Callable[[Request], bool]) -> Held:
+    """Add the pools that services use for their calls to other traced services."""
+    found: list[tuple[str, _Found]] = []
+    for service, callers, shifts in _callers(held.requests):
+        uses = _uses_of_calls(callers)
+        by_callee = [*grouped(uses, lambda use: use.calls[0].service).values()]
+        candidates = [uses, *by_callee] if len(by_callee) > 1 else by_callee
+        for some in candidates:
+            ceiling = _ceiling(some, shifts)
+            explained = sum(waits_for_worker(use.calls[0]) for use in some)
+            if ceiling and np.count_nonzero(ceiling.waits) > _MORE_WAITS * explained:
+                found.append((service, _Found(some, ceiling._replace(turnaround=0))))
+                if some is uses:
+                    break
+    return _with_holds(held, found, "pool")
+
+
+def with_pools_of_databases(held: Held, *, can_count: bool) -> Held:
+    """Add the pools for services without spans; without `can_count`, their sizes stay unknown."""
+    found: list[tuple[str, _Found]] = []
+    for service, callers, shifts in _callers(held.requests):
+        taken: set[Request] = set()  # a call belongs to one pool
+        for database in _databases(callers):
+            checkouts = [use for each in callers for use in _checkouts(each, database)]
+            candidates = [checkouts] if checkouts else _borrowings(callers, database)
+            best = _best(candidates, shifts) if can_count else None
+            if best is None and checkouts:
+                best = _Found(checkouts, None)
+            if best is not None:
+                found.append((service, _without(best, taken)))
+                taken.update(call for use in best.uses for call in use.calls)
+    return _with_holds(held, found, "pool")
+
+
+def with_locks(held: Held) -> Held:
+    """Add the locks that a statement takes, and that are held until its transaction ends."""
+    by_statement: dict[tuple[str, str], list[_Use]] = defaultdict(list)
+    for caller in held.requests:
+        for use in _statements(caller):
+            by_statement[caller.service, use.calls[0].target].append(use)
+
+    locks = []
+    for (service, _), uses in by_statement.items():
+        # Statements of one name may touch different tables in different endpoints.
+        by_endpoint = [*grouped(uses, lambda use: use.caller.endpoint).values()]
+        for some in [uses, *by_endpoint] if len(by_endpoint) > 1 else by_endpoint:
+            best = _best([some], None)
+            # Any larger number is rather that of the pool around the statement.
+            if best is not None and best.ceiling is not None and best.ceiling.number == 1:
+                locks.append((service, best))
+
+    found = []
+    locked: set[Request] = set()
+    for service, lock in sorted(locks, key=lambda each: -each[1].evidence):
+        callers = {use.caller for use in lock.uses}
+        if locked.isdisjoint(callers):
+            found.append((service, lock))
+            locked |= callers
+    return _with_holds(held, found, "lock")
+
+
+def senders_of(requests: list[Request], services: set[str]) -> dict[Request, Sender]:
+    """Return the senders of the calls to some services that have no span of a client.
+
+    Such a call was sent at some time after its caller was ready for it.
+    """
+    senders = {}
+    for caller in requests:
+        if all(call.is_timed_by_caller or call.service not in services for call in caller.calls):
+            continue
+        for place, (call, ready) in enumerate(zip(caller.calls, _ready(caller), strict=True)):
+            if not call.is_timed_by_caller and call.service in services:
+                senders[call] = Sender(call.sent - ready, (caller.target, call.target, place == 0))
+    return senders
+
+
+# -- The intervals ---------------------------------------------------------------------------------
+
+
+def _callers(requests: list[Request]) -> Iterator[tuple[str, list[Request], dict[Request, int]]]:
+    """Yield each service that makes calls, its requests, and their shifts; see `end_to_end`."""
+    real = (each for each in requests if each.holds is None and each.has_span)
+    for own in grouped(real, lambda each: each.service).values():
+        if has_workers(own) and any(each.calls for each in own):
+            callers, shifts = end_to_end(instances_of(own).queues)
+            yield own[0].service, callers, dict(zip(callers, shifts.tolist(), strict=True))
+
+
+def _uses_of_calls(callers: list[Request]) -> list[_Use]:
+    """Return the callee's span of each call, with its retries, on the clock of the caller."""
+    calls = [
+        (caller, attempts)
+        for caller in callers
+        for attempts in attempts_of(caller)
+        if _has_both_spans(attempts[0]) and attempts[-1].received <= caller.end
+    ]
+    if not calls:
+        return []
+    firsts = [attempts[0] for _, attempts in calls]
+    clocks = numbered((caller.instance, own[0].service, own[0].instance) for caller, own in calls)
+    offsets = quickest(np.array([each.start - each.sent for each in firsts]), clocks).tolist()
+    uses = []
+    for (caller, attempts), first, offset in zip(calls, firsts, offsets, strict=True):
+        start = min(first.start - offset, first.received)
+        end = max(min(first.end - offset, first.received), start)
+        uses.append(_Use(caller, attempts, first.sent, start, end, attempts[-1].received))
+    return uses
+
+
+def _has_both_spans(call: Request) -> bool:
+    return call.has_span and call.has_workers and call.is_timed_by_caller and not call.is_detached
+
+
+def _is_statement(call: Request) -> bool:
+    return not call.has_span and call.has_workers and call.holds is None
+
+
+def _databases(callers: list[Request]) -> list[str]:
+    calls = (call for caller in callers for call in caller.calls)
+    return list(dict.fromkeys(call.service for call in calls if _is_statement(call)))
+
+
+def _places(caller: Request, database: str) -> list[int]:
+    """Return the positions of the calls to a database; none if they need several connections."""
+    calls = caller.calls
+    places = [n for n, call in enumerate(calls) if call.service == database and _is_statement(call)]
+    overlap = any(calls[b].sent + TOLERANCE < calls[a].received for a, b in pairwise(places))
+    return [] if overlap else places
+
+
+def _use(caller: Request, first: int, last: int, asked: int, start: int) -> _Use:
+    """Return the use that covers the calls from the position `first` to the position `last`."""
+    calls = caller.calls[first : last + 1]
+    later = caller.calls[last + 1 : last + 2]
+    end = max(call.received for call in calls if not call.is_detached)
+    until = later[0].sent if later else caller.end
+    return _Use(caller, calls, asked, start, end, max(until, end))
+
+
+def _checkouts(caller: Request, database: str) -> Iterator[_Use]:
+    """Yield the time from each checkout to the last statement before the next one."""
+    calls = caller.calls
+    runs: list[list[int]] = []
+    for place in _places(caller, database):
+        if _CHECKOUT.search(calls[place].endpoint):
+            runs.append([place])
+        elif runs:
+            runs[-1].append(place)
+    for run in runs:
+        checkout = calls[run[0]]
+        if checkout.answer == "ok":
+            yield _use(caller, run[0], run[-1], checkout.sent, checkout.received)
+
+
+def _borrowings(callers: list[Request], database: str) -> list[list[_Use]]:
+    """Return the uses if a request borrows one connection, and if each statement borrows one."""
+    of_requests, of_statements = [], []
+    for caller in callers:
+        if not (places := _places(caller, database)):
+            continue
+        ready = _ready(caller)
+        uses = [_use(caller, n, n, ready[n], caller.calls[n].sent) for n in places]
+        of_statements += uses
+        of_requests.append(_use(caller, places[0], places[-1], uses[0].asked, uses[0].start))
+    return [of_requests] if len(of_requests) == len(of_statements) else [of_requests, of_statements]
+
+
+def _statements(caller: Request) -> Iterator[_Use]:
+    """Yield the time from the first statement of each name to the last one in its database."""
+    for database in _databases([caller]) if caller.calls else ():
+        places = _places(caller, database)
+        seen = set()
+        for place in places:
+            call = caller.calls[place]
+            if call.endpoint not in seen and not _CHECKOUT.search(call.endpoint):
+                seen.add(call.endpoint)
+                yield _use(caller, place, places[-1], call.sent, call.received)
+
+
+def _ready(caller: Request) -> list[int]:
+    """Return for each call when its caller had last received an answer, or had got its worker."""
+    times = []
+    ready = caller.begin
+    pending: list[int] = []
+    for call in caller.calls:
+        ready = max([ready, *(each for each in pending if each <= call.sent + TOLERANCE)])
+        pending = [each for each in pending if each > ready]
+        times.append(min(ready, call.sent))
+        if not call.is_detached:
+            pending.append(call.received)
+    return times
+
+
+# -- Counting --------------------------------------------------------------------------------------
+
+
+def _best(candidates: list[list[_Use]], shifts: Mapping[Request, int] | None) -> _Found | None:
+    """Return the candidate with the most evidence, released early or as late as possible."""
+    found = []
+    for uses in candidates:
+        late = [use._replace(end=use.until) for use in uses]
+        found += [_Found(uses, _ceiling(uses, shifts)), _Found(late, _ceiling(late, shifts))]
+    best = max(found, key=lambda each: each.evidence)
+    return best if best.ceiling else None
+
+
+def _ceiling(uses: list[_Use], shifts: Mapping[Request, int] | None) -> Ceiling | None:
+    """Return the limit of each queue of a service; without `shifts`, that of all together."""
+    if len(uses) <= FEWEST_WAITS:
+        return None
+    times: Numbers = np.array([(use.asked, use.start, use.end) for use in uses]).T
+    if shifts is not None:
+        times = times + [shifts[use.caller] for use in uses]
+    kinds = numbered((use.caller.endpoint, use.calls[0].target) for use in uses)
+    asked, starts, ends = times
+    return ceiling_behind_senders(asked, starts, ends, kinds)
+
+
+def _without(found: _Found, taken: set[Request]) -> _Found:
+    """Return the uses that have none of some calls."""
+    is_free = np.array([taken.isdisjoint(use.calls) for use in found.uses])
+    uses = [found.uses[place] for place in np.flatnonzero(is_free)]
+    ceiling = found.ceiling
+    return _Found(uses, ceiling and ceiling._replace(waits=ceiling.waits[is_free]))
+
+
+# -- Holds -----------------------------------------------------------------------------------------
+
+
+def _with_holds(held: Held, found: list[tuple[str, _Found]], word: str) -> Held:
+    """Return copies of the requests in which the calls of each use are replaced by a hold."""
+    if not found:
+        return held
+    copies = changed_copies(held.requests, lambda _: {})
+    pools = dict(held.pools)
+    taken = {*pools, *(each.service for each in held.requests)}
+    holds = []
+    for service, (uses, ceiling) in found:
+        if not uses:
+            continue
+        name = valid_name(f"{service}_{word}", taken)
+        pools[name] = Pool(service, ceiling.number if ceiling else None, is_lock=word == "lock")
+        waits = ceiling.waits.tolist() if ceiling else [0] * len(uses)
+        after_end = _time_after_end(uses, ceiling)
+        for use, wait in zip(uses, waits, strict=True):
+            own = use._replace(caller=copies[use.caller], calls=[copies[c] for c in use.calls])
+            holds.append(_insert_hold(own, name, wait, after_end))
+    requests = sorted([*copies.values(), *holds], key=lambda each: each.start)
+    return Held(requests, pools)
+
+
+def _time_after_end(uses: list[_Use], ceiling: Ceiling | None) -> int:
+    """Return for how long a slot is kept after the last call, as for a commit without a span.
+
+    It is the part of the turnaround that the call which obtains the slot does not need.
+    """
+    if ceiling is None:
+        return 0
+    obtaining = [use.start - use.asked if use.waits_in_a_call else 0 for use in uses]
+    return max(ceiling.turnaround - int(np.median(obtaining - ceiling.waits.clip(0, obtaining))), 0)
+
+
+def _insert_hold(use: _Use, name: str, wait: int, after_end: int) -> Request:
+    """Put a hold in the place of the calls of a use, which are copies; return the hold."""
+    caller, calls = use.caller, use.calls
+    first, last = calls[0], calls[-1]
+    if use.waits_in_a_call:
+        start = first.sent
+        if first.has_span:
+            network = (first.received - first.sent) - (first.end - first.start)
+            first.sent += max(min(wait, network), 0)
+        else:
+            first.sent = first.start = first.begin = first.sent + wait
+    else:
+        start = first.sent - wait
+    end = use.until if first.has_span else min(use.end + after_end, use.until)
+    has_failed = last.answer != "ok" and caller.outcome != "ok"
+    # Holds around single calls are kept apart, so that the readable form sees what they call.
+    around = f" {first.target}" if first.has_span else ""
+    hold = replace(
+        caller,
+        endpoint=f"{caller.endpoint} {name}{around}",
+        holds=name,
+        calls=calls,
+        sent=start,
+        start=start,
+        begin=first.sent,
+        end=end,
+        received=end,
+        outcome=caller.outcome if has_failed else "ok",
+        answer="error" if has_failed else "ok",
+        is_root=False,
+        is_detached=False,
+        is_timed_by_caller=True,
+    )
+    inside = set(calls[1:])
+    caller.calls = [hold if call is first else call for call in caller.calls if call not in inside]
+    return hold

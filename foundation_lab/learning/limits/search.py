@@ -1,0 +1,139 @@
+"""All limits of a system, found in an order in which none is mistaken for another.
+
+1. The workers of services with spans. Only then is it known when each request was ready to call.
+2. Pools for the calls to such services. A pool that explains more waits replaces their workers.
+3. Pools of databases, then the locks within them. Their waits lie in the spans of statements.
+4. The workers of services without spans, from what remains of those; and the workers of services
+   whose callers record no spans of clients.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+import numpy as np
+
+from foundation_lab.learning.copies import changed_copies
+from foundation_lab.learning.groups import grouped
+from foundation_lab.learning.limits import holds
+from foundation_lab.learning.limits.instances import instances_of
+from foundation_lab.learning.limits.sampling import sampled_queueing
+from foundation_lab.learning.limits.workers import (
+    has_workers,
+    queueing_behind_callers,
+    queueing_of,
+    unknown_queueing,
+)
+
+if TYPE_CHECKING:
+    from foundation_lab.learning.limits.workers import Queueing, Workers
+    from foundation_lab.recording.traces.requests import Request
+
+
+class Quality(NamedTuple):
+    """What kind of traces the requests come from.
+
+    Attributes:
+        sample_rate: The share of the traces that were recorded.
+        is_coarse: Whether the times are too coarse to show a queue.
+        is_imported: Whether they come from files of a real system, and not from a simulation.
+    """
+
+    sample_rate: float = 1.0
+    is_coarse: bool = False
+    is_imported: bool = False
+
+    @property
+    def allows_counting(self) -> bool:
+        """Whether the traces show how many requests were in progress at each moment."""
+        return self.sample_rate == 1 and not self.is_coarse
+
+
+class Limits(NamedTuple):
+    """The limits of a system.
+
+    Attributes:
+        requests: The requests and their holds in order of arrival. Each has its wait between
+            `start` and `begin`.
+        workers: The workers by service.
+        pools: The pools and locks by name.
+    """
+
+    requests: list[Request]
+    workers: dict[str, Workers]
+    pools: dict[str, holds.Pool]
+
+
+def limits_of(requests: list[Request], quality: Quality) -> Limits:
+    """Return the limits that some requests, in order of their start, have waited for."""
+    names = list(_services(requests))
+    held = holds.Held(requests, {})
+    queueing = _queueing(requests, quality, with_spans=True)
+    if quality.allows_counting:
+        held = holds.with_pools_of_calls(held, lambda call: queueing[call.service].has_waited(call))
+        if held.pools:
+            queueing = _queueing(held.requests, quality, with_spans=True)
+
+    held = held._replace(requests=_with_waits(held.requests, queueing))
+    if not quality.is_coarse:
+        held = holds.with_pools_of_databases(held, can_count=quality.allows_counting)
+    if quality.allows_counting:
+        held = holds.with_locks(held)
+
+    remaining = _queueing(held.requests, quality, with_spans=False)
+    if quality.allows_counting:
+        unknown = {name for name, found in queueing.items() if found.workers.number is None}
+        remaining |= _behind_callers(held.requests, unknown)
+    queueing |= remaining
+    workers = {name: queueing[name].workers for name in names}
+    return Limits(_with_waits(held.requests, remaining), workers, held.pools)
+
+
+def _services(requests: list[Request]) -> dict[str, list[Request]]:
+    return grouped((each for each in requests if each.holds is None), lambda each: each.service)
+
+
+def _queueing(
+    requests: list[Request], quality: Quality, *, with_spans: bool
+) -> dict[str, Queueing]:
+    """Return the workers and waits of the services with spans, or of those without."""
+    trace_starts = np.array([each.start for each in requests if each.is_root])
+    found = {}
+    for name, own in _services(requests).items():
+        if any(each.has_span for each in own) != with_spans:
+            continue
+        instances = instances_of(own)
+        if quality.is_coarse or not has_workers(own):
+            found[name] = unknown_queueing(instances)
+        elif quality.sample_rate < 1:
+            found[name] = sampled_queueing(instances, quality.sample_rate, trace_starts)
+        else:
+            found[name] = queueing_of(instances, is_noisy=quality.is_imported)
+    return found
+
+
+def _behind_callers(requests: list[Request], names: set[str]) -> dict[str, Queueing]:
+    """Return the workers of those of some services whose waits lie in their callers' own times."""
+    senders = holds.senders_of(requests, names)
+    found: dict[str, Queueing | None] = {}
+    for name, own in _services(requests).items():
+        is_candidate = 2 * sum(each in senders for each in own) > len(own)
+        if is_candidate and has_workers(own):
+            found[name] = queueing_behind_callers(instances_of(own), senders)
+    return {name: each for name, each in found.items() if each is not None}
+
+
+def _with_waits(requests: list[Request], queueing: dict[str, Queueing]) -> list[Request]:
+    """Return the requests in order of arrival, with the waits of some services."""
+    if not any(found.begins for found in queueing.values()):
+        return requests
+
+    def changes(request: Request) -> dict[str, int]:
+        found = queueing.get(request.service)
+        if found is None or request not in found.begins:
+            return {}
+        start = found.arrivals.get(request, request.start)
+        earlier = 0 if request.is_timed_by_caller else request.start - start
+        return {"sent": request.sent - earlier, "start": start, "begin": found.begins[request]}
+
+    return sorted(changed_copies(requests, changes).values(), key=lambda each: each.start)

@@ -1,0 +1,106 @@
+"""Divides an endpoint of a database whose statements differ by the place that sends them.
+
+Instrumentation gives many statements one name, such as ``SELECT shop``. With one distribution for
+all of them, a slow statement under a lock would get the times of the quick ones elsewhere, and the
+lock would seem less busy than it is. The exact form keeps the times of each call anyway.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.learning.copies import changed_copies
+from foundation_lab.recording.traces.requests import valid_name
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.traces.requests import Request
+
+_LAST_POSITION: Final = 3
+"""From this call on, a request's calls to one target are taken for a loop, which is one site."""
+
+_FEWEST_CALLS: Final = 30
+"""A site with fewer calls has no distribution of its own."""
+
+_STANDARD_ERRORS: Final = 4
+"""How clearly the means of two sites must differ; many pairs of them are compared."""
+
+_LEAST_RATIO: Final = 1.3
+_LEAST_OF_CALLER: Final = 0.02
+"""They must also differ by this factor and by this share of the caller's time, to be worth an
+endpoint."""
+
+
+class _Site(NamedTuple):
+    """The calls from one place, and the mean of their times with its variance."""
+
+    calls: list[Request]
+    caller: str
+    mean: float
+    variance: float
+    of_caller: float
+
+
+def by_call_site(requests: list[Request]) -> tuple[list[Request], dict[str, str]]:
+    """Return the requests with further endpoints, and a description of each of these by target."""
+    taken: dict[str, set[str]] = defaultdict(set)
+    for request in requests:
+        taken[request.service].add(request.endpoint)
+
+    endpoints: dict[Request, str] = {}
+    descriptions = {}
+    for sites in _sites(requests).values():
+        _, *others = sorted(_alike(sites), key=lambda own: -sum(len(each.calls) for each in own))
+        for group in others:
+            first = group[0].calls[0]
+            name = valid_name(first.endpoint, taken[first.service])
+            endpoints |= {call: name for site in group for call in site.calls}
+            callers = ", ".join(dict.fromkeys(site.caller for site in group))
+            descriptions[f"{first.service}.{name}"] = f"{first.endpoint} as sent by {callers}"
+    if not endpoints:
+        return requests, {}
+    copies = changed_copies(requests, lambda each: {"endpoint": endpoints.get(each, each.endpoint)})
+    return list(copies.values()), descriptions
+
+
+def _sites(requests: list[Request]) -> dict[str, list[_Site]]:
+    """Return the frequent sites of each target without spans."""
+    pairs: dict[tuple[str, str, int], list[tuple[Request, Request]]] = defaultdict(list)
+    for caller in requests:
+        calls = [call for call in caller.calls if not call.has_span]
+        # Another attempt must have the target of the first.
+        if not calls or any(call.answer != "ok" for call in calls):
+            continue
+        positions = Counter[str]()
+        for call in calls:
+            target = call.target
+            positions[target] = min(positions[target] + 1, _LAST_POSITION)
+            pairs[target, caller.target, positions[target]].append((caller, call))
+
+    sites = defaultdict(list)
+    for (target, name, _), own in pairs.items():
+        if len(own) >= _FEWEST_CALLS:
+            of_callers, times = np.array([(a.end - a.begin, b.end - b.begin) for a, b in own]).T
+            endpoint = name.split()[0]  # without its holds
+            calls = [call for _, call in own]
+            variance = times.var() / len(own)
+            sites[target].append(_Site(calls, endpoint, times.mean(), variance, of_callers.mean()))
+    return sites
+
+
+def _alike(sites: list[_Site]) -> list[list[_Site]]:
+    """Return groups of sites whose times do not differ from those of the quickest in the group."""
+    groups: list[list[_Site]] = []
+    for site in sorted(sites, key=lambda each: each.mean):
+        if not groups or _is_slower(site, groups[-1][0]):
+            groups.append([])
+        groups[-1].append(site)
+    return groups
+
+
+def _is_slower(site: _Site, other: _Site) -> bool:
+    by_chance = _STANDARD_ERRORS * np.sqrt(site.variance + other.variance)
+    matters = _LEAST_OF_CALLER * min(site.of_caller, other.of_caller)
+    return bool(site.mean > max(other.mean + max(by_chance, matters), _LEAST_RATIO * other.mean))
