@@ -60,12 +60,7 @@ from foundation_lab.simulation.asyncio_loop.network.memory import (
     network_of,
 )
 from foundation_lab.simulation.asyncio_loop.network.relay import Relay, other_end
-from foundation_lab.simulation.asyncio_loop.peers import (
-    INTERNET,
-    describe_file,
-    is_loopback,
-    stands_in_for_tcp,
-)
+from foundation_lab.simulation.asyncio_loop.peers import INTERNET, describe_file, is_loopback
 from foundation_lab.simulation.asyncio_loop.poller import Watch, poller_of
 from foundation_lab.simulation.asyncio_loop.readings import Exact, Lateness
 from foundation_lab.simulation.asyncio_loop.system import PolledSelector, start_child
@@ -581,7 +576,7 @@ class VirtualLoop(_Loop):
 
     async def sock_connect(self, sock: socket.socket, address: Any) -> None:
         """Connect a socket, also to a server in memory."""
-        if sock.family not in INTERNET or stands_in_for_tcp(sock):
+        if sock.family not in INTERNET or poller_of(self.sim).peers.is_in_memory(sock.fileno()):
             await super().sock_connect(sock, address)
             return
         host, port = self.network.name_of(address[0]), int(address[1])

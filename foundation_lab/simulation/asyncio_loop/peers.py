@@ -32,9 +32,11 @@ class Peers:
 
     Attributes:
         has_started_processes: Whether the code has started a process in this block of virtual time.
+        in_memory: The inodes of the sockets whose connections are in memory.
     """
 
     def __init__(self) -> None:
+        self.in_memory: set[int] = set()
         self.has_started_processes = False
         self._files: dict[tuple[int, int], int] = {}  # by own port and that of the peer, or 0
         self._relayed: set[tuple[int, int]] = set()
@@ -67,8 +69,14 @@ class Peers:
         self.note(sock.fileno())
         self._relayed.add(_ports(sock))
 
+    def is_in_memory(self, file: int) -> bool:
+        """Return whether a file is a socket in memory, for which no real time must be allowed."""
+        return bool(self.in_memory) and inode_of(file) in self.in_memory
+
     def is_outside(self, file: int) -> bool:
         """Return whether another process, or a real thread, is at the other end of a file."""
+        if self.is_in_memory(file):
+            return False
         with suppress(OSError, ValueError), borrowed(file) as sock:
             if sock.family in INTERNET:
                 self._files[_ports(sock)] = file
@@ -142,10 +150,12 @@ def describe_file(file: int) -> str:
     return f"a file (descriptor {file})"
 
 
-def stands_in_for_tcp(sock: Any) -> bool:
-    """Return whether the file of an internet socket has been replaced by one in memory."""
-    is_possible = sys.platform == "linux" and isinstance(sock, _socket.socket)
-    return is_possible and not isinstance(_socket.socket.getsockname(sock), tuple)
+def inode_of(file: int) -> int:
+    """Return the number that a file shares with its copies; -1 if it is closed."""
+    try:
+        return os.fstat(file).st_ino
+    except OSError:
+        return -1
 
 
 @contextmanager

@@ -234,7 +234,8 @@ class Poller:
         step = sim.peek() - sim._now
         if self._step != (sim._now, step):
             self._step, self._lead = (sim._now, step), step
-        files = [file for watch in self._watches for file in watch.files()]
+        watched = (file for watch in self._watches for file in watch.files())
+        files = [file for file in watched if not self.peers.is_in_memory(file)]
         last_grace = PATIENCE if self.peers.has_started_processes else LAST_GRACE
         began = last = _monotonic()
         while True:

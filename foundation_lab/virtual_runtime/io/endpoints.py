@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING, Any, Final
 from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
 from foundation_lab.simulation.asyncio_loop.network.memory import network_of
 from foundation_lab.simulation.asyncio_loop.network.pipe import PIECE
-from foundation_lab.simulation.asyncio_loop.peers import borrowed
+from foundation_lab.simulation.asyncio_loop.peers import borrowed, inode_of
 from foundation_lab.simulation.asyncio_loop.poller import Watch, poller_of
 
 if TYPE_CHECKING:
@@ -45,14 +45,7 @@ _ENDPOINTS: Final[dict[int, Endpoint]] = {}
 
 def endpoint_of(sock: Any) -> Endpoint | None:
     """Return the endpoint of a socket; ``None`` for a real socket."""
-    return _ENDPOINTS.get(_inode(sock.fileno())) if _ENDPOINTS else None
-
-
-def _inode(file: int) -> int:
-    try:
-        return os.fstat(file).st_ino
-    except OSError:
-        return -1
+    return _ENDPOINTS.get(inode_of(sock.fileno())) if _ENDPOINTS else None
 
 
 def endpoints_of(sim: Simulation) -> Endpoints:
@@ -135,7 +128,7 @@ class Endpoint(asyncio.Protocol):
         self._far.setblocking(False)  # noqa: FBT003  (positional only)
         self._near.setblocking(False)  # noqa: FBT003  (positional only)
         self._file = self._near.fileno()
-        self._inode = _inode(self._file)
+        self._inode = inode_of(self._file)
         self._listener: Endpoint | None = None
         self._backlog: deque[Endpoint] = deque()
         self._handshake: asyncio.Task[None] | None = None
@@ -145,6 +138,7 @@ class Endpoint(asyncio.Protocol):
         self._is_paused = self._has_sent_end = self._is_shut_down = False
         _ENDPOINTS[self._inode] = self
         endpoints.members[self] = None
+        poller_of(endpoints.sim).peers.in_memory.add(self._inode)
 
     @property
     def is_connected(self) -> bool:
@@ -222,6 +216,7 @@ class Endpoint(asyncio.Protocol):
         """Close both ends as far as they belong to the endpoint, and forget it."""
         _ENDPOINTS.pop(self._inode, None)
         self._endpoints.members.pop(self, None)
+        poller_of(self._endpoints.sim).peers.in_memory.discard(self._inode)
         self._near.close()
         self._close(resets=True)
 
@@ -352,7 +347,7 @@ class Endpoint(asyncio.Protocol):
     def _break(self, code: int) -> None:
         """Give the socket an error, and let `poll` report it."""
         self.error, self.is_broken, self.is_connecting = code, True, False
-        if _inode(self._file) == self._inode:
+        if inode_of(self._file) == self._inode:
             with suppress(OSError), borrowed(self._file) as near:
                 near.send(b"r", socket.MSG_DONTWAIT | socket.MSG_NOSIGNAL)
         self._close_far_end()
