@@ -33,6 +33,9 @@ KINDS: Final = (
 )
 """The kinds of disturbance: of event loops, of threads, of processes, and of the network."""
 
+TURN: Final = "its turn"
+"""Description of the wait of a thread that a search holds up."""
+
 
 class Disturber(Protocol):
     """Decides at each point whether the run is disturbed there, and keeps the story of the run."""

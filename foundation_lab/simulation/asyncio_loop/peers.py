@@ -75,25 +75,7 @@ class Peers:
 
     def is_outside(self, file: int) -> bool:
         """Return whether another process, or a real thread, is at the other end of a file."""
-        if self.is_in_memory(file):
-            return False
-        with suppress(OSError, ValueError), borrowed(file) as sock:
-            if sock.family in INTERNET:
-                self._files[_ports(sock)] = file
-                return self._leads_outside(sock)
-            if not hasattr(socket, "SO_PEERCRED"):
-                return bool(sock.getpeername())  # a pair of sockets has no names
-            return sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED) not in {0, os.getpid()}
-        with suppress(OSError):
-            status = os.fstat(file)
-            if not stat.S_ISFIFO(status.st_mode):
-                return os.isatty(file)
-            known = self._pipes.get(status.st_ino)
-            # A parent may close its copy of the child's end only after it has begun to read.
-            if known is None or (not known and self.has_started_processes):
-                self._pipes[status.st_ino] = _open_ends(status) < 2
-            return self._pipes[status.st_ino]
-        return False
+        return not self.is_in_memory(file) and self._is_outside(file)
 
     def deliver(self, files: Iterable[int], waited: float) -> bool:
         """Hasten data from the simulation to its sockets; return whether some is still in transit.
@@ -111,6 +93,25 @@ class Peers:
                 sender = self._open_file(_ports(sock)[::-1])
                 in_transit |= sender is not None and any(ioctl(sender, TIOCOUTQ, bytes(4)))
         return in_transit
+
+    def _is_outside(self, file: int) -> bool:
+        with suppress(OSError, ValueError), borrowed(file) as sock:
+            if sock.family in INTERNET:
+                self._files[_ports(sock)] = file
+                return self._leads_outside(sock)
+            if not hasattr(socket, "SO_PEERCRED"):
+                return bool(sock.getpeername())  # a pair of sockets has no names
+            return sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED) not in {0, os.getpid()}
+        with suppress(OSError):
+            status = os.fstat(file)
+            if not stat.S_ISFIFO(status.st_mode):
+                return os.isatty(file)
+            known = self._pipes.get(status.st_ino)
+            # A parent may close its copy of the child's end only after it has begun to read.
+            if known is None or (not known and self.has_started_processes):
+                self._pipes[status.st_ino] = _open_ends(status) < 2
+            return self._pipes[status.st_ino]
+        return False
 
     def _leads_outside(self, sock: Any) -> bool:
         own, peer = _ports(sock)

@@ -115,7 +115,7 @@ class LoopDisturbances:
             last_step = "after a sleep ends" if handle.__class__ is SleepingTasks else "callback"
         else:
             last_step = began, waiting_place(task)
-            if self._run.story is not None:
+            if self._run.story is not None and not loop.is_remote:
                 self._tell_step(task)
         self._offer_expiries(loop, last_step)
         if loop._here:  # a loop in a thread is held up like any other thread

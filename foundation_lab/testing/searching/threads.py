@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.simulation.asyncio_loop.places import file_name
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
+from foundation_lab.simulation.disturbances import TURN
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.testing.searching.hangs import source_of
 from foundation_lab.testing.searching.tracing import outside_tracing
@@ -87,7 +88,7 @@ class ThreadDisturbances:
     def on_call(self, frame: FrameType) -> None:
         """Note which thread uses which object."""
         scheduler = VirtualLock.scheduler
-        if scheduler is None or not scheduler._processes:
+        if scheduler is None or not scheduler.shares_memory(scheduler.running_body):
             return
         code = frame.f_code
         # Only here may `f_locals` be read. Before Python 3.13 it is written back when the trace
@@ -104,8 +105,8 @@ class ThreadDisturbances:
 
     def on_line(self, frame: FrameType, number: int) -> None:
         """Offer to hold the running thread before a line, if another could run meanwhile."""
-        scheduler = VirtualLock.scheduler
-        if scheduler is None or not scheduler._processes or running_thread() != self._home:
+        scheduler = VirtualLock.scheduler if running_thread() == self._home else None
+        if scheduler is None or not scheduler.shares_memory(scheduler.running_body):
             return
         key = id(frame.f_code), number, scheduler.running_body
         line = self._lines.get(key) or self._new_line(key, frame.f_code)
@@ -192,7 +193,7 @@ class ThreadDisturbances:
         if scheduler.is_ending or Waits.active is None or not Waits.active.can_block():
             return
         sim = scheduler.sim
-        turn = sim.wait("its turn")
+        turn = sim.wait(TURN)
         Timer(sim, sim.now + seconds, turn.succeed, last=True)
         outside_tracing(self._block, scheduler, turn)
 

@@ -7,7 +7,6 @@ from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from foundation_lab.errors import TaskFailed
-from foundation_lab.simulation.asyncio_loop.network.disturbed import is_of_a_connection
 from foundation_lab.simulation.asyncio_loop.network.memory import network_of
 from foundation_lab.simulation.asyncio_loop.network.names import canonical
 from foundation_lab.simulation.asyncio_loop.peers import is_loopback
@@ -131,9 +130,7 @@ class Host:
         known_failures = len(hosts.failures)
         self._launch()
         if waits is not None and waits.can_block():
-            settled = self._sim.wait(f"the host {self.name} to start")
-            Timer(self._sim, self._sim.now, settled.succeed, last=True)
-            waits.block(settled)
+            self._wait_for_the_start(waits)
             hosts.raise_failures(since=known_failures)
 
     def crash(self) -> None:
@@ -178,6 +175,19 @@ class Host:
         with replaced([(_scheduler(), "starts_lasting", self._outlives_its_test)]):
             self._program.start(self._function)
 
+    def _wait_for_the_start(self, waits: Waits) -> None:
+        """Block until the program waits by itself, even if a search holds it up or crashes it."""
+        while True:
+            settled = self._sim.wait(f"the host {self.name} to start")
+            Timer(self._sim, self._sim.now, settled.succeed, last=True)
+            waits.block(settled)
+            if self._restart is not None and self._restart.is_set:
+                waits.block(DOWNTIME)
+            elif self._program is not None and (turn := self._program.held_turn()) is not None:
+                waits.block(turn)
+            else:
+                return
+
     def _crash_for_a_search(self, program: RunningProgram) -> None:
         sim: Any = self._sim
 
@@ -186,7 +196,6 @@ class Host:
                 sim.disturber.note(self.name, "starts again")
             self._launch()
 
-        sim.disturber.excuse(is_of_a_connection)
         self._restart = Timer(sim, sim.now + DOWNTIME, start_again)
         program.end(loses_data=True)
 

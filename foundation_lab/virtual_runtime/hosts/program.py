@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import inspect
 import sys
-import threading
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
@@ -19,15 +18,18 @@ from foundation_lab.simulation.asyncio_loop.places import (
     waiting_frames,
 )
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
+from foundation_lab.simulation.disturbances import TURN
 from foundation_lab.virtual_runtime.hosts.freezing import freeze_loop, freeze_thread, keep_forever
-from foundation_lab.virtual_runtime.threads.body import is_of_the_runtime
+from foundation_lab.virtual_runtime.threads.body import FirstThread, is_of_the_runtime
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 
 if TYPE_CHECKING:
+    import threading
     from collections.abc import Awaitable, Callable
     from types import FrameType
 
     from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
+    from foundation_lab.simulation.kernel.waiting import Wait
     from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler
 
 
@@ -70,7 +72,6 @@ class RunningProgram:
         self._sim = scheduler.sim
         self._on_failure = on_failure
         self._on_disturbance = on_disturbance
-        self._first: threading.Thread | None = None
         self._loops: list[VirtualLoop] = []
         self._resources: WeakKeyDictionary[Any, Callable[[Any], object]] = WeakKeyDictionary()
 
@@ -81,8 +82,14 @@ class RunningProgram:
 
     def start(self, function: Callable[[], Any]) -> None:
         """Call a function in the first thread."""
-        self._first = threading.Thread(target=self._run, args=[function], name=self.name)
-        self._first.start()
+        thread = FirstThread(target=self._run, args=[function], name=self.name)
+        thread.program = self
+        thread.start()
+
+    def held_turn(self) -> Wait | None:
+        """Return the event at which a thread continues that a search holds up, if there is one."""
+        targets = (process._target for process in self._threads())
+        return next((each for each in targets if getattr(each, "description", "") == TURN), None)
 
     def end(self, *, loses_data: bool = False) -> None:
         """Stop all threads for good, and release what they hold; never returns to one of them.
@@ -154,8 +161,6 @@ class RunningProgram:
     # -- private -------------------------------------------------------------------------------
 
     def _run(self, function: Callable[[], Any]) -> None:
-        body: Any = self._scheduler.running_body
-        body.program = self
         with self._sim.telemetry.context(node=self.name):
             try:
                 result = function()
@@ -182,6 +187,5 @@ class RunningProgram:
         return {
             process: thread
             for process, thread in self._scheduler._processes.items()
-            if process.is_alive
-            and (getattr(process._generator, "program", None) is self or thread is self._first)
+            if process.is_alive and getattr(process._generator, "program", None) is self
         }

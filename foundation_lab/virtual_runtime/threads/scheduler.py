@@ -25,7 +25,7 @@ from foundation_lab.virtual_runtime.clocks.dispatch import real
 from foundation_lab.virtual_runtime.originals import running_thread
 from foundation_lab.virtual_runtime.patches import replaced
 from foundation_lab.virtual_runtime.threads import parked as parked_threads
-from foundation_lab.virtual_runtime.threads.body import ThreadBody, mark_as_ended
+from foundation_lab.virtual_runtime.threads.body import FirstThread, ThreadBody, mark_as_ended
 from foundation_lab.virtual_runtime.threads.child_processes import terminate_pool
 from foundation_lab.virtual_runtime.threads.event_loops import loops_of
 from foundation_lab.virtual_runtime.threads.locks import EndlessWait, VirtualLock
@@ -191,8 +191,7 @@ class ThreadScheduler:
             resume_running_loop(running)
             if own.is_alive:  # else it was parked
                 sim._active_proc, coroutines.loop = process, loop
-            if self.sim.disturber is not None:
-                self.sim.disturber.thread_runs()
+            self.report_running(body)
 
     def _refuse_to_wait(self) -> Any:
         """Raise `GreenletExit` again in a terminated thread that tries to wait.
@@ -234,6 +233,8 @@ class ThreadScheduler:
     def start(self, function: Callable[[], object], name: str, thread: Any = None) -> int:
         """Start a virtual thread, and return its identifier."""
         body = ThreadBody(function, next(self._idents), self)
+        if isinstance(thread, FirstThread):
+            body.program = thread.program
         self._run(body, name, thread)
         return body.ident
 
@@ -265,8 +266,24 @@ class ThreadScheduler:
         self._processes[process] = thread
         if self.starts_lasting or self.running_body in self._lasting.values():
             self._lasting[process] = body
-        if self.sim.disturber is not None:
+        if self.sim.disturber is not None and self.shares_memory(body):
             self.sim.disturber.thread_added()
+
+    def shares_memory(self, body: ThreadBody | None) -> bool:
+        """Return whether a thread, or the main program, runs beside another one on its machine.
+
+        The program of a host is a machine of its own, whose lines cannot race with those of others.
+        """
+        program = None if body is None else body.program
+        if body is not None and program is None:
+            return True
+        bodies = (process._generator for process in self._processes)
+        return any(one is not body and getattr(one, "program", None) is program for one in bodies)
+
+    def report_running(self, body: ThreadBody) -> None:
+        """Notify a search that a thread begins or continues."""
+        if self.sim.disturber is not None and self.shares_memory(body):
+            self.sim.disturber.thread_runs()
 
     def forget_lasting(self) -> None:
         """Let no thread outlive the block."""

@@ -58,9 +58,8 @@ def pieces_at_a_server(sim):
     ],
 )
 def test_data_is_late_or_split(virtual, kind, pieces):
-    disturber = disturb(virtual, kind)
+    disturb(virtual, kind)
     assert pieces_at_a_server(virtual) == pieces
-    disturber.excuse.assert_not_called()
 
 
 @pytest.mark.parametrize(
@@ -70,12 +69,10 @@ def test_data_is_late_or_split(virtual, kind, pieces):
         ("refuse", ConnectionRefusedError, "the connection is refused"),
     ],
 )
-def test_connection_fails_with_an_excused_error(virtual, kind, error, story):
+def test_connection_is_reset_or_refused(virtual, kind, error, story):
     disturber = disturb(virtual, kind)
-    with pytest.raises(error) as raised:
+    with pytest.raises(error):
         pieces_at_a_server(virtual)
-    ((is_excused,), _) = disturber.excuse.call_args
-    assert (is_excused(raised.value), is_excused(AssertionError())) == (True, False)
     assert disturber.stories == [f"network lab -> shop.test: {story}"]
 
 
@@ -102,6 +99,20 @@ def test_host_crashes_after_a_step_and_starts_again(virtual, program, number, st
     disturber.note.assert_called_once_with("shop.test", "starts again")
 
 
+def test_constructor_returns_after_the_restart_of_a_host_that_crashes_at_once(virtual):
+    disturb(virtual, "crash")
+    host = Host("shop.test", lambda: asyncio.sleep(0, "ready"), crashes=True)
+    assert (host.result, virtual.now) == ("ready", 0.1)
+
+
+def test_lines_are_searched_only_on_a_host_with_several_threads(virtual):
+    disturber = disturb(virtual, None)
+    Host("a.test", lambda: steps_of_a_thread([])), Host("b.test", lambda: steps_of_a_task([]))
+    assert (disturber.thread_added.called, disturber.thread_runs.called) == (False, False)
+    Host("c.test", lambda: asyncio.to_thread(list))
+    assert (disturber.thread_added.called, disturber.thread_runs.called) == (True, True)
+
+
 def test_host_crashes_only_if_it_allows_that(virtual):
     disturber = disturb(virtual, "crash")
     Host("shop.test", lambda: steps_of_a_task([]))
@@ -109,8 +120,9 @@ def test_host_crashes_only_if_it_allows_that(virtual):
 
 
 def test_host_that_the_test_crashes_meanwhile_stays_down(virtual):
-    disturb(virtual, "crash")
+    disturb(virtual, "crash", 1)
     host = Host("shop.test", lambda: steps_of_a_thread([]), crashes=True)
+    time.sleep(1.05)
     host.crash()
     time.sleep(10)
     assert not host.is_up

@@ -36,16 +36,4 @@ def disturbs_data(sim: Simulation, kind: str, hosts: tuple[str, str], data: byte
 def disturbs_connection(sim: Simulation, kind: str, place: tuple[object, ...], story: str) -> bool:
     """Offer a point of the network to the search, if there is one; return whether it is taken."""
     disturber = sim.disturber
-    if disturber is None or not disturber.disturbs(kind, place, "network", story):
-        return False
-    if kind in {"reset", "refuse"}:
-        disturber.excuse(is_of_a_connection)
-    return True
-
-
-def is_of_a_connection(error: BaseException) -> bool:
-    """Return whether an error is one that a broken connection raises.
-
-    Sockets and asyncio's streams create their own exceptions, so only the type can be recognised.
-    """
-    return isinstance(error, ConnectionError)
+    return disturber is not None and disturber.disturbs(kind, place, "network", story)
