@@ -38,6 +38,7 @@ nav:
       - notifications.md
       - testing/virtual_time.md
       - testing/asyncio.md
+      - testing/hosts.md
       - simpy.md
       - speed.md
   - Reference:

@@ -185,7 +185,7 @@ class VirtualLoop(_Loop):
         self._tasks: list[weakref.ref[Any]] = []
         self._of_finalizers = Numbered()
         self._cleanup_size = 1000
-        self._names = count(1)
+        self._names: Iterator[object] = count(1)
         self.unhandled: list[dict[str, Any]] = []
         self._kept: set[int] = set()
         self.apart = apart
@@ -195,6 +195,7 @@ class VirtualLoop(_Loop):
         self.program = self.network.running_program() if apart else None
         if self.program is not None:
             self.program.add_loop(self)
+            self._names = map(f"{{}} of {self.program.name}".format, count(1))
         self.hold = ClockHold(self)
         self.woken = threading.Event()
         self._halt: Event | None = None

@@ -45,6 +45,9 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
             for monitor in monitors:
                 monitor.conclude()
             simulation.check_invariants()
+            poller = simulation._coroutines.poller
+            if poller is not None and poller.network is not None:
+                poller.network.fault_check.raise_unapplied()
             if bench.plan.leaks != "allow":
                 from foundation_lab.testing.leaks import check_leaks  # noqa: PLC0415  (heavy)
 

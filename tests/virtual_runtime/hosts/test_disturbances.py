@@ -101,8 +101,9 @@ def test_host_crashes_after_a_step_and_starts_again(virtual, program, number, st
 
 def test_constructor_returns_after_the_restart_of_a_host_that_crashes_at_once(virtual):
     disturb(virtual, "crash")
-    host = Host("shop.test", lambda: asyncio.sleep(0, "ready"), crashes=True)
-    assert (host.result, virtual.now) == ("ready", 0.1)
+    log = []
+    Host("shop.test", lambda: steps_of_a_task(log), crashes=True)
+    assert ("".join(log), virtual.now) == ("aabc", 0.1)
 
 
 def test_lines_are_searched_only_on_a_host_with_several_threads(virtual):

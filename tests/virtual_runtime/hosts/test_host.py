@@ -22,7 +22,10 @@ from foundation_lab.errors import TaskFailed
 from foundation_lab.services import Bulkhead
 from foundation_lab.testing import Host, virtual_time
 from foundation_lab.virtual_runtime.originals import fcntl
+from tests.testing.inner import run_pytest
 from tests.virtual_runtime.blocks import started
+
+pytest_plugins = ["pytester"]
 
 SHOP = ("shop.test", 80)
 
@@ -191,12 +194,58 @@ def test_threads_of_a_crashed_host_count_as_ended(virtual):
     assert threading.enumerate().count(host.result) == 0
 
 
+@pytest.mark.slow
 def test_events_of_a_host_have_its_name_as_their_node(virtual):
     Host("shop.test", lambda: started(virtual.telemetry.emit, "shop.door.opened"))
     assert virtual.recording.events["node"].to_list() == ["shop.test"]
 
 
+@pytest.mark.slow
+def test_host_of_a_wider_fixture_outlives_a_test_of_a_suite(pytester):
+    pytester.makepyfile("""
+        import asyncio, pytest, socket
+        from foundation_lab.testing import Host
+
+        async def greet(reader, writer):
+            writer.write(b"hello")
+            writer.close()
+
+        def shop():
+            return asyncio.start_server(greet, port=80)
+
+        @pytest.fixture(scope="module")
+        def lasting():
+            return Host("lasting.test", shop)
+
+        @pytest.mark.parametrize("restarts", [False, True, False])
+        def test_it(lasting, restarts):
+            Host("brief.test", shop)
+            if restarts:
+                lasting.restart()
+            for name in ("lasting.test", "brief.test"):
+                with socket.create_connection((name, 80)) as sock:
+                    assert sock.recv(9) == b"hello"
+    """)
+    run_pytest(pytester, "--lab-virtual", inside=False).assert_outcomes(passed=3)
+
+
 # -- the network ----------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("is_bound", [False, pytest.param(True, marks=on_linux)])
+def test_socket_that_a_loop_connects_comes_from_the_host(virtual, is_bound):
+    async def client():
+        with socket.socket() as sock:
+            sock.settimeout(0)
+            if is_bound:
+                sock.bind(("", 0))
+            await asyncio.get_running_loop().sock_connect(sock, SHOP)
+        return virtual.now, asyncio.current_task().get_name()
+
+    Host("shop.test", shop).network.set_link("shop.test", "a.test", latency=1)
+    host = Host("a.test", client)
+    time.sleep(5)
+    assert host.result == (2, "Task-1 of a.test")
 
 
 def test_each_host_has_its_own_ports_and_its_own_loopback(virtual):
@@ -263,6 +312,7 @@ def test_connections_come_from_the_name_of_the_host(virtual):
     assert (parted.result, free.result) == (30, 1)
 
 
+@pytest.mark.slow
 def test_scripted_model_outlives_a_host_that_calls_it(virtual):
     async def call():
         body = b'{"model": "small", "messages": [{"role": "user", "content": "Hello"}]}'

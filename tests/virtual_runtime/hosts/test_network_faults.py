@@ -11,7 +11,10 @@ import pytest
 
 from foundation_lab import Simulation
 from foundation_lab.testing import Host, virtual_time
+from tests.testing.inner import run_pytest
 from tests.virtual_runtime.blocks import started, suite
+
+pytest_plugins = ["pytester"]
 
 HERE = ("127.0.0.1", 0)
 
@@ -180,6 +183,12 @@ def test_partition_of_an_unknown_host_is_refused_at_the_end():
         asyncio.run(main())
 
 
+@pytest.mark.slow
+def test_fixture_refuses_an_unapplied_partition(pytester):
+    pytester.makepyfile("def test_it(sim): sim.event_loop().network.part('lab', 'shpo.test')")
+    run_pytest(pytester).stdout.fnmatch_lines(["E *ValueError: *no host 'shpo.test'*"])
+
+
 def test_failed_test_gets_a_note_on_its_unapplied_fault():
     def test():
         with virtual_time(Simulation()):
@@ -194,6 +203,16 @@ def test_failed_test_gets_a_note_on_its_unapplied_fault():
 def test_link_of_an_unknown_host_warns():
     with pytest.warns(RuntimeWarning, match="no host 'shpo.test'"), virtual_time(Simulation()):
         echo_host("shop.test").network.set_link("lab", "shpo.test", latency=1)
+
+
+def test_latency_that_meets_only_real_sockets_warns():
+    def test():
+        with virtual_time(Simulation()) as sim, socket.create_server(HERE) as server:
+            sim.event_loop().network.set_link(latency=1)
+            socket.create_connection(server.getsockname()).close()
+
+    with pytest.warns(RuntimeWarning, match="all connections were those of real sockets"):
+        test()
 
 
 def test_partition_of_servers_from_which_nothing_connects_warns():

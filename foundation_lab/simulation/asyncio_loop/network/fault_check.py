@@ -11,9 +11,7 @@ from typing import Final, NamedTuple
 from foundation_lab.simulation.asyncio_loop.peers import is_loopback
 from foundation_lab.telemetry.context import DEFAULT_NODE
 
-REMEDY: Final = (
-    "Run each program as a foundation_lab.testing.Host, and give the names of these hosts"
-)
+REMEDY: Final = "Run each program as a foundation_lab.testing.Host, and connect to it by its name"
 
 
 class Fault(NamedTuple):
@@ -46,11 +44,14 @@ class FaultCheck:
     Attributes:
         clients: Hosts that have tried to connect, or that run a program of their own.
         servers: Hosts that have listened, or to which a connection was tried.
+        has_set_all_links: Whether `MemoryNetwork.set_link` was called without hosts.
+        has_real_connections: Whether a real socket has connected to the loopback interface.
     """
 
     def __init__(self) -> None:
         self.clients: set[str] = set()
         self.servers: set[str] = set()
+        self.has_set_all_links = self.has_real_connections = False
         self._faults: dict[Fault, None] = {}
         self._refusal: ValueError | None = None
 
@@ -77,7 +78,7 @@ class FaultCheck:
             ValueError: A partition names an unknown host, or has missed real sockets.
 
         Warns:
-            RuntimeWarning: Another fault names an unknown host, or neither host has connected.
+            RuntimeWarning: Another fault has met no connection in memory.
         """
         for report in self._take_reports():
             if not isinstance(report, Warning):
@@ -90,7 +91,11 @@ class FaultCheck:
 
     def _take_reports(self) -> list[Exception]:
         reports = [self._refusal, *map(self._report_of, self._faults)]
+        if self.has_set_all_links and self.has_real_connections and not self.clients:
+            words = "network.set_link() had no effect: all connections were those of real sockets"
+            reports.append(RuntimeWarning(f"{words}. {REMEDY}"))
         self._faults, self._refusal = {}, None
+        self.has_set_all_links = self.has_real_connections = False
         return [report for report in reports if report is not None]
 
     def _report_of(self, fault: Fault) -> Exception | None:

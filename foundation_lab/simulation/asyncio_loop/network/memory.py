@@ -128,6 +128,7 @@ class MemoryNetwork:
         _require_both_or_none(a, b)
         if a is None or b is None:
             self.link = _changed(self.link, changes)
+            self.fault_check.has_set_all_links = self.link != Link()
             return self.link
         a, b = self.name_of(a), self.name_of(b)
         link = self._links[_pair(a, b)] = _changed(self.link_between(a, b), changes)
@@ -331,8 +332,11 @@ class MemoryNetwork:
 
     def before_real_connection(self, host: str) -> None:
         """Raise `ValueError` if a real socket connects to the loopback interface in a partition."""
-        here = self.source()
-        for fault in self._parted.values() if is_loopback(self.name_of(host) or LOCAL) else ():
+        name, here = self.name_of(host), self.source()
+        if name != ANY and not is_loopback(name):
+            return
+        self.fault_check.has_real_connections = True
+        for fault in self._parted.values():
             if fault.names_loopback and here in {fault.a, fault.b}:
                 raise self.fault_check.refuse_real_connection(fault)
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import _socket
 import asyncio
 import socket
+from contextlib import closing
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.simulation.asyncio_loop.peers import Socket
@@ -21,16 +22,16 @@ if TYPE_CHECKING:
 def other_end(sim: Simulation, sock: Any) -> Any:
     """Connect a socket to a new one, and return that."""
     timeout = sock.gettimeout()
-    with Socket(sock.family) as listener:
+    with closing(_socket.socket(sock.family)) as listener:  # real, also in the program of a host
         loopback = "127.0.0.1" if sock.family == socket.AF_INET else "::1"
-        _socket.socket.bind(listener, (loopback, 0))  # the real one, also in the program of a host
+        listener.bind((loopback, 0))
         listener.listen()
         sock.settimeout(None)
         try:
             _socket.socket.connect(sock, listener.getsockname())
         finally:
             sock.settimeout(timeout)
-        other = listener.accept()[0]
+        other = Socket(fileno=listener._accept()[0])  # type: ignore[attr-defined]
     for end in (sock, other):
         poller_of(sim).peers.note_relayed(end)
     return other
