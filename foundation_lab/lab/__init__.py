@@ -2,7 +2,7 @@
 
 1. `read` telemetry as a `Recording`.
 2. `investigate` what broke, and which service explains it.
-3. `learn` a `Model` of the system.
+3. `learn` a `Model` of the system, and `check` it against another period.
 4. `run` the model or a scenario; `sweep`, `find` and `sensitivity` try many settings and seeds.
 5. `backtest` the rules of `read_rules`; `reproduce` and `replay` a recorded run.
 

@@ -2,11 +2,13 @@
 
 from foundation_lab.alerting import AlertHistory as AlertHistory, backtest as backtest
 from foundation_lab.analytics import Investigation as Investigation, investigate as investigate
+from foundation_lab.experiments.forecasts.checked import Checked as Checked
 from foundation_lab.experiments.results import Results as Results
 from foundation_lab.experiments.search import Found as Found, find as find
 from foundation_lab.experiments.sensitivity import sensitivity as sensitivity
 from foundation_lab.experiments.sweep import sweep as sweep
 from foundation_lab.formats import read as read
+from foundation_lab.lab.checking import check as check
 from foundation_lab.lab.learning import learn as learn
 from foundation_lab.lab.reading import (
     read_alertmanager as read_alertmanager,

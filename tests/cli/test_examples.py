@@ -37,6 +37,7 @@ BEFORE_OPTIONS = {
     "sensitivity": "first_run services.db_pool.size=2..8 --trajectories 2",
     "validate": "first_run",
     "import": "access.csv --no-report --set duration=ms",
+    "check": "model.yaml first_run --seeds 1",
     "learn": "access.csv --set duration=ms",
 }
 """The arguments with which the examples in the help of a command's options are tried."""
@@ -65,6 +66,7 @@ def prepared(tmp_path_factory: pytest.TempPathFactory) -> Path:
         (folder / name).parent.mkdir(exist_ok=True)
         (folder / name).write_text(text)
     lab.run("first_run", until=1).save(folder / "runs/first_run-7-1a2b3c4d")
+    lab.learn(folder / "runs/first_run-7-1a2b3c4d").save(folder / "model.yaml")
     failing = lab.run("failing_database", until=2, overrides=["faults[0].start=1"])
     failing.save(folder / "runs/failing_database-11-1a2b3c4d")
     return folder

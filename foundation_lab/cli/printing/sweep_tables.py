@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     import polars as pl
     from rich.console import RenderableType
 
+    from foundation_lab.experiments.forecasts.checked import Checked
     from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.experiments.results import Results
@@ -93,6 +94,18 @@ def render_found(found: Found) -> RenderableType:
     notes += ["A larger --max-runs may decide the close cases."] if found.too_close else []
     notes += [MEANING] if found.results.trusts else []
     return Group(_table(found.name, rows), *map(Text, notes))
+
+
+def render_checked(checked: Checked) -> RenderableType:
+    """Return a table for each workload with forecast and truth, and the verdict."""
+    by_workload: dict[str, list[dict[str, str]]] = {}
+    for row in checked.table():
+        by_workload.setdefault(row.pop("workload"), []).append(row)
+    tables = [_table(title, rows) for title, rows in by_workload.items()]
+    (trust,) = checked.results.trusts
+    notes = [checked.headline, f"The busiest resource in the model is: {trust.busiest_text}."]
+    notes += [f"Collapsed: {trust.collapsed_text}."] if trust.collapsed else []
+    return Group(*tables, *map(Text, [*notes, ONLY_SUCCESSFUL, MEANING, *checked.cautions]))
 
 
 def render_effects(effects: pl.DataFrame) -> RenderableType:

@@ -1,0 +1,57 @@
+"""The command that checks a learned model against the traces of another period."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from foundation_lab.cli.app import (
+    MISSED,
+    AsJson,
+    Overrides,
+    app,
+    examples,
+    print_json,
+    print_table,
+)
+from foundation_lab.cli.learn import SampleRate, Traces, read_traces, require_sample_rate
+from foundation_lab.cli.sweep import Workers, finish, reported, trust_as_json
+
+
+@app.command(epilog=examples("check model.yaml first_run --seeds 1"))
+def check(
+    model: Annotated[Path, typer.Argument(metavar="MODEL", help="The file that learn wrote.")],
+    traces: Traces,
+    overrides: Overrides = None,
+    sample_rate: SampleRate = None,
+    seeds: Annotated[int, typer.Option(min=1, metavar="N", help="The number of seeds.")] = 5,
+    workers: Workers = None,
+    as_json: AsJson = False,
+) -> None:
+    """Play the arrivals of other traces through a learned model, and compare with the truth."""
+    from foundation_lab import lab
+    from foundation_lab.cli.printing.sweep_tables import render_checked
+
+    require_sample_rate(sample_rate)
+    recording = read_traces(traces, [])
+    with reported() as problems:
+        checked = lab.check(
+            model,
+            recording,
+            overrides=overrides or (),
+            sample_rate=sample_rate,
+            seeds=seeds,
+            workers=workers,
+        )
+    if not checked.results.interrupted:
+        if as_json:
+            texts = {"verdict": checked.headline, "cautions": checked.cautions}
+            rows = checked.frame.to_dicts()
+            print_json({**texts, "rows": rows, **trust_as_json(checked.results)})
+        else:
+            print_table(render_checked(checked))
+    finish(checked.results, None, problems)
+    if checked.is_wrong:
+        raise typer.Exit(MISSED)

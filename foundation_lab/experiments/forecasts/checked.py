@@ -1,0 +1,211 @@
+"""A forecast beside what happened, and beside the guess that nothing changes.
+
+A model repeats the latencies from which it was learned, so it is close in any similar period
+without having forecast anything. What is judged is therefore the change from the learned period.
+"""
+
+from __future__ import annotations
+
+import html
+from dataclasses import dataclass
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import polars as pl
+
+from foundation_lab.experiments.forecasts.ranges import range_of
+from foundation_lab.experiments.settings import printable
+from foundation_lab.reporting.units import share_text
+
+if TYPE_CHECKING:
+    from foundation_lab.experiments.results import Results
+
+FIGURES: Final = ("p50", "p95", "success")
+
+HOLDS: Final = "holds"
+TOO_GOOD: Final = "too good"
+TOO_BAD: Final = "too bad"
+NO_CHANGE: Final = "no change"
+TOO_FEW: Final = "too few"
+
+_LEAST_REQUESTS: Final = 200
+"""Fewer requests have under ten above their p95."""
+
+_LATENCY_NOISE: Final = 0.15
+"""The share by which the latencies of two like periods of a real system can differ."""
+
+_SUCCESS_NOISE: Final = 0.05
+"""The difference of two shares of successful requests that counts as none."""
+
+_ERROR_OF_CHANGE: Final = 0.25
+"""A forecast that misses the real change by this share of it holds, even outside its range."""
+
+_NOTICEABLE_LOAD: Final = 0.01
+"""The share of the requests that the model may lack without a caution."""
+
+_SCHEMA: Final = {
+    "workload": pl.String,
+    "load": pl.Float64,
+    "metric": pl.String,
+    **dict.fromkeys(("unchanged", "forecast", "range_low", "range_high", "truth"), pl.Float64),
+    "verdict": pl.String,
+}
+
+
+class Period(NamedTuple):
+    """The requests of a workload in a period: per second, in all, and their `FIGURES`."""
+
+    rate: float
+    requests: float
+    figures: dict[str, float | None]
+
+
+@dataclass(repr=False, eq=False)
+class Checked:
+    """The result of `check`, which is true if a forecast was tested and none was wrong.
+
+    Attributes:
+        results: The runs with the arrivals of the other period.
+        before: The learned period, by workload.
+        truth: The other period, by workload.
+        unknown: The workloads of the other period that the model lacks.
+    """
+
+    results: Results
+    before: dict[str, Period]
+    truth: dict[str, Period]
+    unknown: dict[str, Period]
+
+    @cached_property
+    def frame(self) -> pl.DataFrame:
+        """A row for each workload and metric; latencies are in seconds.
+
+        `load` is the rate of requests as a multiple of the learned one. `unchanged` is the value
+        in the learned period, `forecast` that of the model, from `range_low` to `range_high`, and
+        `truth` that in the traces. The `verdict` is one of:
+
+        - ``too few``: under 200 requests, or no latency because all failed.
+        - ``no change``: truth and forecast are within 15 % of `unchanged`, or 5 points of success.
+        - ``holds``: the range contains the truth, or the forecast change is within a quarter of
+          the real one.
+        - ``too good``, ``too bad``: any other forecast.
+        """
+        outcomes = self.results.runs[0].finished
+        rows = []
+        for name, truth in self.truth.items():
+            if name not in self.results.clients or name not in self.before:
+                continue
+            before = self.before[name]
+            for figure in FIGURES:
+                (metric,) = self.results.metrics(f"{name}.{figure}")
+                low, high = range_of(metric, outcomes)
+                row = {
+                    "workload": name,
+                    "load": truth.rate / before.rate if before.rate else None,
+                    "metric": figure,
+                    "unchanged": before.figures[figure],
+                    "forecast": metric.estimate(outcomes).estimate,
+                    "range_low": low,
+                    "range_high": high,
+                    "truth": truth.figures[figure],
+                }
+                has_enough = truth.requests >= _LEAST_REQUESTS
+                rows.append(row | {"verdict": _verdict(row) if has_enough else TOO_FEW})
+        return pl.DataFrame(rows, schema=_SCHEMA)
+
+    @property
+    def is_wrong(self) -> bool:
+        """Whether a forecast was too good or too bad."""
+        return not {TOO_GOOD, TOO_BAD}.isdisjoint(self.frame["verdict"])
+
+    @property
+    def headline(self) -> str:
+        """The verdict on the model in a sentence or two."""
+        if not self._is_complete:
+            return f"There is no verdict. {self.results.headline}."
+        verdicts = set(self.frame["verdict"])
+        if self.is_wrong:
+            wrong = [self._cases(each) for each in (TOO_GOOD, TOO_BAD) if each in verdicts]
+            return printable(
+                f"The forecast is {'; '.join(wrong)}. Either the model lacks something, or more "
+                "than the load has changed."
+            )
+        if HOLDS in verdicts:
+            return printable(f"The forecast {self._cases(HOLDS)}.")
+        if NO_CHANGE in verdicts:
+            return (
+                "This period does not test the model: neither the real nor the forecast latency "
+                "differs from that of the learned period. Choose a busier one."
+            )
+        return f"There are too few requests to tell; a workload needs {_LEAST_REQUESTS}."
+
+    @property
+    def cautions(self) -> list[str]:
+        """The cautions that apply to this forecast."""
+        lacking = sum(each.requests for each in self.unknown.values())
+        share = lacking / (lacking + sum(each.requests for each in self.truth.values()))
+        if share < _NOTICEABLE_LOAD:
+            return self.results.cautions
+        caution = (
+            f"Caution: {share_text(round(share, 2))} of the requests were not played, because the "
+            f"model lacks their workloads: {', '.join(self.unknown)}."
+        )
+        return [printable(caution), *self.results.cautions]
+
+    def table(self) -> list[dict[str, str]]:
+        """Return the rows of `frame` as texts with units, by heading."""
+        rows = []
+        for row in self.frame.iter_rows(named=True):
+            (metric,) = self.results.metrics(f"{row['workload']}.{row['metric']}")
+            load = "" if row["load"] is None else f", {row['load']:.2g} times the load"
+            rows.append(
+                {
+                    "workload": row["workload"] + load,
+                    "metric": row["metric"],
+                    "nothing changes": metric.text(row["unchanged"]),
+                    "forecast": metric.text(row["forecast"]),
+                    "range": metric.range_text(row["range_low"], row["range_high"]),
+                    "truth": metric.text(row["truth"]),
+                    "verdict": row["verdict"],
+                }
+            )
+        return rows
+
+    def __bool__(self) -> bool:
+        return self._is_complete and HOLDS in self.frame["verdict"] and not self.is_wrong
+
+    def __repr__(self) -> str:
+        lines = [
+            f"{row['workload']}, {row['metric']}: forecast {row['forecast']} ({row['range']}), "
+            f"truth {row['truth']}, nothing changes {row['nothing changes']}: {row['verdict']}"
+            for row in self.table()
+        ]
+        return "\n".join([*lines, self.headline, *self.cautions])
+
+    def _repr_html_(self) -> str:
+        lines = (f"<p>{html.escape(line)}</p>" for line in (self.headline, *self.cautions))
+        return "".join(lines) + self.frame._repr_html_()
+
+    @property
+    def _is_complete(self) -> bool:
+        has_failed = any(each.error for each in self.results.runs[0].finished)
+        return not (has_failed or self.results.interrupted)
+
+    def _cases(self, verdict: str) -> str:
+        cases = self.frame.filter(verdict=verdict).select("metric", "workload").iter_rows()
+        return f"{verdict} for {', '.join(f'{metric} of {name}' for metric, name in cases)}"
+
+
+def _verdict(row: dict[str, Any]) -> str:
+    unchanged, forecast, truth = row["unchanged"], row["forecast"], row["truth"]
+    if None in {unchanged, forecast, truth}:
+        return TOO_FEW
+    is_latency = row["metric"] != "success"
+    noise = _LATENCY_NOISE * unchanged if is_latency else _SUCCESS_NOISE
+    real_change = abs(truth - unchanged)
+    if max(real_change, abs(forecast - unchanged)) <= noise:
+        return NO_CHANGE
+    is_in_range = row["range_low"] is not None and row["range_low"] <= truth <= row["range_high"]
+    if is_in_range or abs(forecast - truth) <= _ERROR_OF_CHANGE * real_change:
+        return HOLDS
+    return TOO_GOOD if (forecast < truth) == is_latency else TOO_BAD

@@ -1,0 +1,149 @@
+"""Check a learned model against the traces of another period."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from foundation_lab.errors import InvalidRecording
+from foundation_lab.experiments.forecasts.checked import FIGURES, Checked, Period
+from foundation_lab.experiments.scenario_model import ScenarioSource
+from foundation_lab.experiments.sweep import sweep
+from foundation_lab.learning.model import Model
+from foundation_lab.scenario.sections.arrivals import TimestampArrivals
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from pathlib import Path
+
+    from foundation_lab.experiments.results import Results
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.scenario.model import Scenario
+
+
+def check(
+    model: str | Path | Scenario | Model,
+    traces: Recording | str | Path,
+    *,
+    overrides: Sequence[str] = (),
+    sample_rate: float | None = None,
+    seeds: int = 5,
+    workers: int | None = None,
+    progress: bool | Callable[[int, int], object] = True,
+) -> Checked:
+    """Play the arrivals of another period through a model, and compare it with what happened.
+
+    The model keeps its own work; only the arrivals are those of `traces`. A period is a test only
+    if its latency differs from that of the learned one, so choose a busier one. The requests of
+    workloads are judged, and not the jobs of consumers.
+
+    Args:
+        model: The result of `learn`, its file, or its scenario.
+        traces: The other period, in any form that `learn` takes.
+        overrides: What else differed in that period, such as ``services.api.replicas=6``.
+        sample_rate: The share of its traces that were kept; by default what they state, or 1.
+        seeds: The number of seeds.
+        workers: As for `sweep`.
+        progress: As for `sweep`.
+
+    Raises:
+        InvalidFile: The model is invalid, or the file holds no telemetry.
+        InvalidRecording: The traces have no requests to an entry of the model.
+        ValueError: The scenario was not learned from traces, or an argument is out of range.
+
+    Examples:
+        >>> from foundation_lab import Backend, Simulation, Workload, lab, poisson
+        >>> def traces(rate):
+        ...     sim = Simulation(seed=1)
+        ...     db = Backend(sim, "db", service_time=0.1, concurrency=2)
+        ...     Workload(sim, "web", poisson(rate), db.request)
+        ...     sim.run(until=30)
+        ...     return sim.recording
+        >>> checked = lab.check(lab.learn(traces(8)), traces(16), seeds=1, workers=0)
+        >>> checked.frame.filter(metric="p95")["verdict"].item()
+        'holds'
+    """
+    source = ScenarioSource(model, overrides)
+    scenario = source.baseline
+    if source.model({}).basis is None:
+        message = f"{scenario.name!r} was not learned from traces; give the file that learn wrote"
+        raise ValueError(message)
+    # The same reading of both periods makes their arrivals and latencies comparable.
+    other = Model(traces, "exact", sample_rate).scenario()
+    counterparts = _counterparts(scenario, other)
+    if not counterparts:
+        raise InvalidRecording(
+            f"the traces have requests to {', '.join(other.workloads)}, but the model has the "
+            f"workloads {', '.join(scenario.workloads)}; give traces of the same system"
+        )
+
+    def run(each: Scenario) -> Results:
+        return sweep(each, [{}], seeds=seeds, workers=workers, progress=progress)
+
+    results = run(_with_arrivals(scenario, other, counterparts))
+    if scenario.learned is not None and counterparts.keys() <= scenario.learned.workloads.keys():
+        before = _observed(scenario)
+    else:  # the file does not say what was observed, but the unchanged model repeats it
+        unchanged = ScenarioSource(model, ()).baseline
+        before = _simulated(run(unchanged))
+    observed = _observed(other)
+    truth = {name: observed[theirs] for name, theirs in counterparts.items()}
+    unknown = {name: each for name, each in observed.items() if name not in counterparts.values()}
+    return Checked(results, before, truth, unknown)
+
+
+def _counterparts(scenario: Scenario, other: Scenario) -> dict[str, str]:
+    """Return the workload of the other period for each of the model, by its endpoint or name."""
+    by_endpoint = {_endpoint(each): name for name, each in other.workloads.items()}
+    found: dict[str, str] = {}
+    for name, workload in scenario.workloads.items():
+        theirs = name if name in other.workloads else by_endpoint.get(_endpoint(workload))
+        if theirs is not None and theirs not in found.values() and hasattr(workload, "arrivals"):
+            found[name] = theirs
+    return found
+
+
+def _endpoint(workload: Any) -> str | None:
+    return next((call[-1] for _, call in workload.calls()), None)
+
+
+def _with_arrivals(scenario: Scenario, other: Scenario, counterparts: dict[str, str]) -> Scenario:
+    """Return the model with the arrivals and length of the other period."""
+    none = TimestampArrivals(kind="timestamps", seconds=[])
+    workloads = dict(scenario.workloads)
+    for name, workload in scenario.workloads.items():
+        if hasattr(workload, "arrivals"):
+            arrivals = (
+                other.workloads[counterparts[name]].arrivals if name in counterparts else none
+            )
+            workloads[name] = workload.model_copy(update={"arrivals": arrivals})
+    return scenario.model_copy(
+        update={"workloads": workloads, "horizon": other.horizon, "sweep": None}
+    )
+
+
+def _observed(scenario: Scenario) -> dict[str, Period]:
+    workloads = {} if scenario.learned is None else scenario.learned.workloads
+    return {
+        name: Period(
+            rate=each.rate,
+            requests=each.rate * scenario.horizon,
+            figures={key: getattr(each, key) for key in FIGURES},
+        )
+        for name, each in workloads.items()
+    }
+
+
+def _simulated(results: Results) -> dict[str, Period]:
+    outcomes = results.runs[0].finished
+
+    def estimate(name: str) -> float | None:
+        return results.metrics(name)[0].estimate(outcomes).estimate
+
+    return {
+        client: Period(
+            rate=estimate(f"{client}.throughput") or 0.0,
+            requests=estimate(f"{client}.finished") or 0.0,
+            figures={key: estimate(f"{client}.{key}") for key in FIGURES},
+        )
+        for client in results.clients
+    }
