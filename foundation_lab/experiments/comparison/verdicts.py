@@ -131,7 +131,8 @@ def _with_final_success(results: Results, client: str | None) -> Results:
         if not outcome.windows:
             return outcome
         figures = outcome.figures | {FINAL_SUCCESS: Course.of(outcome, client).final_success}
-        return msgspec.structs.replace(outcome, figures=figures)
+        ends = tuple(map(of_outcome, outcome.ends))
+        return msgspec.structs.replace(outcome, figures=figures, ends=ends)
 
     def of_runs(runs: Runs) -> Runs:
         outcomes = {seed: of_outcome(outcome) for seed, outcome in runs.outcomes.items()}

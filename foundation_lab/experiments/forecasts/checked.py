@@ -85,7 +85,8 @@ class Checked:
         `truth` that in the traces. The `verdict` is one of:
 
         - ``too few``: under 200 requests, or no latency because all failed.
-        - ``no change``: truth and forecast are within 15 % of `unchanged`, or 5 points of success.
+        - ``no change``: the truth is within 15 % of `unchanged`, or 5 points of success; the
+          forecast is, too, or its range contains the truth.
         - ``holds``: the range contains the truth, or the forecast change is within a quarter of
           the real one.
         - ``too good``, ``too bad``: any other forecast.
@@ -134,8 +135,8 @@ class Checked:
             return printable(f"The forecast {self._cases(HOLDS)}.")
         if NO_CHANGE in verdicts:
             return (
-                "This period does not test the model: neither the real nor the forecast latency "
-                "differs from that of the learned period. Choose a busier one."
+                "This period does not test the model: its latency hardly differs from that of "
+                "the learned period. Choose a busier one."
             )
         return f"There are too few requests to tell; a workload needs {_LEAST_REQUESTS}."
 
@@ -203,9 +204,9 @@ def _verdict(row: dict[str, Any]) -> str:
     is_latency = row["metric"] != "success"
     noise = _LATENCY_NOISE * unchanged if is_latency else _SUCCESS_NOISE
     real_change = abs(truth - unchanged)
-    if max(real_change, abs(forecast - unchanged)) <= noise:
-        return NO_CHANGE
     is_in_range = row["range_low"] is not None and row["range_low"] <= truth <= row["range_high"]
+    if real_change <= noise and (is_in_range or abs(forecast - unchanged) <= noise):
+        return NO_CHANGE
     if is_in_range or abs(forecast - truth) <= _ERROR_OF_CHANGE * real_change:
         return HOLDS
     return TOO_GOOD if (forecast < truth) == is_latency else TOO_BAD

@@ -36,10 +36,8 @@ def run_with_ends(model: ScenarioModel, measure: Callable[[Any], Any] | None, se
     """Return the outcome of a run like `run_once`, with those at the ends of its range."""
     outcome = run_once(model, measure, seed)
     if outcome.error is None:
-        for factor in WORK_FACTORS:
-            end = run_once(replace(model, work_factor=factor), measure, seed)
-            end.windows, end.faults = {}, []  # no chart shows them
-            outcome.ends += (end,)
+        models = (replace(model, work_factor=factor) for factor in WORK_FACTORS)
+        outcome.ends = tuple(run_once(each, measure, seed) for each in models)
     return outcome
 
 

@@ -81,7 +81,14 @@ def test_a_short_period_does_not_test_it_either(model):
 
 @pytest.mark.parametrize(
     ("unchanged", "truth", "verdict"),
-    [(0.1, 0.105, "no change"), (0.2, 0.108, "holds"), (1, 0.2, "holds"), (0.3, 0.2, "too good")],
+    [
+        (0.1, 0.105, "no change"),
+        (0.12, 0.108, "no change"),
+        (0.2, 0.2, "too good"),
+        (0.2, 0.108, "holds"),
+        (1, 0.2, "holds"),
+        (0.3, 0.2, "too good"),
+    ],
 )
 def test_the_change_is_judged_and_not_the_value(tmp_path, unchanged, truth, verdict):
     path = tmp_path / "steady.yaml"

@@ -183,6 +183,12 @@ def test_the_page_has_ranges_resources_collapses_and_cautions(model):
         assert text in page
 
 
+def test_the_final_success_on_the_page_has_a_range(model):
+    path = model(call="limit, api", more="limit: {kind: timeout, seconds: 1.05}")
+    page = swept(path, keep="events").view().page()
+    assert page.count("<small>0 to 100 %</small>") == 2  # at the end, and in the whole run
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seeds", [1, 2])
 def test_compare_prints_them_too(model, seeds, tmp_path, monkeypatch):
