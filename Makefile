@@ -3,7 +3,7 @@ BIN ?= $(if $(wildcard .venv/bin/python),.venv/bin/,)
 
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types contracts sleeps test test-slow \
-        test-downloads test-newer test-internals coverage coverage-report floors latest bench docs gallery \
+        test-downloads test-newer test-internals search coverage coverage-report floors latest bench docs gallery \
         notebooks schema constraints clean
 
 help:  ## list the targets
@@ -20,7 +20,7 @@ core:  ## compile foundation_lab/_core again, after its C files have changed
 run:  ## run the first scenario
 	$(BIN)foundation-lab run scenarios/first_run.yaml
 
-check: static coverage  ## all checks: format, lint, types, contracts, tests with coverage
+check: static coverage search  ## all checks: format, lint, types, contracts, tests with coverage, races
 
 static: format-check lint types contracts sleeps  ## the checks that run no code
 
@@ -57,6 +57,9 @@ test-newer:  ## the tests of `make test` on the newest Python for which all depe
 
 test-internals:  ## the tests of virtual time and of the compiled core on the newest Python
 	.ci/pythons internals 3.15
+
+search:  ## search the services and the virtual runtime for races
+	$(BIN)pytest -q -n auto --lab-search=200 tests/races
 
 coverage:  ## all tests in pure Python, with branch coverage and its gate
 	rm -f .coverage .coverage.*

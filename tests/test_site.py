@@ -42,6 +42,19 @@ def test_tests_of_the_tutorial_pass(tmp_path):
 
 
 @pytest.mark.slow
+def test_race_of_the_tutorial_is_found_and_mended(tmp_path):
+    def search(program):
+        (tmp_path / "test_pool.py").write_text(program)
+        command = [sys.executable, "-m", "pytest", "-q", "--lab-search=100", "test_pool.py"]
+        return subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+
+    [program], [cure] = blocks("find_a_race", "python"), blocks("find_a_race", "text")
+
+    assert "(test_pool.py:35) expires early just after it was woken" in search(program).stdout
+    assert search(program.replace("        return await waiter\n", cure)).returncode == 0
+
+
+@pytest.mark.slow
 def test_commands_of_the_alert_tutorial_run(tmp_path):
     (tmp_path / "rules.yaml").write_text(blocks("alert_rule", "yaml")[0])
     for line in blocks("alert_rule", "sh"):

@@ -8,6 +8,7 @@ nav:
       - index.md
       - start/outage.md
       - start/test_without_sleep.md
+      - start/find_a_race.md
       - start/alert_rule.md
       - start/installation.md
       - glossary.md

@@ -89,12 +89,14 @@ def check_what_if(notebook: nbformat.NotebookNode) -> None:
 
 
 def check_tests_without_sleep(notebook: nbformat.NotebookNode) -> None:
-    """Exact times, and a failed expectation."""
+    """Exact times, a failed expectation, and a race before and after its cure."""
     shown = [str(bundle["text/plain"]) for bundle in displayed(notebook)]
     assert shown == ["2.375", "30.0", "1800.0", "20"]
     outputs = [output for cell in notebook.cells for output in cell.get("outputs", [])]
-    (failure,) = [output.text for output in outputs if "text" in output]
+    failure, race, mended = [output.text for output in outputs if "text" in output]
     assert "to: wanted 'closed', got 'open'" in failure
+    assert "expires early just after it was woken" in race
+    assert "0 with a finding" in mended
 
 
 def check_agents_under_failure(notebook: nbformat.NotebookNode) -> None:

@@ -1,4 +1,4 @@
-"""Failures of runs: what tells one from another, and which are only the injected error."""
+"""Failures of runs: what distinguishes them, and which are only the injected error."""
 
 from __future__ import annotations
 
@@ -59,8 +59,7 @@ class Failure(NamedTuple):
 
     def __str__(self) -> str:
         """Return error and line."""
-        where = f" at {self.line}" if self.line else ""
-        return f"a hang ({self.error}{where})" if self.is_hang else f"{self.error}{where}"
+        return f"{self.error} at {self.line}" if self.line else self.error
 
 
 def chain_of(error: BaseException) -> Iterator[BaseException]:

@@ -24,6 +24,7 @@ from foundation_lab.testing.searching.hangs import Wait, is_limit
 from foundation_lab.testing.searching.tracing import is_under_test
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from types import FrameType
 
     from foundation_lab.testing.searching.run import Run
@@ -70,12 +71,12 @@ class LoopDisturbances:
 
     Attributes:
         ran_out: The lines of the limits that ran out in full.
-        functions: The function of each line that has set a limit.
+        callers: For each line that has set a limit, the functions that were running then.
     """
 
     def __init__(self, run: Run) -> None:
         self.ran_out: set[str] = set()
-        self.functions: dict[object, str] = {}
+        self.callers: dict[object, set[str]] = {}
         self._run = run
         self._limits: list[Limit] = []
         self._expired: list[Limit] = []
@@ -92,7 +93,9 @@ class LoopDisturbances:
         frame = None if task is None else _setter(sys._getframe(1))
         if frame is not None:
             self._limits.append(Limit(handle, task, frame, place_of(frame)))
-            self.functions[place_of(frame)] = frame.f_code.co_qualname
+            if not self._run.points:  # only the plain run is asked for them
+                callers = self.callers.setdefault(place_of(frame), set())
+                callers.update(caller.f_code.co_qualname for caller in _of_the_task(frame))
 
     def before_callback(self, loop: VirtualLoop, handle: Any) -> None:
         """Offer expiries just before a timer or a sleep, and note where a task continues."""
@@ -115,7 +118,8 @@ class LoopDisturbances:
             last_step = "after a sleep ends" if handle.__class__ is SleepingTasks else "callback"
         else:
             last_step = began, waiting_place(task)
-            if self._run.story is not None and not loop.is_remote:
+            is_of_the_program = began and not loop.is_remote  # and not one of asyncio's own
+            if self._run.story is not None and is_of_the_program:
                 self._tell_step(task)
         self._offer_expiries(loop, last_step)
         if loop._here:  # a loop in a thread is held up like any other thread
@@ -153,9 +157,7 @@ class LoopDisturbances:
         for limit in self._limits[-MOST_LIMITS:]:
             if limit.handle._loop is not loop or limit.task.done():
                 continue
-            future = getattr(limit.task, "_fut_waiter", None)
-            is_woken = future is None or future.done()
-            place = limit.line, waiting_place(limit.task), is_woken, last_step
+            place = limit.line, waiting_place(limit.task), _is_woken(limit.task), last_step
             if self._run.offer(self._run.site("expire", place, self._actor(limit.task))):
                 self._limits.remove(limit)
                 # Like a timer that becomes due, it comes after the callbacks that are ready.
@@ -170,7 +172,8 @@ class LoopDisturbances:
         self._run.excuse(limit.has_raised)
         if self._run.story is not None:
             wait = Wait.of(limit.task.get_name(), waiting_frames(limit.task))
-            words = f"its limit ({limit.line}) expires early, in {wait.calls}"
+            when = " just after it was woken" if _is_woken(limit.task) else ""
+            words = f"its limit ({limit.line}) expires early{when}, in {wait.calls}"
             self._run.tell(wait.actor, words, source=wait.source, mark=">")
         handle.cancel()
         if callback.__qualname__ == "CancelScope._timeout":  # it reads the clock again
@@ -194,20 +197,31 @@ class LoopDisturbances:
             block_the_loop(sim, sim.timeout(gap))
 
 
+def _is_woken(task: Any) -> bool:
+    """Return whether a task has got what it waited for, and only waits for its turn."""
+    future = getattr(task, "_fut_waiter", None)
+    return future is None or future.done()
+
+
 def _setter(frame: FrameType) -> FrameType | None:
     """Return the frame of the running task that sets a limit, unless it is a library's.
 
     If the task is just a call of `asyncio.wait_for`, that is the frame.
     """
     outermost = None
-    caller: FrameType | None = frame
-    while caller is not None and caller.f_code is not VirtualLoop._on_event.__code__:
+    for caller in _of_the_task(frame):
         if _may_set_limits(caller):
             return caller if is_user_code(caller.f_code.co_filename) else None
         if not caller.f_code.co_filename.startswith(OURS):
             outermost = caller
-        caller = caller.f_back
     return outermost if outermost and outermost.f_code.co_name == "wait_for" else None
+
+
+def _of_the_task(frame: FrameType | None) -> Iterator[FrameType]:
+    """Yield a running frame and its callers, up to the event loop."""
+    while frame is not None and frame.f_code is not VirtualLoop._on_event.__code__:
+        yield frame
+        frame = frame.f_back
 
 
 def _may_set_limits(frame: FrameType) -> bool:

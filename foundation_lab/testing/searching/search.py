@@ -3,43 +3,17 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
-from foundation_lab.testing.searching.points import Point
+from foundation_lab.testing.searching.controls import Controls
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.testing.searching.failures import Failure
     from foundation_lab.testing.searching.guidance import Guidance
-    from foundation_lab.testing.searching.run import Outcome, Run, Taken
-
-PAUSES: Final = frozenset({"stall", "nap", "delay"})
-"""The kinds of disturbance that only take time."""
-
-CONTROLS: Final = 5
-"""Runs that show whether a test fails whenever a limit expires."""
-
-SLOW_MACHINE: Final = (
-    "This failure depends on the machine's speed: it needs only a pause. If the test asserts times "
-    "on purpose, mark it @pytest.mark.lab(without={kinds})"
-)
-
-LATE_THREAD: Final = (
-    "This failure depends on the machine's speed: it needs only a thread that starts late. If the "
-    "test relies on the order of its threads on purpose, mark it @pytest.mark.lab(without={kinds})"
-)
-
-ASSUMED_LIMIT: Final = (
-    "This failure may depend only on the machine's speed: the limit at {line} {how}. If the test "
-    "relies on that limit on purpose, mark it @pytest.mark.lab(without=['expire']); otherwise the "
-    "code does not handle the cancellation"
-)
-
-FREE_THREADING: Final = (
-    "This switch of threads may need free-threaded Python: with the GIL, threads switch only at "
-    "calls and in loops, and there is none just before {lines}"
-)
+    from foundation_lab.testing.searching.points import Point
+    from foundation_lab.testing.searching.run import Outcome, Run
 
 
 @dataclass
@@ -93,7 +67,7 @@ class Search:
         self, execute: Callable[[tuple[Point, ...]], Run], plain: Run, guidance: Guidance
     ) -> None:
         self._execute = execute
-        self._plain = plain
+        self._controls = Controls(plain, self._outcome)
         self._guidance = guidance
         self._result = Result()
         self._findings: dict[Failure, Finding] = {}
@@ -140,11 +114,13 @@ class Search:
             outcome = self._shrink(failure, outcome)
             failure = outcome.finding or failure
             known = self._findings.get(failure)
+        if self._controls.is_only_the_fault(outcome):
+            return
         if known is not None:
             known.runs += 1
             if not known.notes:
                 return
-        notes = self._notes(failure, outcome)
+        notes = self._controls.notes(failure, outcome)
         if (known is None or not notes) and self._is_confirmed(failure, outcome):
             runs = 1 if known is None else known.runs
             self._findings[failure] = Finding(
@@ -169,49 +145,3 @@ class Search:
         if failure not in self._result.unrepeated:
             self._result.unrepeated.append(failure)
         return False
-
-    # -- notes ---------------------------------------------------------------------------------
-
-    def _notes(self, failure: Failure, outcome: Outcome) -> list[str]:
-        """Return what the failure needs, if that is only a slow machine or free threading."""
-        kinds = {point.kind for point in outcome.points}
-        if kinds <= PAUSES:
-            return [SLOW_MACHINE.format(kinds=sorted(PAUSES & (kinds | {"stall", "nap"})))]
-        others = [taken for taken in outcome.taken if taken.point.kind not in PAUSES]
-        if not failure.is_hang:
-            for taken in others:
-                if taken.point.kind == "expire" and (how := self._reliance(failure, taken)):
-                    return [ASSUMED_LIMIT.format(line=taken.subject[1], how=how)]
-            if kinds <= PAUSES | {"hold"} and self._needs_only_a_late_thread(failure):
-                return [LATE_THREAD.format(kinds=["hold", "nap"])]
-        if outcome.beyond_the_gil:
-            return [FREE_THREADING.format(lines=" and ".join(outcome.beyond_the_gil))]
-        return []
-
-    def _reliance(self, failure: Failure, expiry: Taken) -> str | None:
-        """Return the evidence that the test relies on when a limit expires, if there is any.
-
-        A race needs the right moment. Such a test also fails if the limit expires at once, and
-        either at most other moments, too, or in the function that has set the limit.
-        """
-        if expiry.subject[1] in self._plain.loop_points.ran_out:
-            return "also runs out in the plain run, only later"
-        offered = [
-            Point(site.name, nth)
-            for (_, _, actor), site in self._plain.sites.items()
-            if site.subject == expiry.subject and actor == expiry.actor
-            for nth in range(1, site.offers + 1)
-        ]
-        spread = offered[:: len(offered) // CONTROLS + 1]
-        alike = sum(failure.is_like(self._outcome((point,)).finding) for point in spread)
-        is_at_once = bool(spread) and failure.is_like(self._outcome((spread[0],)).finding)
-        is_beside = failure.function == self._plain.loop_points.functions.get(expiry.subject[1])
-        if is_at_once and (is_beside or 2 * alike > len(spread)):
-            return f"failed the test at {alike} of {len(spread)} arbitrary moments"
-        return None
-
-    def _needs_only_a_late_thread(self, failure: Failure) -> bool:
-        """Return whether the test also fails if a thread is held before its first line."""
-        first_lines = list(self._plain.thread_points.first_lines.values())[:CONTROLS]
-        late_starts = (Point(site.name, 1) for site in first_lines if site.offers)
-        return any(failure.is_like(self._outcome((point,)).finding) for point in late_starts)

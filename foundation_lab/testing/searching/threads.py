@@ -68,7 +68,7 @@ class ThreadDisturbances:
     def __init__(self, run: Run, tracer: TraceFunction | Monitoring) -> None:
         self.has_short_waits = False
         self.beyond_the_gil: list[str] = []
-        self.first_lines: dict[str, Site] = {}
+        self.first_lines: list[Site] = []
         self._run = run
         self._tracer = tracer
         self._home = running_thread()
@@ -162,7 +162,7 @@ class ThreadDisturbances:
         place = (f"{file_name(code.co_filename)}:{number}",)
         hold, nap = self._run.site("hold", place, actor), self._run.site("nap", place, actor)
         if is_new_thread:
-            self.first_lines[actor] = hold
+            self.first_lines.append(hold)
         line = self._lines[key] = _Line(code, number, hold, nap)
         return line
 

@@ -99,7 +99,7 @@ async def use(pool):
     result = run(pytester, POOL, client, RUN_POOL)
 
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["*ended with a hang*", ">*expires early*"])
+    result.stdout.fnmatch_lines(["*ended with TimeoutError*", ">*expires early*"])
 
 
 def test_an_error_that_is_only_the_expiry_is_not_a_finding(pytester):
@@ -215,7 +215,7 @@ async def clients(pool):
     result = run(pytester, POOL, polling, RUN_POOL)
 
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["*a hang (LivelockError*", "  Task-1 in clients *# polls"])
+    result.stdout.fnmatch_lines(["*ended with LivelockError*", "  Task-1 in clients *# polls"])
 
 
 @pytest.mark.parametrize(

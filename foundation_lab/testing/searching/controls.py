@@ -1,0 +1,126 @@
+"""Control runs: whether a failure shows a race, or only an assumption of the test.
+
+A race needs a disturbance at the right moment. A test that fails wherever the disturbance falls
+rather assumes that it never happens: that work ends in time, or that connections hold.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.testing.searching.points import Point
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from foundation_lab.testing.searching.failures import Failure
+    from foundation_lab.testing.searching.run import Outcome, Run, Taken
+
+PAUSES: Final = frozenset({"stall", "nap", "delay"})
+"""The kinds of disturbance that only take time."""
+
+BREAKS: Final = frozenset({"reset", "refuse"})
+"""The kinds that break a connection although the test has not asked for it."""
+
+CONTROLS: Final = 5
+"""The most control runs for one question."""
+
+SLOW_MACHINE: Final = (
+    "This failure depends on the machine's speed: it needs only a pause. If the test asserts times "
+    "on purpose, mark it @pytest.mark.lab(without={kinds})"
+)
+
+LATE_THREAD: Final = (
+    "This failure depends on the machine's speed: it needs only a thread that starts late. If the "
+    "test relies on the order of its threads, mark it @pytest.mark.lab(without=['hold', 'nap'])"
+)
+
+ASSUMED_LIMIT: Final = (
+    "This failure may depend only on the machine's speed: the limit at {line} {how}. If the test "
+    "relies on that limit, mark it @pytest.mark.lab(without=['expire']); otherwise the code does "
+    "not handle the cancellation"
+)
+
+FREE_THREADING: Final = (
+    "This switch of threads may need free-threaded Python: with the GIL, threads switch only at "
+    "calls and in loops, and there is none just before {lines}"
+)
+
+
+class Controls:
+    """Judges shrunk failures by runs with a single disturbance at other points.
+
+    Args:
+        plain: The run without disturbances.
+        outcome_with: Returns the outcome of a run with disturbances at some points.
+    """
+
+    def __init__(self, plain: Run, outcome_with: Callable[[tuple[Point, ...]], Outcome]) -> None:
+        self._plain = plain
+        self._outcome_with = outcome_with
+
+    def is_only_the_fault(self, outcome: Outcome) -> bool:
+        """Return whether a connection broke in a test that is not written to survive that.
+
+        Such a test lets the error through in some control runs, and passes in few. What it asserts
+        after a break that it has not noticed means nothing.
+        """
+        if not any(point.kind in BREAKS for point in outcome.points):
+            return False
+        offered = [point for point, _ in self._offered() if point.kind in BREAKS]
+        controls = self._sample(offered)
+        passed = sum(control.failure is None for control in controls)
+        return any(control.is_excused for control in controls) and 2 * passed <= len(controls)
+
+    def notes(self, failure: Failure, outcome: Outcome) -> list[str]:
+        """Return what a failure needs, if that is only a slow machine or free threading."""
+        kinds = {point.kind for point in outcome.points}
+        if kinds <= PAUSES:
+            return [SLOW_MACHINE.format(kinds=sorted(kinds | {"stall", "nap"}))]
+        if not failure.is_hang:
+            for taken in outcome.taken:
+                if taken.point.kind == "expire" and (how := self._reliance(failure, taken)):
+                    return [ASSUMED_LIMIT.format(line=taken.subject[1], how=how)]
+            if kinds <= PAUSES | {"hold"} and self._needs_only_a_late_thread(failure):
+                return [LATE_THREAD]
+        if outcome.beyond_the_gil:
+            return [FREE_THREADING.format(lines=" and ".join(outcome.beyond_the_gil))]
+        return []
+
+    def _reliance(self, failure: Failure, expiry: Taken) -> str | None:
+        """Return the evidence that the test relies on when a limit expires, if there is any.
+
+        Such a test also fails if the limit expires at once, and either at most other moments, too,
+        or in a function that waits for the limited work.
+        """
+        line, limits = expiry.subject[1], self._plain.loop_points
+        if line in limits.ran_out:
+            return "also runs out in the plain run, only later"
+        same_limit = expiry.subject, expiry.actor
+        controls = self._sample([point for point, whose in self._offered() if whose == same_limit])
+        if not controls or controls[0].finding is None:
+            return None
+        failed = sum(control.finding is not None for control in controls)
+        if failure.function in limits.callers.get(line, ()) or 2 * failed > len(controls):
+            return f"failed the test at {failed} of {len(controls)} arbitrary moments"
+        return None
+
+    def _needs_only_a_late_thread(self, failure: Failure) -> bool:
+        """Return whether the test also fails if a thread is held before its first line."""
+        first_lines = self._plain.thread_points.first_lines
+        controls = self._sample([Point(site.name, 1) for site in first_lines if site.offers])
+        return any(failure.is_like(control.finding) for control in controls)
+
+    def _offered(self) -> list[tuple[Point, tuple[object, str]]]:
+        """Return the points of the plain run, roughly in order, with subject and actor."""
+        return [
+            (Point(site.name, nth), (site.subject, actor))
+            for (_, _, actor), site in self._plain.sites.items()
+            if site.kind in {"expire", *BREAKS}
+            for nth in range(1, site.offers + 1)
+        ]
+
+    def _sample(self, points: list[Point]) -> list[Outcome]:
+        """Return the outcomes with the first of some points, and with others at even distances."""
+        distance = (len(points) - 1) // CONTROLS + 1
+        return [self._outcome_with((point,)) for point in points[:: max(distance, 1)]]
