@@ -10,7 +10,6 @@ import typer
 from foundation_lab.cli.app import (
     MISSED,
     AsJson,
-    Overrides,
     app,
     examples,
     print_json,
@@ -24,7 +23,14 @@ from foundation_lab.cli.sweep import Workers, finish, reported, trust_as_json
 def check(
     model: Annotated[Path, typer.Argument(metavar="MODEL", help="The file that learn wrote.")],
     traces: Traces,
-    overrides: Overrides = None,
+    overrides: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--set",
+            metavar="KEY=VALUE",
+            help="What else differed then, such as services.db.workers=8; may be repeated.",
+        ),
+    ] = None,
     sample_rate: SampleRate = None,
     seeds: Annotated[int, typer.Option(min=1, metavar="N", help="The number of seeds.")] = 5,
     workers: Workers = None,
