@@ -12,17 +12,20 @@ import polars as pl
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.logs.line_formats import ISO
-from foundation_lab.formats.logs.lines import LINE, lines_of, skip_lines
-from foundation_lab.formats.logs.logfmt import is_logfmt
+from foundation_lab.formats.logs.lines import LINE, lines_of, skip_lines, table_of
+from foundation_lab.formats.logs.logfmt import ENDS_WITH_PAIRS, is_logfmt
 from foundation_lab.formats.logs.structured_logs import read_messages, without_requests
 from foundation_lab.formats.logs.text_logs import format_of, matching
 from foundation_lab.formats.messages.collectors import collector_of, pod_of_file, unwrapped
 from foundation_lab.formats.messages.continuations import INSIDE_TRACEBACK, joined
 from foundation_lab.formats.messages.line_times import completed
+from foundation_lab.formats.messages.records import MESSAGES, read_records
 from foundation_lab.formats.messages.sources import with_service, writer_headings
-from foundation_lab.recording.texts.headers import CLOCK, headers_of
+from foundation_lab.formats.tabular.columns import HEADINGS
+from foundation_lab.recording.texts.headers import headers_of
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
@@ -41,6 +44,8 @@ _TIME_OF_KEY: Final = (
     rf'"?({ISO}|[0-9]{{10,19}}(?:\.[0-9]+)?)'
 )
 """The time of a line in JSON or logfmt."""
+_OF_CALLS: Final = (*HEADINGS["duration"], *HEADINGS["outcome"], r"\w*(?:status|duration|time)\w*")
+_DURATION_WITH_UNIT: Final = r"(?:_(?:[mun]?s|seconds)=[0-9.]+|=[0-9.]+[mµun]?s)(?: |$)"
 _DETAILS: Final = ("DETAIL", "HINT", "QUERY", "CONTEXT", "LOCATION", "STATEMENT")
 """PostgreSQL repeats the header for the further lines of a message, with these words as levels."""
 _NO_TIMES: Final = (
@@ -90,17 +95,31 @@ def read_plain_log(path: Path, head: pl.Series, options: Options, contents: Cont
         rows, message = _records(path, lines, contents), "message"
     if len(rows):
         times = completed(rows["time"], path, options.parsing.time_zone, contents)
-        read_messages(path, rows.with_columns(times), ("time", message), options, contents)
+        rows = rows.with_columns(times)
+        if "logger" in rows and not is_logfmt(head.head(_SAMPLE)):
+            rows = _without_sentences(path, rows, options, contents)
+        read_messages(path, rows, ("time", message), options, contents)
 
 
 # -- Recognition -----------------------------------------------------------------------------------
 
 
 def _is_text(lines: pl.Series) -> bool:
-    """Return whether many lines are neither JSON, nor logfmt, nor those of an access log."""
-    objects = lines.str.contains(r'^\[?\{|^"[^"]*"\s*:| \{".*\}$')
-    if 2 * objects.sum() > len(lines) or is_logfmt(lines):
+    """Return whether many lines are neither JSON, nor logfmt, nor those of an access log.
+
+    A sentence may end with an object or with pairs; the keys show whether these are the record.
+    """
+    has_message = lines.str.contains(_key_pattern(MESSAGES))
+    has_keys = has_message | lines.str.contains(_key_pattern(_OF_CALLS))
+    objects = lines.str.contains(r'^\[?\{|^"[^"]*"\s*:') | (
+        lines.str.contains(r' \{".*\}$') & has_keys
+    )
+    if 2 * objects.sum() > len(lines):
         return False
+    if is_logfmt(lines):
+        headers = headers_of(lines)
+        is_structured = has_message | (has_keys & headers["level"].is_null())
+        return 2 * (headers["time"].is_not_null() & ~is_structured).sum() > len(lines)
     form = format_of(lines)
     if form is None:
         return True
@@ -108,13 +127,20 @@ def _is_text(lines: pl.Series) -> bool:
     return headers_of(others)["level"].count() >= _LEAST_SHARE * len(lines)
 
 
+def _key_pattern(names: Iterable[str]) -> str:
+    return rf"(?i)[ \".](?:{'|'.join(names)})(?:=|\" ?:)"
+
+
 def _has_headers(lines: pl.Series) -> bool:
     headers = headers_of(lines.filter(~lines.str.contains(INSIDE_TRACEBACK)))
-    has_date = ~pl.col("time").str.contains(f"^{CLOCK}$")
-    has_words = pl.col("message").str.contains(r"\p{L}{2}")
-    records = headers.filter(pl.col("level").is_not_null() | (has_date & has_words))
+    has_level, has_words = (
+        pl.col("level").is_not_null(),
+        pl.col("message").str.contains(r"\p{L}{2}"),
+    )
+    records = headers.drop_nulls("time").filter(has_level | has_words)
     begins_with_record = headers.head(1).drop_nulls(["time", "level"]).height == 1
-    return begins_with_record or len(records) >= max(1, _LEAST_SHARE * len(headers))
+    lacks_times = 2 * headers["level"].count() > len(headers)  # the reader gives the remedy
+    return begins_with_record or lacks_times or len(records) >= max(1, _LEAST_SHARE * len(headers))
 
 
 # -- Reading ---------------------------------------------------------------------------------------
@@ -175,6 +201,23 @@ def _records(path: Path, lines: pl.DataFrame, contents: Contents) -> pl.DataFram
     return records.select(
         LINE, *dict.fromkeys([*streams, "service"]), "time", "level", "logger", "message"
     )
+
+
+def _without_sentences(
+    path: Path, rows: pl.DataFrame, options: Options, contents: Contents
+) -> pl.DataFrame:
+    """Read the records that only mention a status or a URL in pairs, and return the other rows.
+
+    Among sentences, a line describes a request only if it has a duration with a unit.
+    """
+    text = pl.col("message")
+    is_sentence = (
+        pl.col("level").is_not_null()
+        & text.str.contains(ENDS_WITH_PAIRS)
+        & ~text.str.contains(_DURATION_WITH_UNIT)
+    )
+    read_records(table_of(path, rows.filter(is_sentence), options), "time", contents)
+    return rows.filter(~is_sentence)
 
 
 def _with_second_lines(lines: pl.DataFrame) -> pl.DataFrame:

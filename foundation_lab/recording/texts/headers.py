@@ -27,11 +27,11 @@ _DATE = (
     rf"(?:[0-9]{{1,4}}[-/.][0-9]{{1,2}}[-/.][0-9]{{1,4}}|[0-9]{{1,2}}[-/ ]{_MONTH}[-/ ][0-9]{{4}}"
     rf"|{_MONTH} [0-9]{{1,2}}, [0-9]{{4}})"
 )
-_TIME = (
-    rf"(?<time>{_DATE}(?:T|,? | - |:){CLOCK}{_ZONE}"
+_DATED = (
+    rf"{_DATE}(?:T|,? | - |:){CLOCK}{_ZONE}|[0-9]{{2}}-[0-9]{{2}} {CLOCK}"
     rf"|(?:[A-Z][a-z]{{2}} )?{_MONTH} +[0-9]{{1,2}} {CLOCK}(?:{_ZONE} (?:19|20)[0-9]{{2}}(?-u:\b))?"
-    rf"|(?:[0-9]{{2}}-[0-9]{{2}} )?{CLOCK})"
 )
+_TIME = rf"(?<time>{_DATED}|{CLOCK})"
 
 _WORDS = "|".join(word for words in SPELLINGS.values() for word in words)
 _GAP = r"[ \t|:,-]"
@@ -74,11 +74,17 @@ LAYOUTS: Final = {
     ),
     "Ruby": rf"[DIWEFA], \[{_TIME} #[0-9]+\] +(?<level>[A-Z]+) -- (?<logger>[^ :]+)?: ",
     "Android": rf"{_TIME} +[0-9]+ +[0-9]+ (?<level>[VDIWEF]) (?<logger>[^:]+?) *: ",
+    "Flask": rf"\[{_TIME}\] (?<level>{_WORDS}) in (?<logger>[^ :]+): ",
+    "Celery": rf"\[{_TIME}: (?<level>{_WORDS})/[^\]]+\] ",
+    "env_logger": rf"\[{_TIME} (?<level>{_WORDS}) +(?<logger>[^ \]]+)\] ",
     "time and level": rf"\[?{_TIME}\]?{_GAP}*{_BEFORE_LEVEL}{_LEVEL}{_AFTER_LEVEL}",
     "level and time": (
         rf"\[?(?<level>{_WORDS}) *\]?{_GAP}*(?:{_BRACKETS} )??\[?{_TIME}\]?{_AFTER_LEVEL}"
     ),
-    "time": rf"\[?{_TIME}(?:\]:? *|:? +(?:[-|] )?|$)(?:(?<logger>[[:word:]/.-]+\.go):[0-9]+: )?",
+    "time": (
+        rf"\[?(?<time>{_DATED})(?:\]:? *|:? +(?:[-|] )?|$)"
+        r"(?:(?<logger>[[:word:]/.-]+\.go):[0-9]+: )?"
+    ),
     "Python's basicConfig": rf"(?<level>{_WORDS}):(?<logger>[[:word:].-]+):",
     "level": rf"{_LEVEL}{_AFTER_LEVEL}",
 }

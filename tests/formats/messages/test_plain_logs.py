@@ -61,6 +61,9 @@ def instants(recording):
         ("2026-03-02T13:00:00.250+01:00  WARN 7 --- [   main] c.s.Cart   : ", "WARN", "c.s.Cart"),
         ("Mar 02, 2026 12:00:00 PM com.shop.Cart add\nSEVERE: ", "SEVERE", "com.shop.Cart"),
         ("ERROR [2026-03-02 12:00:00,250] com.shop.Cart: ", "ERROR", "com.shop.Cart"),
+        ("[2026-03-02 12:00:00,250] ERROR in app: ", "ERROR", "app"),
+        ("[2026-03-02 12:00:00,250: ERROR/MainProcess] ", "ERROR", None),
+        ("[2026-03-02T12:00:00Z WARN  shop::cart] ", "WARN", "shop::cart"),
         ("2026/03/02 12:00:00 ", None, None),
         ("2026/03/02 12:00:00 cart.go:3: ", None, "cart.go"),
         ("2026-03-02T12:00:00.250Z\terror\t", "error", None),
@@ -164,6 +167,25 @@ def test_long_line_of_a_container_is_put_together_and_the_path_names_the_service
         ("redis", "cart-0", "one line"),
         ("redis", "cart-0", "two"),
     ]
+
+
+@pytest.mark.parametrize("tail", ["order=1 user=ann status=paid", '{"order": 1}'], ids=str)
+def test_sentences_that_end_with_fields_are_records(read, tail):
+    recording = read(
+        *[f"2026/03/02 12:00:00 INFO saved {tail}"] * 2, "2026/03/02 12:00:01 ERROR no"
+    )
+    assert records(recording, "message") == [(f"saved {tail}",)] * 2 + [("no",)]
+
+
+def test_line_among_sentences_is_a_request_only_if_it_has_a_duration(read):
+    texts = [
+        "ERROR failed url=/pay status=503 duration=7",
+        "INFO served path=/cart status=200 duration=12ms",
+        *["INFO schedule:\n  09:00:00 backup"] * 2,
+    ]
+    recording = read(*(f"2026-03-02 12:00:00,250 {text}" for text in texts))
+    assert records(recording, "level") == [("ERROR",), ("INFO",), ("INFO",)]
+    assert recording.calls.select("operation", "duration").rows() == [("/cart", 0.012)]
 
 
 def test_spring_boot_names_the_service(read):
