@@ -8,11 +8,12 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.formats.logs.line_formats import QUOTED
+from foundation_lab.formats.tabular.further_columns import further_heading
 
 if TYPE_CHECKING:
     from foundation_lab.formats.attributes import AttributeFilter
 
-_SAMPLE: Final = 300
+_SAMPLE: Final = 100
 """The number of lines of a block in which the keys are looked for."""
 
 _USER_AGENT: Final = "user_agent"
@@ -20,52 +21,63 @@ _AFTER_REQUEST: Final = (
     r'" +"?(?:[0-9]{1,3}|-)"? [-0-9]+'
     rf'(?: +{QUOTED} +"(?<{_USER_AGENT}>(?:[^"\\]|\\.)*)")?(?<rest>.*)'
 )
+_PRODUCT: Final = r"^(?:-|[A-Za-z][^=/]*(?:/.*)?)$"
+"""A user agent; some formats have a time or an address in its place."""
 _KEY: Final = r"[A-Za-z_][-A-Za-z0-9_.]*"
 
 
-def labels_of(lines: pl.Series, attributes: AttributeFilter) -> list[pl.Series]:
-    """Return a column for each field after the size that the lines have and the import wants."""
-    sample = _by_pattern(lines.gather_every(len(lines) // _SAMPLE + 1))
-    has_agents = sample[_USER_AGENT].count() > 0 and attributes.wants_column(sample[_USER_AGENT])
-    keys = [
-        key
-        for key in _keys(sample["rest"])
-        if attributes.wants_column(_values(sample["rest"], key))
-    ]
+def with_labels(lines: pl.DataFrame, attributes: AttributeFilter) -> pl.DataFrame:
+    """Return lines with a column for each field after the size that the import keeps.
+
+    The user agent may be cut out of the text. It is half of a line, so the patterns of the format
+    then save the time that this function takes.
+    """
+    texts = lines["text"]
+    sample = texts.gather_every(len(texts) // _SAMPLE + 1)
+    _, agents, rests = _by_pattern(sample)
+    keys = [key for key in _keys(rests) if attributes.wants_column(_values(rests, key))]
+    are_agents = 2 * agents.str.contains(_PRODUCT).sum() > agents.count()
+    has_agents = are_agents and _USER_AGENT not in keys and attributes.wants_column(agents)
     if not has_agents and not keys:
-        return []
-    fields = _by_quotes(lines)
-    values = [_values(fields["rest"], key) for key in keys]
-    return [fields[_USER_AGENT], *values] if has_agents and _USER_AGENT not in keys else values
+        return lines
+    is_usual = are_agents and _by_quotes(sample)[_USER_AGENT].equals(agents)
+    texts, agents, rests = _by_quotes(texts) if is_usual else _by_pattern(texts)
+    labels = [agents] if has_agents else []
+    labels += [_values(rests, key) for key in keys]
+    return lines.with_columns(texts, *(each.alias(further_heading(each.name)) for each in labels))
 
 
 def _by_pattern(lines: pl.Series) -> pl.DataFrame:
-    return lines.str.extract_groups(_AFTER_REQUEST).struct.unnest()
+    """Return the text, the user agent and the rest of each line."""
+    return lines.to_frame().hstack(lines.str.extract_groups(_AFTER_REQUEST).struct.unnest())
 
 
 def _by_quotes(lines: pl.Series) -> pl.DataFrame:
-    """Return the same as `_by_pattern`, which is slow, and so gets only the unusual lines."""
-    # The parts are: address and time, request, status and size, referrer, a space, agent, rest.
-    _, _, status, _, space, agent, rest = lines.str.splitn('"', 7).struct.unnest()
-    is_usual = (space == " ") & status.str.contains(r"^ [0-9]{3} [-0-9]+ $")
-    is_usual = (is_usual & ~agent.str.ends_with("\\")).fill_null(value=False)
-    fields = pl.DataFrame({_USER_AGENT: agent, "rest": rest})
-    if is_usual.all():
+    """Return the same as `_by_pattern`, but faster, and with texts that lack the user agent."""
+    up_to_referrer, after_referrer = lines.str.splitn('" "', 2).struct.unnest()
+    agent, rest = after_referrer.str.splitn('"', 2).struct.unnest()
+    fields = pl.DataFrame(
+        {"text": up_to_referrer + '" "-"' + rest, _USER_AGENT: agent, "rest": rest}
+    )
+    others = (rest.is_null() | agent.str.ends_with("\\")).arg_true()
+    if others.is_empty():
         return fields
-    others = (~is_usual).arg_true()
     found = _by_pattern(lines.gather(others))
     return pl.DataFrame([each.clone().scatter(others, found[each.name]) for each in fields])
 
 
 def _keys(rests: pl.Series) -> list[str]:
     """Return the keys outside of quotation marks; a client can write anything inside them."""
-    unquoted = rests.str.replace_all(QUOTED, '""')
-    found = unquoted.str.extract_all(rf"(?:^|[ ,]){_KEY}=").explode().drop_nulls()
-    return found.str.strip_chars(" ,=").unique(maintain_order=True).to_list()
+    unquoted = rests.str.replace_all(QUOTED, '""').str.join(" ").item()
+    return list(dict.fromkeys(re.findall(rf"[ ,]({_KEY})=", unquoted)))
 
 
 def _values(rests: pl.Series, key: str) -> pl.Series:
-    pattern = rf'^(?:(?:[^"]|{QUOTED})*?[ ,])?{re.escape(key)}=({QUOTED}|[^ ]*)'
-    if not rests.str.contains('"', literal=True).any():
-        pattern = rf"[ ,]{re.escape(key)}=([^ ]*)"  # several times as fast
-    return rests.str.extract(pattern).str.strip_chars('",').alias(key)
+    """Return the value of a key in each of some texts."""
+    pair = rf"{re.escape(key)}=({QUOTED}|[^ ]*)"
+    values = rests.str.extract(f"[ ,]{pair}")
+    repeated = (rests.str.count_matches(f"{key}=", literal=True) > 1).arg_true()
+    if len(repeated):  # the key may stand inside the quotation marks of another field
+        outside = rests.gather(repeated).str.extract(rf'^(?:[^"]|{QUOTED})*?[ ,]{pair}')
+        values = values.scatter(repeated, outside)
+    return values.str.strip_chars('",').alias(key)

@@ -7,12 +7,11 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.formats.logs.appended_fields import with_duration
-from foundation_lab.formats.logs.appended_labels import labels_of
+from foundation_lab.formats.logs.appended_labels import with_labels
 from foundation_lab.formats.logs.line_formats import COMMON, FORMATS
 from foundation_lab.formats.logs.lines import LINE, skip_lines, table_of
 from foundation_lab.formats.logs.start_or_end import StartOrEnd
 from foundation_lab.formats.tabular.call_tables import read_call_table
-from foundation_lab.formats.tabular.further_columns import further_heading
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -77,9 +76,9 @@ def read_text_log(
             form, seeks_duration = found, False
         if form.time_is_open:
             start_or_end.compare(lines["text"])
-        labels = labels_of(lines["text"], contents.attributes) if is_common else []
-        further = (each.alias(further_heading(each.name)) for each in labels)
-        rows, left = _fields(lines.with_columns(further), form)
+        rows, left = _fields(with_labels(lines, contents.attributes) if is_common else lines, form)
+        if is_common and len(left):  # messages quote the lines as they were written
+            left = lines.join(left, on=LINE, how="semi", maintain_order="left")
         wrong = left.filter(~pl.col("text").str.contains(form.others))
         skip_lines(path, wrong, "not a request in the format of the others", contents)
         others = len(left) - len(wrong)
