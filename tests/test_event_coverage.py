@@ -334,7 +334,7 @@ def asynchronous(sim: Simulation) -> None:
 
 def requests(sim: Simulation) -> None:
     sim.process(request(sim, "one", lambda: 1))
-    PacedUsers(sim, "two", 1, timestamps([1, 1]), lambda: sim.sleep(1))
+    PacedUsers(sim, "two", 1, timestamps([1, 1]), lambda: sim.sleep(1), attributes={"a": "b"})
 
 
 def workload(sim: Simulation) -> None:

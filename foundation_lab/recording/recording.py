@@ -344,8 +344,8 @@ class Recording:
         has the route of the first endpoint that it calls, or none.
 
         Attributes are the further fields of spans, log lines and rows, such as a version, a pod or
-        a user agent. The 100 most frequent become columns of numbers or text. An attribute with
-        the name of a column of `calls` gets the prefix ``attributes.``.
+        a user agent, and the `attributes` of workloads. The 100 most frequent become columns of
+        numbers or text. One with the name of a column of `calls` gets the prefix ``attributes.``.
 
         Args:
             calls: Rows of `calls`; by default the requests, which are the outermost calls.

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.simulation.kernel.process import Process
     from foundation_lab.simulation.kernel.timer import Timer
+    from foundation_lab.workloads.attributes import Attributes
 
 
 class _User:
@@ -67,6 +68,8 @@ class ClosedLoop(Sender):
         stages: Rows of [seconds, users]: the number of users changes linearly to `users` over that
             many seconds, or at once if the seconds are 0.
         node: Simulated node that the requests run on.
+        attributes: Labels of the requests, for `what_changed` and `with_attributes`: for each name,
+            a text, or weights by text from which each request draws one.
 
     Raises:
         ValueError: A workload of this name exists, or a number is out of range.
@@ -92,6 +95,7 @@ class ClosedLoop(Sender):
         think_time: Duration = 0.0,
         stages: Sequence[tuple[Seconds, ManyOrZero]] = (),
         node: str | None = None,
+        attributes: Attributes | None = None,
     ) -> None:
         for target in (users, *(target for _, target in stages)):
             many("users", target, 0)
@@ -99,7 +103,7 @@ class ClosedLoop(Sender):
             positive("seconds", seconds, zero=True)
         self.think_time = as_distribution(think_time, "think_time")
         a_function("call", call)
-        super().__init__(sim, name, node=node)
+        super().__init__(sim, name, node=node, attributes=attributes)
         self.call = call
         self._stream = sim.stream(f"workload.{name}.think_time")
         self._users: list[_User] = []

@@ -8,12 +8,14 @@ Measured from the actual send time, it would omit the delay of exactly the slowe
 from __future__ import annotations
 
 import math
+from functools import partial
 from inspect import getgeneratorlocals
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from foundation_lab.simulation.invocation import error_name, invoke
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.context import NO_CAUSE, Context
+from foundation_lab.workloads.attributes import Attributes, drawing
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -24,17 +26,29 @@ if TYPE_CHECKING:
 
 
 class Ledger:
-    """Counts the requests that a client has sent, and those that have ended."""
+    """Counts the requests that a client has sent, and those that have ended.
+
+    `draw` returns the attributes of a new request, if requests have any.
+    """
 
     __slots__ = ("client", "finished", "finishes", "sent", "sim", "starts")
 
-    def __init__(self, sim: Simulation, client: str) -> None:
+    def __init__(
+        self, sim: Simulation, client: str, draw: Callable[[], dict[str, str]] | None = None
+    ) -> None:
         self.sim = sim
         self.client = client
         self.sent = 0
         self.finished = 0
-        self.starts = sim.telemetry.emitting(events.request.Started)
+        self.starts: Callable[[str], object] = sim.telemetry.emitting(events.request.Started)
+        if draw is not None:
+            self.starts = partial(_start_described, sim, draw)
         self.finishes = sim.telemetry.emitting(events.request.Finished)
+
+
+def _start_described(sim: Simulation, draw: Callable[[], dict[str, str]], client: str) -> None:
+    sim.telemetry.emit(events.request.Started(client))
+    sim.telemetry.emit(events.request.Described(client, draw()))
 
 
 def request(sim: Simulation, client: str, call: Callable[[], Any]) -> Generator[Any, Any, str]:
@@ -135,12 +149,20 @@ class Sender:
 
     kind: ClassVar[str] = "workload"
 
-    def __init__(self, sim: Simulation, name: str, *, node: str | None = None) -> None:
+    def __init__(
+        self,
+        sim: Simulation,
+        name: str,
+        *,
+        node: str | None = None,
+        attributes: Attributes | None = None,
+    ) -> None:
+        draw = None if attributes is None else drawing(sim, name, attributes)
         self.sim = sim
         self.name = name
         sim.add(self)
         self._node = sim.telemetry.running.context.node if node is None else node
-        self._ledger = Ledger(sim, name)
+        self._ledger = Ledger(sim, name, draw)
         self._asking: dict[Process, Generator[Any, Any, str]] = {}
 
     @property

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.workloads.arrivals import Arrivals
+    from foundation_lab.workloads.attributes import Attributes
 
 MANY_FAILURES = 100
 """Failures of a session after which a think time far below the mean is drawn again."""
@@ -54,6 +55,8 @@ class Sessions(Workload):
             its own.
         max_failures: Total number of failed requests at which a user gives up; null for never.
         node: Simulated node that the requests run on.
+        attributes: Labels of the requests, for `what_changed` and `with_attributes`: for each name,
+            a text, or weights by text from which each request draws one.
 
     Raises:
         ValueError: A workload of this name exists, there are no steps, or `max_failures` is not a
@@ -81,6 +84,7 @@ class Sessions(Workload):
         think_time: Duration = 0.0,
         max_failures: Whole | None = 3,
         node: str | None = None,
+        attributes: Attributes | None = None,
     ) -> None:
         self.max_failures = max_failures
         self.journey = as_journey(steps)
@@ -90,7 +94,7 @@ class Sessions(Workload):
         self.completed = 0
         self.abandoned = 0
         self.cancelled = 0
-        super().__init__(sim, name, arrivals, _nothing, node=node)
+        super().__init__(sim, name, arrivals, _nothing, node=node, attributes=attributes)
         self._journeys = sim.stream(f"workload.{name}.journey")
         self._thoughts = sim.stream(f"workload.{name}.think_time")
 

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
     from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.workloads.attributes import Attributes
 
 
 class Trace(msgspec.Struct, frozen=True):
@@ -76,6 +77,8 @@ class TraceReplay(Workload):
         bootstrap: Block length for resampling the trace, in recorded seconds. Each block is
             replaced by a random nearby block, so that each seed gives different traffic with
             similar bursts. By default the trace is not resampled.
+        attributes: Labels of the requests, for `what_changed` and `with_attributes`: for each name,
+            a text, or weights by text from which each request draws one.
 
     Raises:
         ValueError: A workload of this name exists, there are no rows, a time is not a number or is
@@ -109,6 +112,7 @@ class TraceReplay(Workload):
         max_in_flight: Many | None = None,
         scale: Positive = 1.0,
         bootstrap: PositiveSeconds | None = None,
+        attributes: Attributes | None = None,
     ) -> None:
         a_function("call", call, "give a function of a row")
         timed = sorted(((_time_of(row, time), row) for row in _rows(rows)), key=itemgetter(0))
@@ -133,6 +137,7 @@ class TraceReplay(Workload):
             self._resampled or trace,
             partial(call, None),
             node=node,
+            attributes=attributes,
             max_in_flight=max_in_flight,
         )
 

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.kernel.timer import Timer
     from foundation_lab.simulation.kernel.waiting import Wait
     from foundation_lab.workloads.arrivals import Arrivals
+    from foundation_lab.workloads.attributes import Attributes
 
 
 __all__ = ["Workload", "request"]
@@ -49,6 +50,8 @@ class Workload(Sender):
         node: Simulated node that the requests run on.
         max_in_flight: Maximum number of concurrent requests; unlimited by default. Others wait at
             the client, first come, first served, and the wait is part of their latency.
+        attributes: Labels of the requests, for `what_changed` and `with_attributes`: for each name,
+            a text, or weights by text from which each request draws one.
 
     Raises:
         ValueError: A workload of this name exists (the two would share a random stream), or
@@ -76,11 +79,12 @@ class Workload(Sender):
         *,
         node: str | None = None,
         max_in_flight: Many | None = None,
+        attributes: Attributes | None = None,
     ) -> None:
         with_method("arrivals", arrivals, "times", "give poisson(rate), constant_rate(rate), ...")
         a_function("call", call)
         whole_or_none("max_in_flight", max_in_flight)
-        super().__init__(sim, name, node=node)
+        super().__init__(sim, name, node=node, attributes=attributes)
         self.call = call
         self._arrivals = arrivals
         self._stream = sim.stream(f"workload.{name}.arrivals")
@@ -281,6 +285,8 @@ class PacedUsers(Workload):
         pinned: Whether request k uses connection k modulo `connections`, as in wrk2, where each
             connection has its own schedule. Otherwise it uses the first free one.
         node: Simulated node that the requests run on.
+        attributes: Labels of the requests, for `what_changed` and `with_attributes`: for each name,
+            a text, or weights by text from which each request draws one.
 
     Raises:
         ValueError: A workload of this name exists, or `connections` is not a whole number from 1.
@@ -308,8 +314,11 @@ class PacedUsers(Workload):
         *,
         pinned: bool = False,
         node: str | None = None,
+        attributes: Attributes | None = None,
     ) -> None:
-        super().__init__(sim, name, arrivals, call, node=node, max_in_flight=connections)
+        super().__init__(
+            sim, name, arrivals, call, node=node, attributes=attributes, max_in_flight=connections
+        )
         if pinned:
             words = f"its connection of workload {name!r}"
             self._connections = [Slots(sim, 1, words) for _ in range(connections)]

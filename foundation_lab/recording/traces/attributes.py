@@ -23,6 +23,7 @@ _SEARCHED: Final = 20_000
 """The number of different sets of attributes, evenly spread, in which the keys are looked for."""
 
 _REQUEST: Final = "foundation.request.finished"
+_DESCRIBED: Final = "foundation.request.described"
 _IMPORTED: Final = (_REQUEST, "call.finished")
 _TYPES: Final[dict[frozenset[type], pl.DataType]] = {
     frozenset({int}): pl.Int64(),
@@ -121,6 +122,11 @@ def _texts(recording: Recording) -> pl.DataFrame:
         for name in _IMPORTED
         if name in recording.counts and "attributes" in recording.schema(name)
     ]
+    if _DESCRIBED in recording.counts:  # all calls of a simulated request have its attributes
+        described = recording.lazy_frame(_DESCRIBED, ["correlation_id", "attributes"])
+        calls = recording.calls.lazy().select("sequence", "correlation_id")
+        own = described.unique("correlation_id", keep="last")
+        frames.append(calls.join(own, on="correlation_id").drop("correlation_id"))
     if not frames:
         return pl.DataFrame(schema={"sequence": pl.Int64, "attributes": pl.String})
     return pl.concat(frames).collect()

@@ -9,12 +9,13 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from pydantic import Field
 
-from foundation_lab.scenario.schema.derived import Derived
+from foundation_lab.scenario.schema.derived import Derived, register_type
 from foundation_lab.scenario.schema.section import (
     Many,
     Name,
     NonEmpty,
     NotNegative,
+    Positive,
     PositiveSeconds,
     Section,
 )
@@ -36,6 +37,9 @@ if TYPE_CHECKING:
     Through: TypeAlias = Callable[[Sequence[str], Properties], Callable[[], Any]]
     """Returns the function that calls the named services, with the given request attributes."""
 
+
+_Weights = Annotated[dict[str, Positive], Field(min_length=1)]
+register_type("Attributes", dict[str, str | _Weights], lambda value, _: value)
 
 Call = NonEmpty[Name]
 """Services that a request passes through, outermost first; the last one responds."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Event, Label, OptionalLabel, Seconds
+from foundation_lab.telemetry.event import Details, Event, Label, OptionalLabel, Seconds
 
 CALLS: Final = CallKind("client", "client")
 
@@ -17,6 +17,15 @@ class Started(Event, frozen=True):
     call_part: ClassVar = CALLS.start()
 
     client: Label
+
+
+class Described(Event, frozen=True):
+    """A request that just started got the `attributes` of its workload."""
+
+    event_name: ClassVar[str] = "foundation.request.described"
+
+    client: Label
+    attributes: Details
 
 
 class Delayed(Event, frozen=True):

@@ -1,0 +1,96 @@
+"""``foundation-lab compare BEFORE AFTER``: what changed between two files or recordings."""
+
+from __future__ import annotations
+
+import warnings
+from typing import TYPE_CHECKING, Any
+
+import typer
+
+from foundation_lab.cli.app import MISSED, print_json, refuse, say, show
+from foundation_lab.cli.output_files import load_recording, refuse_aggregates
+from foundation_lab.cli.recordings import read_files
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from foundation_lab.analytics import Changes
+    from foundation_lab.output.reservation import Output
+    from foundation_lab.recording.recording import Recording
+
+
+def compare_files(
+    before: Path,
+    after: Path,
+    *,
+    options: list[str],
+    by: list[str] | None,
+    output: Output | None,
+    as_json: bool,
+) -> None:
+    """Print what changed, and end with `MISSED` if requests became slower or fail more often.
+
+    `options` are the values of ``--set``, and `output` receives the page.
+    """
+    from foundation_lab.analytics import what_changed
+
+    sides = _recording(before, options), _recording(after, options)
+    try:
+        result = what_changed(*sides, by=by or None)
+    except ValueError as error:
+        refuse(str(error).replace("by=", "--by "))
+    if not {"latency", "errors"} & set(result.measures):  # a gate must not pass without evidence
+        refuse(" ".join(result.notes))
+    if output is not None:
+        with output.written() as file:
+            file.write_bytes(_page(result, f"{before.name} and {after.name}").encode())
+    if as_json:
+        print_json({**_plain(result), "figure": None if output is None else str(output.path)})
+    else:
+        show(result)
+        if output is not None:
+            show(f"figure  {output.path}")
+    if count := len(result.regressions):
+        say(f"regressions of latency or errors: {count}")
+        raise typer.Exit(MISSED)
+
+
+def _recording(path: Path, options: list[str]) -> Recording:
+    """Return a saved recording, or the telemetry in a file."""
+    from foundation_lab import formats
+    from foundation_lab.output.reservation import expanded
+
+    if expanded(path).is_dir():
+        return load_recording(path)[1]
+    if path.suffix in {".yaml", ".yml"}:
+        refuse(f"{path} is a scenario; run it, and compare the folder of its recording")
+    refuse_aggregates(path)
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore", formats.NotAllRead)  # printed below
+        warnings.simplefilter("ignore", formats.DoesNotFit)
+        recording = read_files([path], options)
+    for text in (*recording.facts.doubts, *recording.facts.unread[:1]):
+        say(f"warning: {text}")
+    if len(recording.facts.unread) > 1:
+        say(f"warning: further parts of {path} were not read; foundation-lab import lists them")
+    return recording
+
+
+def _plain(result: Changes) -> dict[str, Any]:
+    """Return the result for JSON, in which an open end of an interval is null."""
+    findings = [
+        {**row, "conditions": each.conditions, "is_regression": each.is_regression}
+        for row, each in zip(result.table.to_dicts(), result.findings, strict=True)
+    ]
+    basis = {name: getattr(result, name) for name in ("requests", "measures", "columns", "notes")}
+    return {"findings": findings, **basis}
+
+
+def _page(result: Changes, subject: str) -> str:
+    from foundation_lab.reporting.of_results.change_plots import changes
+    from foundation_lab.reporting.picture.page import picture
+    from foundation_lab.reporting.views.view import View
+
+    chart = changes(result)
+    body = f'<p>{result._repr_html_()}</p><div class="scroll">{picture(chart)}</div>'
+    return View(f"{subject}: what changed?", body, chart.height).page()
