@@ -21,6 +21,7 @@ from foundation_lab.cli.app import (
     refuse,
     show,
 )
+from foundation_lab.cli.compare_files import After, By, compare_files, require_scenario
 from foundation_lab.cli.sweep import (
     Scheduler,
     Workers,
@@ -43,11 +44,13 @@ BASELINE_KEY = "as it is"
         "compare retry_storm",
         "compare retry_storm --variant short_line --seeds 20",
         "compare retry_storm --variant two_attempts --out compared.html",
+        "compare before.log after.log",
     )
 )
 def compare(
     context: typer.Context,
     scenario: ScenarioFile,
+    after: After = None,
     variants: Annotated[
         list[str] | None,
         typer.Option(
@@ -74,8 +77,14 @@ def compare(
     ] = 1,
     workers: Workers = None,
     scheduler: Scheduler = None,
+    by: By = None,
 ) -> None:
-    """Run a scenario and its variants, and compare the outcomes of their requests."""
+    """Run a scenario and its variants, and compare the outcomes of their requests.
+
+    With two files of telemetry or two recordings, say for which routes and attributes latency,
+    errors or traffic changed; --set is then that of import. The exit code is 1 if requests became
+    slower or fail more often.
+    """
     from foundation_lab import lab
     from foundation_lab.errors import UnknownName
     from foundation_lab.experiments.settings import VARIANT, labels
@@ -86,6 +95,10 @@ def compare(
     output = None
     if out is not None:
         output = context.with_resource(reserved(out, COMPARISON, force=force, cli=True))
+    if after is not None:
+        compare_files(context, scenario, after, output)
+        return
+    require_scenario(scenario, by)
     options = execution(context, scenario, overrides, seed, until, workers, scheduler)
     whole = load_scenario(scenario, overrides=options["overrides"], until=until)
     if client is not None and client not in whole.workloads:

@@ -3,37 +3,53 @@
 from __future__ import annotations
 
 import warnings
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
 from foundation_lab.cli.app import MISSED, print_json, refuse, say, show
 from foundation_lab.cli.output_files import load_recording, refuse_aggregates
-from foundation_lab.cli.recordings import read_files
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from foundation_lab.analytics import Changes
     from foundation_lab.output.reservation import Output
     from foundation_lab.recording.recording import Recording
 
+After = Annotated[
+    Path | None,
+    typer.Argument(
+        metavar="[AFTER]",
+        help="A later file of telemetry or a saved recording; SCENARIO is then the earlier one.",
+    ),
+]
+By = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--by",
+        metavar="COLUMN",
+        help="With AFTER: slice the requests only by this column, such as route; may be repeated.",
+    ),
+]
 
-def compare_files(
-    before: Path,
-    after: Path,
-    *,
-    options: list[str],
-    by: list[str] | None,
-    output: Output | None,
-    as_json: bool,
-) -> None:
+_FOR_FILES: Final = {"scenario", "after", "overrides", "by", "out", "as_json", "force"}
+"""The parameters of ``compare`` that apply to files; the others concern runs of a scenario."""
+
+_OF_TELEMETRY: Final = {".log", ".csv", ".jsonl", ".ndjson", ".jtl", ".parquet", ".gz"}
+
+
+def compare_files(context: typer.Context, before: Path, after: Path, output: Output | None) -> None:
     """Print what changed, and end with `MISSED` if requests became slower or fail more often.
 
-    `options` are the values of ``--set``, and `output` receives the page.
+    `context` has the options of ``compare``, and `output` receives the page.
     """
     from foundation_lab.analytics import what_changed
 
+    given = context.params
+    for option in context.command.params:
+        if option.name not in _FOR_FILES and given[option.name] not in (option.default, (), []):
+            refuse(f"{option.opts[0]} applies to a scenario, and not to two files or recordings")
+    options, by, as_json = list(given["overrides"] or ()), given["by"], given["as_json"]
     sides = _recording(before, options), _recording(after, options)
     try:
         result = what_changed(*sides, by=by or None)
@@ -55,9 +71,16 @@ def compare_files(
         raise typer.Exit(MISSED)
 
 
+def require_scenario(path: Path, by: list[str] | None) -> None:
+    """End the command if its arguments are those for two files, but only one is given."""
+    if by or path.suffix in _OF_TELEMETRY:
+        refuse("give a scenario, or two files or recordings: compare BEFORE AFTER")
+
+
 def _recording(path: Path, options: list[str]) -> Recording:
     """Return a saved recording, or the telemetry in a file."""
     from foundation_lab import formats
+    from foundation_lab.cli.importing import read_files
     from foundation_lab.output.reservation import expanded
 
     if expanded(path).is_dir():

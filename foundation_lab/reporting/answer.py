@@ -137,7 +137,10 @@ def _course(evidence: Evidence) -> list[tuple[str, str]]:
     found, rows, lines = evidence.found, evidence.requests, []
     if found.start is None or found.end is None:
         return []
-    errors = rows["error"].filter(rows["time"].is_between(found.start, found.end)).drop_nulls()
+    failed = rows["outcome"].ne_missing("ok")  # a 404 that counts as ok keeps its status, too
+    errors = (
+        rows["error"].filter(failed & rows["time"].is_between(found.start, found.end)).drop_nulls()
+    )
     if found.during.errors > USUAL_FAILURES and len(errors):
         counts = sorted(errors.value_counts().rows(), key=lambda row: (-row[1], row[0]))
         lines.append(("Errors", f"{_listed([f'{name} ({n:,})' for name, n in counts], ', ')}."))

@@ -34,6 +34,9 @@ if TYPE_CHECKING:
 MAX_ROWS = 200
 """The largest number of rows that a report shows of a table."""
 
+FIRST_ROUTES = 12
+"""The number of routes above the views; a click shows the others."""
+
 MAX_EMBEDDED = 1_000
 """The largest number of entries of a list in the embedded summary."""
 
@@ -56,9 +59,9 @@ def write_report(
     unusual". It says "No period stands out" instead if faults were injected, and "Too few requests"
     if there were too few to detect a change.
 
-    Next come key figures, objectives, `views.playback`, `views.explore`, the distribution of
-    latencies, charts and tables. The page is readable without JavaScript. To see a chart's values,
-    hover over it or use the arrow keys. To zoom, drag or press ``+`` and ``-``.
+    Next come key figures, objectives, routes, `views.playback`, `views.explore`, the distribution
+    of latencies, charts and tables. The page is readable without JavaScript. To see a chart's
+    values, hover over it or use the arrow keys. To zoom, drag or press ``+`` and ``-``.
 
     Imported metrics get one chart each, at most 24; counters show their increase per second.
 
@@ -176,6 +179,7 @@ def render(
         missing=missing,
         tables=tables(summary),
         most_rows=MAX_ROWS,
+        first_routes=FIRST_ROUTES,
         command="foundation-lab reproduce RECORDING" if command is None else command,
         placeholder=command is None,
         files=facts.files,

@@ -46,6 +46,7 @@ def tables(summary: Summary) -> tuple[Table, ...]:
     entries: dict[str, tuple[Any, ...]] = {
         "objectives": summary.objectives,
         "clients": (*summary.clients, *total),
+        "routes": summary.routes,
         "periods": summary.periods,
         "durations": summary.timings,
         "services": summary.services,

@@ -48,7 +48,10 @@ OPTIONS = [
     for option in command.params
     for value in re.findall(r"[a-z_.]+=[\w/]+", option.help or "")
 ]
+LOG = '::1 - - [02/Mar/2026:12:00:00 +0000] "GET /" 200 5 0.020\n' * 20
 FILES = {
+    "before.log": LOG,
+    "after.log": LOG,
     "access.csv": "timestamp,ms,service\n2026-01-31 12:00:01,1000,a\n2026-01-31 12:00:03,9,b\n",
     "traces.jsonl": SPAN % "{}",
     "alertmanager.yml": "{route: {receiver: team}, receivers: [{name: team}]}",

@@ -94,7 +94,8 @@ def test_page_shows_the_run_and_its_key_figures(shop: Recording, page: Page) -> 
 
 def test_page_shows_the_answer_then_views_then_charts(page: Page) -> None:
     sections = [a["id"] for tag, a in page.elements if tag == "section"]
-    charts = [f"chart-{name.replace('_', '-')}" for name in CHARTS]
+    without_data = ("replicas", "queue_depth", "hit_ratio")
+    charts = [f"chart-{name.replace('_', '-')}" for name in CHARTS if name not in without_data]
     assert sections[: 4 + len(charts)] == ["answer", "playback", "explore", "distribution", *charts]
 
 

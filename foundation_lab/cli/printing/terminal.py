@@ -38,6 +38,7 @@ def render(summary: Summary) -> RenderableType:
     tables = [
         _requests(summary),
         _latencies(summary),
+        _routes(summary),
         _periods(summary),
         _services(summary),
         _protocols(summary),
@@ -98,6 +99,25 @@ def _latencies(summary: Summary | AggregateSummary) -> Table:
 
 def _texts(latency: Latency) -> Iterator[str]:
     return map(duration_text, (latency.mean, latency.p50, latency.p95, latency.p99, latency.max))
+
+
+def _routes(summary: Summary) -> Table:
+    title = "Routes (latency of successful requests)"
+    columns = ("requests", "errors", "p50", "p95", "p99", "share of time")
+    table = plain_table(title, ("service", "route"), columns)
+    if len({each.route for each in summary.routes}) == 1:  # the services have the same figures
+        return table
+    for each in summary.routes[:_MAX_ROUTES]:
+        table.add_row(
+            *map(Text, (each.service, each.route)),
+            f"{each.requests:,}",
+            f"{each.failed:,}",
+            *map(duration_text, (each.latency.p50, each.latency.p95, each.latency.p99)),
+            share_text(each.time_share),
+        )
+    if others := len(summary.routes) - table.row_count:
+        table.caption = f"{others} further rows are in the report"
+    return table
 
 
 def _periods(summary: Summary) -> Table:
@@ -252,6 +272,7 @@ def plain_table(title: str, left: Sequence[str], right: Sequence[str]) -> Table:
 
 
 _MAX_ERRORS = 10
+_MAX_ROUTES = 10
 
 _NOT_KEPT = Text(
     "Only aggregates were kept. Recording, report, alert history, states, faults, levels and "

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Final
+from weakref import WeakKeyDictionary
 
 import msgspec
 import polars as pl
@@ -32,6 +33,9 @@ _TYPES: Final[dict[frozenset[type], pl.DataType]] = {
 }
 """The type of a column by the types of its values; all others are text."""
 
+_ROUTES: Final[WeakKeyDictionary[Recording, pl.Series]] = WeakKeyDictionary()
+"""The routes of the calls of recordings; several parts of a report need them."""
+
 
 def with_attributes(recording: Recording, calls: pl.DataFrame | None = None) -> pl.DataFrame:
     """Return calls with `route`, `node` and their attributes; see `Recording.with_attributes`."""
@@ -59,8 +63,9 @@ def requests_of(recording: Recording) -> pl.DataFrame:
 
 def with_routes(recording: Recording) -> pl.DataFrame:
     """Return `Recording.calls` with the column `route`."""
-    calls = recording.calls
-    return calls.with_columns(routes.routes_of(route_sources(recording)))
+    if recording not in _ROUTES:
+        _ROUTES[recording] = routes.routes_of(route_sources(recording))
+    return recording.calls.with_columns(_ROUTES[recording])
 
 
 def route_sources(recording: Recording) -> pl.DataFrame:

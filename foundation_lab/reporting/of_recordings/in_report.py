@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 from foundation_lab.recording.schema import SAMPLE
-from foundation_lab.reporting.of_recordings import bars, line_charts
+from foundation_lab.reporting.of_recordings import bars, levels, line_charts
 from foundation_lab.reporting.of_recordings.imported_metrics import imported_metrics
 
 if TYPE_CHECKING:
@@ -28,6 +28,9 @@ CHARTS: dict[str, ChartOfRecording] = {
     "throughput": line_charts.throughput,
     "breakers": bars.breakers,
     "pools": line_charts.pools,
+    "replicas": levels.replicas,
+    "queue_depth": levels.queue_depth,
+    "hit_ratio": levels.hit_ratio,
     "event_rates": line_charts.event_rates,
     "incidents": bars.incidents,
     "coordination": line_charts.coordination,

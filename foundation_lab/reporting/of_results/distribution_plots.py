@@ -225,6 +225,9 @@ def _effects(
     title: str, rows: pl.DataFrame, groups: Sequence[str], column: str, is_significant: list[bool]
 ) -> Chart:
     """Return the values of a column with their intervals beside a line at 0."""
+    if len(rows) > MOST_ROWS:  # the rows that are cut off should be those without a difference
+        order = sorted(range(len(rows)), key=lambda row: not is_significant[row])
+        rows, is_significant = rows[order], [is_significant[row] for row in order]
     canvas, names, shown = _canvas_of_rows(title, Axis(), rows, groups)
     verdicts = is_significant[: len(shown)]
     for verdict in dict.fromkeys(verdicts):

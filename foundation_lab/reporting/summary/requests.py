@@ -213,7 +213,8 @@ class Failures(msgspec.Struct, frozen=True):
 def failures(recording: Recording, most: int = 50) -> Failures:
     """Return the errors of a recording in at most `most` groups, by event, emitter and name.
 
-    Errors are events whose text field ``error`` or ``final_error`` is not null.
+    Errors are events whose text field ``error`` or ``final_error`` is not null. Imported calls
+    that count as ``ok``, such as a server's 404, are not errors, although they keep their status.
     """
     parts = [part for name in recording.counts if (part := _errors(recording, name)) is not None]
     if not parts:
@@ -249,7 +250,10 @@ def _errors(recording: Recording, event: str) -> pl.DataFrame | None:
     if field is None:
         return None
     columns = ["sequence", "time", field]
-    if "service" in schema:  # events without a class name their emitter only here
+    if recording.facts.files and "outcome" in schema:
+        calls = recording.frame(event, ["service", "outcome", *columns])
+        errors = calls.filter(pl.col("outcome").ne_missing("ok")).drop("outcome")
+    elif "service" in schema:  # events without a class name their emitter only here
         errors = recording.frame(event, ["service", *columns])
     else:
         errors = with_service(recording, event, columns)

@@ -31,6 +31,7 @@ from foundation_lab.reporting.summary.requests import (
     failures,
     total,
 )
+from foundation_lab.reporting.summary.routes import Route, routes
 from foundation_lab.reporting.summary.services.hosts import (
     Autoscaler,
     Backend,
@@ -126,6 +127,7 @@ class Summary(msgspec.Struct, frozen=True):
             the periods of objectives.
         imported: What was understood of imported files, and what was left out.
         servers: The servers.
+        routes: The imported requests by route, or those to the endpoints of simulated servers.
     """
 
     run: Run
@@ -161,6 +163,7 @@ class Summary(msgspec.Struct, frozen=True):
     periods: tuple[Period, ...] = ()
     imported: tuple[str, ...] = ()
     servers: tuple[Server, ...] = ()
+    routes: tuple[Route, ...] = ()
 
 
 def summarise(recording: Recording) -> Summary:
@@ -194,6 +197,7 @@ def summarise(recording: Recording) -> Summary:
         protocols=protocols(recording),
         objectives=verdicts,
         periods=periods(recording, injected, verdicts),
+        routes=routes(recording),
         failures=failures(recording),
         events=recording.counts,
         imported=tuple(understood(recording.facts)),

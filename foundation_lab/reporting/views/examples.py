@@ -14,6 +14,8 @@ import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import by_parent, path_steps, request_calls
 from foundation_lab.recording.call_roles import ends_of_waits, kinds_with_role
+from foundation_lab.recording.traces.attributes import with_routes
+from foundation_lab.recording.traces.routes import OTHER
 from foundation_lab.reporting.units import duration_text
 
 if TYPE_CHECKING:
@@ -100,6 +102,8 @@ def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
     is_imported = bool(recording.facts.files)
     causes = {} if is_imported else _causes(recording, requests["sequence"].to_list())
 
+    routes = _routes_as_places(recording, calls) if is_imported else {}
+
     found = []
     for request in sorted(children[None], key=_slowest_first):
         own = _on_one_clock(request, children, calls) if is_imported else children
@@ -107,6 +111,7 @@ def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
         path = []
         for step in path_steps(request, own):
             place = _place(step, own, callees, wrappers)
+            place = f"in {route}" if (route := routes.get(step["sequence"])) else place
             path.append(step | {"place": place, "admissions": _within(step, admitted)})
         own_causes = causes.get(request["sequence"], [])
         found.append(Example(request, _tree(request, own), path, own_causes))
@@ -235,6 +240,16 @@ def _place(step: Row, children: _Children, callees: dict[str, str], wrappers: li
     if step["time"] in repetitions:
         return "between retries"
     return f"in {name}"
+
+
+def _routes_as_places(recording: Recording, calls: pl.DataFrame) -> dict[int, str | None]:
+    """Return the routes of calls if there is one service, often named after a file."""
+    if recording.calls["service"].n_unique() > 1:
+        return {}
+    own = with_routes(recording).filter(
+        _is_in("sequence", calls["sequence"]), pl.col("route") != OTHER
+    )
+    return dict(own.select("sequence", "route").iter_rows())
 
 
 def _is_repetition(call: Row) -> bool:

@@ -1,0 +1,55 @@
+"""``foundation-lab compare BEFORE AFTER`` as the gate of a deployment."""
+
+import json
+
+import pytest
+
+from foundation_lab import formats
+from tests.cli.test_cli import command_line, refused
+
+
+def write_log(path, *, pay=100, minute=0, count=240):
+    """Write a minute of an access log, with durations in microseconds."""
+    lines = []
+    for n in range(count):
+        route, milliseconds = (f"/pay/{n}", pay) if n % 4 == 0 else ("/", 20)
+        time = f"[02/Mar/2026:12:{minute:02}:{n * 60 // count:02} +0000]"
+        lines.append(f'::1 - - {time} "GET {route} HTTP/1.1" 200 5 {1000 * milliseconds + n % 7}\n')
+    path.write_text("".join(lines))
+
+
+def compare(folder, *more, before="a.log", **after):
+    write_log(folder / "a.log")
+    write_log(folder / "b.log", minute=5, **after)
+    return command_line("compare", before, "b.log", "--set", "unit=us", *more, folder=folder)
+
+
+def test_a_slower_route_fails_the_gate_and_is_drawn(tmp_path):
+    done = compare(tmp_path, "--out", "page.html", pay=300)
+    assert done.returncode == 1
+    assert done.stdout.startswith("route = GET /pay/{id}: latency ×3 ")
+    assert 'aria-label="regression"' in (tmp_path / "page.html").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize(
+    ("after", "measures"), [({}, []), ({"pay": 30}, ["latency"]), ({"count": 960}, ["rate"])]
+)
+def test_improvements_and_traffic_pass_the_gate(tmp_path, after, measures):
+    done = compare(tmp_path, "--json", **after)
+    assert done.returncode == 0
+    assert [each["measure"] for each in json.loads(done.stdout)["findings"]] == measures
+
+
+def test_a_saved_recording_is_compared_with_a_file(tmp_path):
+    write_log(tmp_path / "old.log")
+    formats.read(tmp_path / "old.log", unit="us").save(tmp_path / "saved")
+    done = compare(tmp_path, "--json", "--by", "route", before="saved", pay=300)
+    (finding,) = json.loads(done.stdout)["findings"]
+    assert (finding["conditions"], finding["is_regression"]) == ({"route": "GET /pay/{id}"}, True)
+
+
+def test_the_gate_does_not_pass_on_too_few_requests_or_wrong_options(tmp_path):
+    assert "needs 10 requests" in refused(compare(tmp_path, count=4))
+    assert "--seeds applies to a scenario" in refused(compare(tmp_path, "--seeds", "3"))
+    assert "--by 'rout' is not a column" in refused(compare(tmp_path, "--by", "rout"))
+    assert "BEFORE AFTER" in refused(command_line("compare", "a.log", folder=tmp_path))
