@@ -24,6 +24,8 @@ from foundation_lab.virtual_runtime.threads.body import mark_as_ended
 from foundation_lab.virtual_runtime.threads.event_loops import forget_loop
 
 if TYPE_CHECKING:
+    from types import FrameType
+
     from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
     from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler
 
@@ -37,7 +39,7 @@ def freeze_thread(scheduler: ThreadScheduler, process: Any, thread: Any) -> None
     if body is scheduler.running_body:
         Timer(sim, sim.now, partial(end_process, sim, process), first=True)
     else:
-        _leave_queues(process._target, body)
+        leave_queues(process._target, body._green.gr_frame)
         end_process(sim, process)
     if thread is not None:
         trigger(scheduler.end_of(thread))
@@ -73,11 +75,15 @@ def files_of(selector: Any) -> list[object]:
     return [] if selector is None else list((selector.get_map() or {}).values())
 
 
-def _leave_queues(target: object, body: Any) -> None:
-    """Withdraw a waiting thread, so that a lock or a notification goes to a living one."""
+def leave_queues(target: object, innermost: FrameType | None) -> None:
+    """Withdraw a waiting thread, so that a lock or a notification goes to a living one.
+
+    Args:
+        target: The event for which it waits.
+        innermost: Its innermost frame; ``None`` if it has not begun.
+    """
     if isinstance(target, Wait) and target.on_abandon is not None:
         target.on_abandon()
-    innermost = body._green.gr_frame
     for frame, _ in walk_stack(innermost) if innermost is not None else ():
         if frame.f_code is threading.Condition.wait.__code__:
             variables = frame.f_locals

@@ -19,7 +19,12 @@ from foundation_lab.simulation.asyncio_loop.places import (
 )
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.disturbances import TURN
-from foundation_lab.virtual_runtime.hosts.freezing import freeze_loop, freeze_thread, keep_forever
+from foundation_lab.virtual_runtime.hosts.freezing import (
+    freeze_loop,
+    freeze_thread,
+    keep_forever,
+    leave_queues,
+)
 from foundation_lab.virtual_runtime.threads.body import FirstThread, is_of_the_runtime
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 
@@ -135,28 +140,33 @@ class RunningProgram:
             return
         if task.done():
             function = getattr(task.get_coro(), "__qualname__", "a task")
-            self._offer(("end", function), lambda: f"crashes as {function} ends")
+            is_taken = self._offer(("end", function), lambda: f"crashes as {function} ends")
         else:
-            self._offer_where("a task", waiting_frames(task))
+            is_taken = self._offer_where("a task", waiting_frames(task))
+        if is_taken:
+            self._on_disturbance(self)
 
     def offer_crash_before_wait(self, target: object) -> None:
         """Let a search crash the host when one of its threads is about to wait for an event."""
-        if self._on_disturbance is not None and not isinstance(target, Idle):
-            frames = (frame for frame, _ in walk_stack(sys._getframe()))
-            self._offer_where("a thread", [f for f in frames if not is_of_the_runtime(f)][::-1])
-
-    def _offer_where(self, waiter: str, frames: list[FrameType]) -> None:
-        innermost = frames[-INNERMOST:]
-        if innermost:
-            place = tuple(map(place_of, innermost))
-            self._offer(place, lambda: f"crashes while {waiter} is in {calls_of(innermost)}")
-
-    def _offer(self, place: tuple[str, ...], story: Callable[[], str]) -> None:
-        disturber, crash = self._sim.disturber, self._on_disturbance
-        if disturber is None or crash is None or self.has_ended or running_program() is not self:
+        if self._on_disturbance is None or isinstance(target, Idle):
             return
-        if disturber.disturbs("crash", place, self.name, story):
-            crash(self)
+        here = sys._getframe()
+        frames = [frame for frame, _ in walk_stack(here) if not is_of_the_runtime(frame)]
+        if self._offer_where("a thread", frames[::-1]):
+            leave_queues(target, here)
+            self._on_disturbance(self)
+
+    def _offer_where(self, waiter: str, frames: list[FrameType]) -> bool:
+        innermost = frames[-INNERMOST:]
+        place = tuple(map(place_of, innermost))
+        return self._offer(place, lambda: f"crashes while {waiter} is in {calls_of(innermost)}")
+
+    def _offer(self, place: tuple[str, ...], story: Callable[[], str]) -> bool:
+        """Return whether the search chooses to crash the host at a place, which may be empty."""
+        disturber = self._sim.disturber
+        if disturber is None or not place or self.has_ended or running_program() is not self:
+            return False
+        return disturber.disturbs("crash", place, self.name, story)
 
     # -- private -------------------------------------------------------------------------------
 

@@ -31,7 +31,7 @@ from foundation_lab.virtual_runtime.threads.event_loops import loops_of
 from foundation_lab.virtual_runtime.threads.locks import EndlessWait, VirtualLock
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.virtual_runtime.threads.time_slices import TimeSlices
@@ -277,7 +277,7 @@ class ThreadScheduler:
         program = None if body is None else body.program
         if body is not None and program is None:
             return True
-        bodies = (process._generator for process in self._processes)
+        bodies: Iterable[object] = (process._generator for process in self._processes)
         return any(one is not body and getattr(one, "program", None) is program for one in bodies)
 
     def report_running(self, body: ThreadBody) -> None:

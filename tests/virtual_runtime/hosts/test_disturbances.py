@@ -3,6 +3,7 @@
 # lab: allow-sleep-in-file every sleep is on the virtual clock
 
 import asyncio
+import queue
 import time
 from contextlib import closing
 from unittest import mock
@@ -114,6 +115,18 @@ def test_lines_are_searched_only_on_a_host_with_several_threads(virtual):
     assert (disturber.thread_added.called, disturber.thread_runs.called) == (True, True)
 
 
+def test_thread_that_crashes_before_a_wait_takes_no_item_of_a_shared_queue(virtual):
+    def work():
+        return jobs.get()
+
+    jobs = queue.Queue()
+    disturb(virtual, "crash")
+    host = Host("shop.test", work, crashes=True)
+    jobs.put("tea")
+    time.sleep(1)
+    assert (host.result, virtual.now) == ("tea", 1.1)
+
+
 def test_host_crashes_only_if_it_allows_that(virtual):
     disturber = disturb(virtual, "crash")
     Host("shop.test", lambda: steps_of_a_task([]))
@@ -131,7 +144,9 @@ def test_host_that_the_test_crashes_meanwhile_stays_down(virtual):
 
 def test_answer_of_the_last_step_is_lost_with_the_host(virtual):
     async def serve(_reader, writer):
-        writer.write(b"done")
+        with closing(writer):
+            writer.write(b"done")
+            await asyncio.sleep(1)
 
     async def ask():
         reader, writer = await asyncio.open_connection("shop.test", 80)

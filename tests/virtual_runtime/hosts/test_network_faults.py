@@ -51,7 +51,7 @@ def test_partition_applies_to_loops_that_are_created_later(virtual):
     assert asyncio.run(main())
 
 
-def test_handler_of_a_named_server_connects_from_that_name(sim):
+def test_handler_of_a_named_server_connects_from_that_name():
     async def orders(_reader, writer):
         with closing(writer):
             writer.write(b"?" if await answers("payments.test") else b"!")
@@ -60,10 +60,10 @@ def test_handler_of_a_named_server_connects_from_that_name(sim):
         await asyncio.start_server(orders, "orders.test", 80)
         await asyncio.start_server(echo, "payments.test", 80)
         before = await answers("orders.test")
-        sim.event_loop().network.part("orders.test", "payments.test")
+        asyncio.get_running_loop().network.part("orders.test", "payments.test")
         return before, await answers("orders.test"), await answers("payments.test")
 
-    assert sim.run_async(main()) == (True, False, True)
+    assert Simulation().run_async(main()) == (True, False, True)
 
 
 @pytest.mark.parametrize("direction", [("lab", "shop.test"), ("shop.test", "lab")])
@@ -258,8 +258,8 @@ def test_real_connection_is_allowed_in_a_partition_of_other_hosts(virtual):
         assert end.getpeername() == server.getsockname()
 
 
-def test_partition_needs_two_hosts(sim):
-    network = sim.event_loop().network
+def test_partition_needs_two_hosts():
+    network = Simulation().event_loop().network
     with pytest.raises(ValueError, match="two different hosts"):
         network.part("localhost", "127.0.0.1")
     with pytest.raises(ValueError, match="two hosts, or none"):

@@ -9,6 +9,7 @@ import socket
 import sys
 import time
 import urllib.request
+from importlib.util import find_spec
 from itertools import combinations
 from pathlib import Path
 
@@ -22,6 +23,8 @@ from tests.testing.inner import run_pytest
 pytest_plugins = ["pytester"]
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="sockets in memory")
+
+needs_uvicorn = pytest.mark.skipif(find_spec("uvicorn") is None, reason="needs uvicorn")
 
 
 def http_server():
@@ -40,12 +43,12 @@ def uvicorn_server():
         caller = socket.gethostbyaddr(scope["client"][0])[0]
         await send({"type": "http.response.body", "body": caller.encode()})
 
-    uvicorn = pytest.importorskip("uvicorn")
+    uvicorn = importlib.import_module("uvicorn")
     uvicorn.run(app, host="0.0.0.0", port=80, lifespan="off", log_config=None, ws="none")
 
 
 @pytest.mark.parametrize(
-    "server", [http_server, pytest.param(uvicorn_server, marks=pytest.mark.slow)]
+    "server", [http_server, pytest.param(uvicorn_server, marks=[pytest.mark.slow, needs_uvicorn])]
 )
 def test_web_server_answers_after_a_restart_and_not_in_a_partition(virtual, server):
     def fetch():
@@ -76,6 +79,7 @@ def test_web_server_answers_after_a_restart_and_not_in_a_partition(virtual, serv
 
 @pytest.mark.slow
 @pytest.mark.download
+@needs_uvicorn
 def test_search_finds_the_double_charge_of_the_manual_but_not_after_the_remedy(pytester, tmp_path):
     def search(source):
         pytester.makepyfile(test_charge=source)
