@@ -111,12 +111,22 @@ def import_files(
             say(text)
         show(write_folder(recording, output))
         if with_report:
-            from foundation_lab.reporting import write_report
+            _report_and_answer(recording, output.path / REPORT_NAME)
 
-            try:
-                say(f"report   {write_report(recording, output.path / REPORT_NAME)}")
-            except FileExistsError as error:
-                say(f"note: no report: {error}")
+
+def _report_and_answer(recording: Recording, path: Path) -> None:
+    """Write the report of imported telemetry; if it shows a change, print that with its clues."""
+    from foundation_lab.reporting import write_report
+    from foundation_lab.reporting.evidence import Evidence
+
+    evidence = Evidence(recording)
+    try:
+        say(f"report   {write_report(recording, path, evidence=evidence)}")
+    except FileExistsError as error:
+        say(f"note: no report: {error}")
+    if evidence.found.start is not None:
+        for line in str(evidence.found).splitlines():
+            say(line)
 
 
 def read_files(

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from foundation_lab.recording.schema import SAMPLE
+import polars as pl
+
+from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.reporting.summary.incidents import fault_plans
 from foundation_lab.reporting.units import count_text, duration_text, share_text
 
@@ -19,6 +21,10 @@ if TYPE_CHECKING:
 
 USUAL_FAILURES: Final = 0.01
 """The share of requests that may fail in a recording in which nothing is unusual."""
+
+_MOST, _FAR_MORE, _FEWEST_FAILURES = 0.5, 5, 10
+"""A route is named if it has this share of the failures, fails so many times as often as the
+others, and has so many failures."""
 
 _LISTED: Final = 3
 _STRAGGLERS: Final = 3
@@ -34,35 +40,37 @@ class Answer(NamedTuple):
 
 def answer(evidence: Evidence, summary: Summary) -> Answer:
     """Return what went wrong, when, and which service is probably the cause."""
-    if evidence.requests.is_empty():
-        facts, is_trouble = [], False
-    elif (found := evidence.found).start is None:
-        facts, is_trouble = [_steady(evidence)], found.during.errors > USUAL_FAILURES
-    else:
-        cause = f"probably {found.service}" if found.evidence == "strong" else "unclear"
-        return Answer(f"{found.sentences[0].removesuffix('.')}; the cause is {cause}.", True)  # noqa: FBT003
+    found = evidence.found
+    if found.start is not None:
+        return Answer(_change(evidence), is_trouble=True)
+    facts = [] if evidence.requests.is_empty() else [_steady(evidence)]
+    is_trouble = found.during.errors > USUAL_FAILURES
     other = _other_trouble(summary)
     if is_trouble or other:
         sentence = "; ".join([*facts, *other] if is_trouble else [*other, *facts])
     elif not facts:
         completed = sum(each.completed for each in summary.protocols)
         sentence = "no request ended in this recording"
-        if SAMPLE in evidence.recording.counts:
-            sentence = "this recording has metrics but no requests, so it shows no cause"
+        if evidence.recording.facts.files and (sources := {*found.examined, *found.unexamined}):
+            result = "no period stands out" if found.examined else "a period must be given"
+            sentence = (
+                f"this recording has {' and '.join(sorted(sources))} but no requests; {result}"
+            )
         if completed:
             sentence = f"nothing unusual: {count_text(completed, 'session')} completed, none failed"
-    elif evidence.found.status == "too few":
+    elif "traces" not in found.examined:
         sentence = f"too few requests to find a change: {facts[0]}"
     else:
-        sentence = f"{'no period stands out' if summary.faults else 'nothing unusual'}: {facts[0]}"
+        is_calm = not (summary.faults or found.unexamined or len(found.clues))
+        sentence = f"{'nothing unusual' if is_calm else 'no period stands out'}: {facts[0]}"
     return Answer(f"{sentence[0].upper()}{sentence[1:]}.", is_trouble or bool(other))
 
 
 def reasons(evidence: Evidence, summary: Summary) -> list[tuple[str, str]]:
     """Return the evidence for the answer, as headings and sentences."""
-    clock, lines = evidence.recording.clock, []
+    clock, lines = evidence.recording.clock, [*_causes(evidence.found), *clues(evidence.found)]
     if evidence.examples:
-        lines += [*_causes(evidence.found), *_course(evidence), *_slowest(evidence)]
+        lines += [*_course(evidence), *_slowest(evidence)]
     if full := [each.finding for each in summary.servers if each.all_busy and each.finding]:
         lines.append(("Workers", "\n".join(full[:_LISTED])))
     lines += _incidents(summary, clock)
@@ -70,6 +78,57 @@ def reasons(evidence: Evidence, summary: Summary) -> list[tuple[str, str]]:
         share = f"one request in {evidence.weight:,}"
         lines.append(("Sample", f"Period, cause and calls between services are those of {share}."))
     return lines
+
+
+def clues(found: Investigation) -> list[tuple[str, str]]:
+    """Return the further clues and the sources that were examined, as headings and sentences."""
+    from foundation_lab.analytics.investigation import result  # noqa: PLC0415  (it loads numpy)
+
+    texts = "\n".join(f"{text}." for text in result.further_clues(found))
+    named = {"Clues": texts, "Sources": result.basis(found)}
+    return [(heading, text) for heading, text in named.items() if text]
+
+
+def _change(evidence: Evidence) -> str:
+    """Return what changed, for which requests, and why."""
+    found = evidence.found
+    parts = [found.sentences[0].removesuffix("."), *found.affected[:1]]
+    if found.before.errors > USUAL_FAILURES and (route := _failing_route(evidence)):
+        parts.append(f"in the whole recording, {route}")
+    is_strong = found.evidence == "strong"
+    if found.is_overload:
+        bottleneck = f", and the bottleneck is {found.service}" if is_strong else ""
+        parts.append(f"the cause is probably the traffic: {found.traffic}{bottleneck}")
+        return f"{'; '.join(parts)}."
+    if found.traffic is not None:
+        parts.append(found.traffic)
+    if not is_strong:
+        parts.append("the cause is unclear")
+    elif len(found.services) > 1 or found.clues["source"].ne("traces").any():
+        parts.append(f"the cause is probably {found.service}")
+    elif not found.affected:  # the only service of a log is often named after its file
+        parts.append(f"the cause is in {found.service} or behind it")
+    return f"{'; '.join(parts)}."
+
+
+def _failing_route(evidence: Evidence) -> str | None:
+    """Describe the route that has most of the failures, if it fails far more than others."""
+    if evidence.weight > 1 or not evidence.requests["operation"].count():
+        return None
+    routes = with_routes(evidence.recording).select("sequence", "route")
+    failed = pl.col("outcome").ne_missing("ok")
+    counts = (
+        evidence.requests.join(routes, on="sequence").group_by("route").agg(failed.sum(), pl.len())
+    )
+    route, failures, total = counts.sort("outcome", "route").row(-1)
+    _, all_failures, all_total = counts.sum().row(0)
+    share_of_others = (all_failures - failures) / max(all_total - total, 1)
+    is_main = failures >= max(_MOST * all_failures, _FEWEST_FAILURES) and total < all_total
+    if route is None or not is_main or failures / total < _FAR_MORE * share_of_others:
+        return None
+    part = "all" if failures == all_failures else f"{failures:,}"
+    often = f"which failed in {share_text(failures / total)} of its requests"
+    return f"{part} of the {all_failures:,} failures are of {route}, {often}"
 
 
 def _steady(evidence: Evidence) -> str:
@@ -84,7 +143,8 @@ def _steady(evidence: Evidence) -> str:
     clock, (first, last) = evidence.recording.clock, failed["time"].sort()[[0, -1]]
     when = f"from {clock.period(first, last)}" if first < last else f"at {clock.text(first)}"
     share = f"{share_text(errors)} of {count_text(total, 'request')}"
-    return f"{share} failed, {when}" + ("" if error == "error" else f", most often with {error}")
+    text = f"{share} failed, {when}" + ("" if error == "error" else f", most often with {error}")
+    return "; ".join(filter(None, [text, _failing_route(evidence)]))
 
 
 def _other_trouble(summary: Summary) -> list[str]:
@@ -112,19 +172,22 @@ def _other_trouble(summary: Summary) -> list[str]:
 def _causes(found: Investigation) -> list[tuple[str, str]]:
     if found.start is None:
         return []
-    reason = dict(found.services.select("service", "reason").iter_rows())
     lines = [("Evidence", "No service stands out enough to be named.")]
     if found.evidence == "strong":
         second = found.runner_up
         lines = [
-            ("Evidence", f"{found.service}: {reason[found.service]}."),
+            ("Evidence", f"{found.reason_for(str(found.service))}."),
             (
                 "Runner-up",
                 "No other service explains any of it."
                 if second is None
-                else f"{second}: {reason[second]}.",
+                else f"{found.reason_for(second)}.",
             ),
         ]
+    elif found.service is not None and found.clues["source"].ne("traces").any():
+        lines.append(("Best clue", f"{found.reason_for(found.service)}."))
+        if found.runner_up is not None:
+            lines.append(("Next clue", f"{found.reason_for(found.runner_up)}."))
     others = [
         found.clock.period(start, end) + (f" (probably {service})" if evidence == "strong" else "")
         for start, end, service, evidence in found.periods[1:].iter_rows()

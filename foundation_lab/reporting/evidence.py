@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 import polars as pl
 
 from foundation_lab import analytics
+from foundation_lab.analytics.investigation.investigation import investigate_sample
 from foundation_lab.analytics.investigation.result import Requests
 from foundation_lab.recording.excerpt import excerpt
 from foundation_lab.reporting.views.examples import chosen, examples
@@ -65,7 +66,7 @@ class Evidence:
     @cached_property
     def found(self) -> analytics.Investigation:
         """The investigation of the `sample`, with the figures of all requests."""
-        found = analytics.investigate(self.sample)
+        found = investigate_sample(self.sample, self.weight)
         if self.weight == 1:
             return found
         usual, during = self.sides(found)

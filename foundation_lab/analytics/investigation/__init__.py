@@ -2,8 +2,10 @@
 
 `traces` prepares the calls. `worst_period` finds periods in which requests as a whole were worse,
 and `clusters` those in which few of them were. `blame` ranks the services by times, errors and
-`shapes` of traces. `findings` chooses among the periods, `investigation` combines these steps, and
-`result` puts the answer into words.
+`shapes` of traces. `findings` chooses among the periods.
+
+`sources` finds `clues` in logs, metrics and routes, and `verdict` weighs them against the traces.
+`inquiry` combines these steps, and `result` puts the answer into words. Start with `investigation`.
 """
 
 from foundation_lab.analytics.investigation.blame import service_blame

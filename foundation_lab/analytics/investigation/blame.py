@@ -9,13 +9,18 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from statistics import median
 from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import IS_SPAN
+from foundation_lab.analytics.investigation.chance import (
+    least_score,
+    score_of_means,
+    score_of_shares,
+)
 from foundation_lab.analytics.investigation.result import SERVICES
 from foundation_lab.analytics.investigation.shapes import certain_increase, shape_changes, steps_of
 from foundation_lab.analytics.investigation.traces import IS_WAIT, traced
@@ -34,7 +39,18 @@ _NOTICEABLE: Final = 0.3
 _NEGLIGIBLE: Final = 0.01
 """The share of a request's duration below which times are regarded as equal."""
 
+_FAR_MORE: Final = 2
+"""By which factor a caller's added time must exceed that of its callee to need signs of a queue."""
+
+_QUEUED: Final = 0.5
+"""The correlation of successive times from which they are taken for waits in one queue."""
+
+_NEARLY_ALL: Final = 0.8
+"""The share of the added transit time that must precede the server's span for an accept queue."""
+
 _IS_DURING: Final = pl.col("is_during")
+_TIMES: Final = ("self_time", "backlog", "outbound", "closing")
+_JUDGEMENT: Final = {"cost": float, "ambiguous": float, "is_certain": bool, "has_queue": bool}
 
 
 def service_blame(calls: pl.DataFrame, during: pl.Expr, before: pl.Expr) -> pl.DataFrame:
@@ -58,6 +74,9 @@ def ranked(
 ) -> pl.DataFrame:
     """Return `Investigation.services` with the `cost` of each, and its `ambiguous` part.
 
+    `is_certain` says whether the times or errors behind a cost are beyond chance, given the number
+    of services. `has_queue` says whether the service, or one that it slowed, shows a queue.
+
     Args:
         calls: The result of `traced`.
         steps: The result of `steps_of`.
@@ -65,13 +84,20 @@ def ranked(
         before: Which calls it is compared with.
     """
     calls = calls.filter(during | before).with_columns(is_during=during)
-    table = _sides(calls, ["service"], pl.mean("self_time"), pl.mean("failed").alias("errors"))
+    own_time = (pl.col("self_time") - pl.col("backlog")).mean()
+    table = _sides(calls, ["service"], own_time, pl.mean("failed").alias("errors"))
     figures = _figures(calls)
     suspects = defaultdict(_Suspect, {row["service"]: _suspect(row) for row in figures.to_dicts()})
-    inner = _inner_services(calls)
+    inner = inner_services(calls)
     costs: dict[str, float] = defaultdict(float, dict.fromkeys(table["service"], 0.0))
+    certain, queued = set(), set()
     for service, suspect in suspects.items():
-        costs[_origin(service, suspects, inner)] += suspect.cost
+        origin = _origin(service, suspects, inner)
+        costs[origin] += suspect.cost
+        if suspect.cost and suspect.score > least_score(len(figures)):
+            certain.add(origin)
+        if suspect.slower and suspect.has_queue:
+            queued.add(origin)
     ambiguous = defaultdict(float, {name: each.unanswered for name, each in suspects.items()})
     # The pauses between the attempts of a retry are self time of the client, but not its fault.
     clients = set(calls.filter(kind="client")["service"].unique())
@@ -83,8 +109,11 @@ def ranked(
         suspects[service].reasons.append((cost, reason))
     total = math.fsum(costs.values()) or 1.0
     found = pl.DataFrame(
-        [(name, cost, ambiguous[name], suspects[name].reason) for name, cost in costs.items()],
-        schema={"service": str, "cost": float, "ambiguous": float, "reason": str},
+        [
+            (name, suspects[name].reason, cost, ambiguous[name], name in certain, name in queued)
+            for name, cost in costs.items()
+        ],
+        schema={"service": str, "reason": str, **_JUDGEMENT},
         orient="row",
     )
     return (
@@ -97,7 +126,7 @@ def ranked(
             how="left",
         )
         .with_columns(blame=pl.col("cost") / total)
-        .select(*SERVICES, "cost", "ambiguous")
+        .select(*SERVICES, *_JUDGEMENT)
         .sort("blame", "self_time", "service", descending=[True, True, False], nulls_last=True)
     )
 
@@ -108,10 +137,13 @@ class _Suspect:
 
     Attributes:
         cost: The cost of its time and errors.
+        score: How far its time or its errors are beyond chance; see `chance`.
         slower: The logarithm of the factor by which its time grew.
         failing: The cost of its errors.
         unanswered: The part of `cost` for calls that reached no service.
         added: The seconds that it added to each request that reached it.
+        added_closing: The part of `added` after its last call, which is not a wait for a worker.
+        has_queue: Whether successive requests were slowed alike, as in a queue.
         usual: The usual duration of its calls, with the calls that they make.
         busy: The mean number of calls in it during the period.
         works: Whether its self time can be work; that of a pool or a bulkhead is only waiting.
@@ -119,10 +151,13 @@ class _Suspect:
     """
 
     cost: float = 0.0
+    score: float = 0.0
     slower: float = 0.0
     failing: float = 0.0
     unanswered: float = 0.0
     added: float = 0.0
+    added_closing: float = 0.0
+    has_queue: bool = False
     usual: float = 0.0
     busy: float = 0.0
     works: bool = True
@@ -138,13 +173,17 @@ class _Suspect:
         """Return whether this service can be the reason why one that calls it is worse.
 
         Errors cause retries and open breakers. Slow calls cause a queue in the caller, but only if
-        they hold its workers noticeably longer, and at least one of them most of the time.
+        they hold its workers noticeably longer, and at least one of them most of the time. A caller
+        that added far more time than its callee must also show that it has such a queue.
         """
         least = math.log1p(_NOTICEABLE)
         if self.slower + self.failing <= least:
             return False
         if self.failing > least or not caller.works:
             return True
+        is_waiting = caller.has_queue and caller.added_closing < self.added
+        if caller.added > _FAR_MORE * self.added and not (is_waiting or caller.failing):
+            return False
         is_occupied = self.busy > 1 / 2 or self.added > caller.added
         return is_occupied and self.added > _NOTICEABLE * caller.usual
 
@@ -160,7 +199,8 @@ def _sides(rows: pl.DataFrame, keys: list[str], *figures: pl.Expr) -> pl.DataFra
 def _figures(calls: pl.DataFrame) -> pl.DataFrame:
     """Return time and errors per request of the services that enough requests reached."""
     own = pl.col("self_time")
-    usual = pl.col("request_duration").filter(~_IS_DURING).median().over("service").clip(1e-9)
+    is_usual = ~_IS_DURING & own.is_not_null()
+    usual = pl.col("request_duration").filter(is_usual).median().over("service").clip(1e-9)
     least, expected = _NEGLIGIBLE * usual, pl.col("expected")
     rest = (usual - expected).clip(least)
     rows = _by_request(_with_expected(calls)).with_columns(
@@ -171,8 +211,10 @@ def _figures(calls: pl.DataFrame) -> pl.DataFrame:
         rows,
         ["service"],
         pl.len(),
-        pl.mean("self_time", "transit", "factor", "impact", "failed", "unanswered"),
+        pl.mean(*_TIMES, "transit", "factor", "impact", "failed", "unanswered"),
         pl.col("factor", "impact").var().name.suffix("_variance"),
+        pl.count("factor").alias("timed"),
+        _persistence(),
     ).filter(pl.col("len") >= FEWEST_REQUESTS, pl.col("len_before") >= FEWEST_REQUESTS)
     is_entry = pl.col("row") == pl.col("visit")
     services = calls.group_by("service").agg(
@@ -183,42 +225,87 @@ def _figures(calls: pl.DataFrame) -> pl.DataFrame:
     return both.with_columns(busy=pl.col("self_time") * pl.col("len") / length)
 
 
+def _persistence() -> pl.Expr:
+    """Return the correlation of the times of successive requests, among those that were slowed."""
+    factor = pl.col("factor")
+    is_slowed = ~pl.col("failed") & (factor > factor.mean() / 2)
+    ranks = factor.filter(is_slowed).sort_by(pl.col("start").filter(is_slowed)).rank()
+    # For ranks, the mean squared step is twice the variance times one minus the correlation.
+    correlation = 1 - (ranks.diff() ** 2).mean() / (2 * ranks.var())
+    return correlation.fill_nan(0).fill_null(0).alias("persistence")
+
+
 def _suspect(row: dict[str, Any]) -> _Suspect:
-    """Return the changes of a service, given its row of `_figures`.
+    """Return the changes of a service, given its row of `_figures`."""
+    count, before = row["len"], row["len_before"]
+    errors, errors_before = row["failed"], row["failed_before"]
+    counts = errors * count, count, errors_before * before, before
+    failing = FAILURE * certain_increase(*counts)
+    shares = f"{share_text(errors)} of its requests instead of {share_text(errors_before)}"
+    is_timed = min(row["timed"], row["timed_before"]) >= FEWEST_REQUESTS
+    timed = _by_time(row) if is_timed else _Suspect()
+    cost = timed.cost + failing
+    return replace(
+        timed,
+        cost=cost,
+        score=max(timed.score, score_of_shares(*counts)),
+        failing=FAILURE * (errors - errors_before) if failing else 0.0,
+        unanswered=cost * row["unanswered"] / errors if failing else 0.0,
+        works=row["works"],
+        reasons=[*timed.reasons, (failing, f"it failed in {shares}")],
+    )
+
+
+def _by_time(row: dict[str, Any]) -> _Suspect:
+    """Return the changes of the time of a service, without those of its errors.
 
     The cost of time is the geometric mean of two logarithms: the factor by which the service slowed
     the requests that reached it, and the factor by which its own time grew. The first alone would
     blame the largest service for any drift, the second a service too fast to matter.
     """
-    count, before = row["len"], row["len_before"]
+    count, before = row["timed"], row["timed_before"]
 
-    def growth(name: str) -> float:
+    def error(name: str) -> float:
         pooled = count * row[f"{name}_variance"] + before * row[f"{name}_variance_before"]
-        error = math.sqrt(pooled / (count * before))
-        return max(float(row[name] - row[f"{name}_before"]) - 2 * error, 0.0)
+        return math.sqrt(pooled / (count * before))
 
-    slow = math.sqrt(growth("factor") * growth("impact"))
-    errors, errors_before = row["failed"], row["failed_before"]
-    failing = FAILURE * certain_increase(errors * count, count, errors_before * before, before)
-    added = row["self_time"] - row["self_time_before"]
-    is_transit = row["transit"] - row["transit_before"] > added / 2
-    time, subject = ("transit", "the transit to and from it") if is_transit else ("self_time", "it")
-    now, usual = duration_text(row[time]), duration_text(row[f"{time}_before"])
-    shares = f"{share_text(errors)} of its requests instead of {share_text(errors_before)}"
+    factor, impact = (max(_added(row, name) - 2 * error(name), 0) for name in ("factor", "impact"))
+    cost = math.sqrt(factor * impact)
     return _Suspect(
-        cost=slow + failing,
-        slower=row["factor"] - row["factor_before"] if slow else 0.0,
-        failing=FAILURE * (errors - errors_before) if failing else 0.0,
-        unanswered=(slow + failing) * row["unanswered"] / errors if failing else 0.0,
-        added=added,
+        cost=cost,
+        score=score_of_means(_added(row, "factor"), error("factor"), count + before),
+        slower=_added(row, "factor") if cost else 0.0,
+        added=_added(row, "self_time"),
+        added_closing=_added(row, "closing"),
+        has_queue=row["persistence"] > _QUEUED,
         usual=row["usual"] or 0.0,
         busy=row["busy"],
-        works=row["works"],
-        reasons=[
-            (slow, f"{subject} took {now} per request instead of {usual}"),
-            (failing, f"it failed in {shares}"),
-        ],
+        reasons=[(cost, _time_text(row))],
     )
+
+
+def _added(row: dict[str, Any], name: str) -> float:
+    """Return by how much a figure grew."""
+    return float(row[name] - row[f"{name}_before"])
+
+
+def _time_text(row: dict[str, Any]) -> str:
+    """Return in words where most of the added time of a service was spent."""
+
+    def figures(name: str, unit: str = "per request ") -> str:
+        now, usual = (duration_text(row[each]) for each in (name, f"{name}_before"))
+        return f"{now} {unit}instead of {usual}"
+
+    half = _added(row, "self_time") / 2
+    if _added(row, "backlog") > max(half, 0):
+        return f"it fell behind, so its messages waited {figures('backlog', unit='')}"
+    if _added(row, "transit") <= half:
+        return f"it took {figures('self_time')}"
+    is_outbound = _added(row, "outbound") > _NEARLY_ALL * _added(row, "transit")
+    if is_outbound and row["persistence"] > _QUEUED:
+        wait = duration_text(_added(row, "outbound"))
+        return f"requests waited {wait} longer before it began them, as in a full accept queue"
+    return f"the transit to and from it took {figures('transit')}"
 
 
 def _with_expected(calls: pl.DataFrame) -> pl.DataFrame:
@@ -238,7 +325,7 @@ def _by_request(calls: pl.DataFrame) -> pl.DataFrame:
     pools = calls.filter(IS_WAIT).select(service="caller", owner="service").unique()
     # A checkout that did not wait is not among the calls.
     checkouts = calls.join(pools, on="service", maintain_order="left").with_columns(
-        self_time=0.0, expected=0.0, failed=False, unanswered=False
+        **dict.fromkeys(_TIMES, 0.0), expected=0.0, failed=False, unanswered=False
     )
     owned = calls.join(
         _transit_owners(calls), on=["service", "callee"], how="left", maintain_order="left"
@@ -251,9 +338,13 @@ def _by_request(calls: pl.DataFrame) -> pl.DataFrame:
         )
         .group_by("service", "request", "is_during", maintain_order=True)
         .agg(
-            pl.sum("self_time", "expected", "transit"),
+            pl.sum(*_TIMES, "expected", "transit"),
             pl.max("failed", "unanswered", "request_duration"),
+            pl.min("start"),
+            timed=pl.count("self_time"),
         )
+        .with_columns(pl.when(pl.col("timed") > 0).then("self_time"))
+        .drop("timed")
     )
 
 
@@ -282,7 +373,7 @@ def _transit_owners(calls: pl.DataFrame) -> pl.DataFrame:
     return pl.DataFrame(owners, schema=schema, orient="row")
 
 
-def _inner_services(calls: pl.DataFrame) -> dict[str, set[str]]:
+def inner_services(calls: pl.DataFrame) -> dict[str, set[str]]:
     """Return the services that each one calls, directly or not; for a pool, its callers' ones."""
     pairs = calls.select("caller", "service", IS_WAIT).drop_nulls().unique()
     direct: dict[str, set[str]] = defaultdict(set)

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 _FACTORS: Final = (20, 5)
 """By which factors a time exceeds its median to be marked. The larger one needs fewer calls."""
 
-_TIMES_USUAL: Final = 5
+TIMES_USUAL: Final = 5
 """By which factor the share of marked calls must exceed that outside the period."""
 
 _TINY: Final = 1e-9
@@ -47,7 +47,7 @@ def slow_clusters(calls: pl.DataFrame) -> list[Period]:
         calls: The result of `traced`.
     """
     keys, own = ["service", "callee"], pl.col("self_time")
-    calls = calls.filter(~IS_WAIT)
+    calls = calls.filter(~IS_WAIT).with_columns(own.fill_null(0))
     if calls["caller"].count():
         calls = calls.group_by(*keys, "request", maintain_order=True).agg(
             pl.col("time", "request_duration", "failed").max(), own.sum(), began=pl.min("time")
@@ -68,7 +68,7 @@ def slow_clusters(calls: pl.DataFrame) -> list[Period]:
         for rows in (_with_all_connections(calls), calls)
         for mark in marks
         # Calls that wait in one queue are slow together, so each window is one observation.
-        for period in _clusters(rows.with_columns(mark=mark), keys, independent=1)
+        for period in clusters_of(rows.with_columns(mark=mark), keys, independent=1)
     ]
 
 
@@ -80,7 +80,7 @@ def shape_clusters(steps: pl.DataFrame, *, missing: bool) -> list[Period]:
         missing: Whether to look for usual steps that are missing, or else for new ones.
     """
     marked = steps.with_columns(mark=pl.col("place").is_null() == missing, began="time")
-    return _clusters(marked, [*ENDPOINT, "step"], independent=5)
+    return clusters_of(marked, [*ENDPOINT, "step"], independent=5)
 
 
 def _with_all_connections(parts: pl.DataFrame) -> pl.DataFrame:
@@ -102,7 +102,7 @@ def _with_all_connections(parts: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def _clusters(rows: pl.DataFrame, keys: Sequence[str], independent: int) -> list[Period]:
+def clusters_of(rows: pl.DataFrame, keys: Sequence[str], independent: int) -> list[Period]:
     """Return the significant cluster of each series that has one, the clearest first.
 
     Args:
@@ -145,7 +145,7 @@ def _scan(shares: Numbers, counts: Numbers) -> tuple[int, int, float]:
         & (sums[0, first] <= RARE * sums[1, first])
         & (others >= SHARE_OF_NORMAL * total)
         & (other_hits <= RARE * others)
-        & (hits * others >= _TIMES_USUAL * other_hits * count)
+        & (hits * others >= TIMES_USUAL * other_hits * count)
     )
     split = _likelihood(hits, count) + _likelihood(other_hits, others)
     ratios = np.where(is_possible, split - _likelihood(all_hits, total), 0.0)

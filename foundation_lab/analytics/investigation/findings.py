@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     import polars as pl
 
 
-_MOST_PERIODS: Final = 10
+MOST_PERIODS: Final = 10
 _LEAD: Final = 2
 """By which factor the cost of a service must exceed that of the next for strong evidence."""
 
@@ -54,11 +54,16 @@ class Finding(NamedTuple):
         return self.cost - float(self.services["ambiguous"].head(1).sum())
 
     @property
+    def is_certain(self) -> bool:
+        """Whether the times or errors of `service` are beyond chance."""
+        return bool(self.services["is_certain"].head(1).any())
+
+    @property
     def is_clear(self) -> bool:
         """Whether one service stands out without evidence that can have other causes."""
         _, second, *_ = *self.services["cost"], 0.0, 0.0
         least = _DOUBLED if self.period.is_cluster else LEAST_COST
-        return bool(self.measured > max(_LEAD * second, least))
+        return bool(self.measured > max(_LEAD * second, least)) and self.is_certain
 
     @property
     def priority(self) -> tuple[bool, bool, bool, float]:
@@ -98,11 +103,11 @@ def findings_of(
     A cluster displaces a period in which all requests were worse only if that has no clear cause,
     and the cluster has a higher `Finding.priority`.
     """
-    found = [_from_onset(explain(period), clusters, explain) for period in general[:_MOST_PERIODS]]
+    found = [_from_onset(explain(period), clusters, explain) for period in general[:MOST_PERIODS]]
     tried: list[Period] = []
     displaced: list[Finding] = []
     for period in clusters:
-        if len(tried) == _MOST_PERIODS or any(map(period.resembles, tried)):
+        if len(tried) == MOST_PERIODS or any(map(period.resembles, tried)):
             continue
         rivals = [each for each in found if each.period.overlaps(period)]
         if any(each.is_clear and not each.period.is_cluster for each in rivals):
@@ -115,7 +120,7 @@ def findings_of(
     for old in sorted(displaced, key=lambda each: each.priority, reverse=True):
         if not any(each.period.overlaps(old.period) for each in found):  # its rival is gone, too
             found = _inserted(old, found)
-    return found[:_MOST_PERIODS]
+    return found[:MOST_PERIODS]
 
 
 def finding_at(time: float, periods: list[Period], explain: Callable[[Period], Finding]) -> Finding:

@@ -1,35 +1,26 @@
-"""The steps of an investigation: choose the periods, rank the services, collect the evidence."""
+"""`investigate`: its arguments, and the evidence that it collects for the result."""
 
 from __future__ import annotations
 
 import math
 from dataclasses import replace
-from functools import cache
 from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.calls.call_trees import requests as requests_of
-from foundation_lab.analytics.investigation.blame import FEWEST_REQUESTS, ranked
-from foundation_lab.analytics.investigation.findings import (
-    Finding,
-    candidates,
-    finding_at,
-    findings_of,
-)
-from foundation_lab.analytics.investigation.replicas import ReplicaSets
+from foundation_lab.analytics.investigation.clues import Source, frame_of
+from foundation_lab.analytics.investigation.inquiry import Inquiry
 from foundation_lab.analytics.investigation.result import SERVICES, Investigation, Requests
-from foundation_lab.analytics.investigation.shapes import steps_of
-from foundation_lab.analytics.investigation.traces import traced
+from foundation_lab.analytics.investigation.sources.requests import rise_of_traffic
 from foundation_lab.analytics.investigation.worst_period import (
     ENOUGH_REQUESTS,
-    LEAST_COST,
     MOST_WINDOWS,
     Period,
 )
 from foundation_lab.analytics.series.windows import red_metrics
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.investigation.verdict import Verdict
     from foundation_lab.clock import Clock, Moment
     from foundation_lab.recording.recording import Recording
 
@@ -58,12 +49,11 @@ def investigate(
     start: Moment | None = None,
     end: Moment | None = None,
 ) -> Investigation:
-    """Return when requests became slower or failed more often, and which service explains it.
+    """Return when a system became worse, which service explains it, and the clues to check.
 
-    `investigate` finds the period and the service from the calls alone, never from the injected
-    faults, so it also works on the telemetry of other tools. If there are several periods, it
-    describes the worst. If the telemetry does not nest calls, it names a service whose own calls
-    became worse.
+    `investigate` reads the calls, the log records and the imported metrics, never the injected
+    faults. If there are several periods, it describes the worst. The traces decide if their
+    evidence is strong; otherwise the clues of all sources are added up by service.
 
     A period stands out if its requests as a whole were worse than in the best 25 % of the
     recording, or if unusual calls of one service cluster in it. To rule out a change, `investigate`
@@ -77,13 +67,27 @@ def investigate(
     | a client's span fails without a server's span | the only usual callee, else the caller |
     | an endpoint skips usual calls | its service; less to the last and the next callee |
     | an endpoint makes new calls, or many more | its service, with a low weight |
+    | a client's span never has a server's span | its peer: ``db.system``, ``server.address``, ... |
+    | messages wait longer between producer and consumer | the consumer |
+    | a new or more frequent error in a log | its service; half if a callee logs errors, too |
+    | a metric far outside its usual range | the service in its labels: ``service``, ``pod``, ... |
 
     An endpoint may skip calls because its last callee forwarded a wrong response, so the services
     downstream of that callee are suspects too. A service's own errors exclude those that it only
     propagates. A pool is named as the cause only if no service downstream of it became worse.
 
     A callee that is down writes no span. So if a client's span fails and the callee is unknown, the
-    failure is only weak evidence against the caller.
+    failure is only weak evidence against the caller. Time in the accept queue of the first service
+    is in no span, so its clients may have waited longer than the result says.
+
+    If the calls as a whole show nothing, those of the route or version that became worse are ranked
+    alone. Replicas count as one service, unless one stands out.
+
+    Logs and metrics are compared with the time before the period. Counters become rates, and
+    histograms means. The name of a metric gives its harmful direction and its weight; if the name
+    is not known, the metric is at most weak evidence. So is a message that is not an error. Without
+    a period, only errors and known metrics of at least 40 samples are searched, and the first
+    quarter of the recording is taken as usual.
 
     Args:
         recording: A recording, simulated or imported.
@@ -105,34 +109,21 @@ def investigate(
         >>> found.status, found.service, found.evidence
         ('changed', 'search', 'strong')
     """
-    clock, requests = recording.clock, requests_of(recording.calls)
-    asked = _asked(clock, at, start, end)
-    calls = traced(recording.calls, recording)
-    steps, sets = steps_of(calls), ReplicaSets(recording)
+    asked = _asked(recording.clock, at, start, end)
+    inquiry = Inquiry(recording)
+    if asked is None:
+        return _result(inquiry, inquiry.search(), 1, None)
+    if at is not None and (nearest := inquiry.search(asked, recording.clock.seconds(at))):
+        return _result(inquiry, nearest, 1, None)
+    verdict = inquiry.verdict_on(asked)
+    is_change = verdict.is_change or inquiry.slices.worse(verdict.period)
+    return _result(inquiry, [verdict] if is_change else [], 1, verdict)
 
-    @cache
-    def explain(period: Period) -> Finding:
-        return sets.judged(Finding(period, ranked(calls, steps, *_sides(period))), *_sides(period))
 
-    general, clusters = candidates(requests, calls, steps)
-    near = general, clusters
-    if asked is not None:
-        near = list(filter(asked.overlaps, general)), list(filter(asked.overlaps, clusters))
-    findings = findings_of(*near, explain) if start is None and end is None else []
-    if at is not None and findings:
-        findings = [finding_at(clock.seconds(at), [each.period for each in findings], explain)]
-    elif asked is not None:
-        asked = asked._replace(normal=_outside(asked, general, requests))
-        findings = [each for each in [explain(asked)] if each.cost > LEAST_COST]
-    found = _result(recording, requests, findings)
-    if period := findings[0].period if findings else asked:
-        during, before = (Requests.of(requests.filter(side)) for side in _sides(period))
-        found = replace(found, during=during, before=before, normal=_normal(period))
-        is_enough = min(during.total, before.total) >= _ENOUGH_IN_PERIOD
-    else:
-        found = replace(found, during=Requests.of(requests))
-        is_enough = (requests["service"].unique_counts() >= ENOUGH_REQUESTS).any()
-    return found if findings else replace(found, status="unchanged" if is_enough else "too few")
+def investigate_sample(sample: Recording, weight: int) -> Investigation:
+    """Return `investigate` for a recording in which each request stands for `weight` of them."""
+    inquiry = Inquiry(sample)
+    return _result(inquiry, inquiry.search(), weight, None)
 
 
 # -- private ---------------------------------------------------------------------------------------
@@ -162,22 +153,6 @@ def _asked(
     return Period(max(first, 0.0), min(last, clock.length), (), 0.0)
 
 
-def _outside(
-    period: Period, changed: list[Period], requests: pl.DataFrame
-) -> tuple[tuple[float, float], ...]:
-    """Return the times outside a period; without the changed ones, if enough requests remain."""
-    gaps, begin = [], -math.inf
-    for each in sorted([period, *changed]):
-        if begin < each.start:
-            gaps.append((begin, each.start))
-        begin = max(begin, math.nextafter(each.end, math.inf))
-    normal = (*gaps, (begin, math.inf))
-    remaining = requests.filter(_sides(period._replace(normal=normal))[1])
-    return (
-        _outside(period, [], requests) if changed and len(remaining) < FEWEST_REQUESTS else normal
-    )
-
-
 def _normal(period: Period) -> tuple[tuple[float, float], ...]:
     """Return the usual periods without their parts inside the changed one."""
     earlier = [(start, min(end, period.start)) for start, end in period.normal]
@@ -185,28 +160,63 @@ def _normal(period: Period) -> tuple[tuple[float, float], ...]:
     return tuple(sorted((start, end) for start, end in earlier + later if start < end))
 
 
-def _sides(period: Period) -> tuple[pl.Expr, pl.Expr]:
-    """Return which calls belong to a period, and which it is compared with."""
-    time = pl.col("time")
-    during = time.is_between(period.start, period.end)
-    normal = pl.any_horizontal(time.is_between(*each, closed="left") for each in period.normal)
-    return during, normal & ~during
-
-
-def _result(recording: Recording, requests: pl.DataFrame, findings: list[Finding]) -> Investigation:
-    rows = [(each.period.start, each.period.end, each.service, each.evidence) for each in findings]
-    worst, services = findings[0] if findings else (None, pl.DataFrame(schema=SERVICES))
-    start, end, service, evidence = rows[0] if rows else (None, None, None, None)
-    return Investigation(
-        start=start,
-        end=end,
-        service=service,
-        requests=_over_time(requests, worst),
-        services=services.select(*SERVICES),
-        events=_events(recording, requests, worst),
+def _result(
+    inquiry: Inquiry, verdicts: list[Verdict], weight: int, unchanged: Verdict | None
+) -> Investigation:
+    """Return the result for the periods that changed, or else for the one that was asked for."""
+    recording, requests = inquiry.recording, inquiry.requests
+    main = verdicts[0] if verdicts else unchanged
+    changed = verdicts[0].period if verdicts else None
+    rows = [(each.period.start, each.period.end, each.service, each.evidence) for each in verdicts]
+    found = Investigation(
+        start=None if changed is None else changed.start,
+        end=None if changed is None else changed.end,
+        service=None if main is None else main.service,
+        evidence=None if main is None else main.evidence,
+        requests=_over_time(requests, changed),
+        services=pl.DataFrame(schema=SERVICES) if main is None else main.services,
+        events=_events(recording, requests, changed),
         periods=pl.DataFrame(rows, schema=_PERIODS, orient="row"),
-        evidence=evidence,
         clock=recording.clock,
+    )
+    if main is None:
+        errors = [] if inquiry.logs is None else inquiry.logs.new_errors(recording.clock)
+        found = replace(found, during=Requests.of(requests), clues=frame_of(errors))
+        has_requests = (requests["service"].unique_counts() >= ENOUGH_REQUESTS).any()
+        judged = [each.source for each in inquiry.others if each.periods is not None]
+    else:
+        found = _with_clues(found, inquiry, main, weight)
+        has_requests = min(found.during.total, found.before.total) >= _ENOUGH_IN_PERIOD
+        judged = list(main.judged)
+    in_traces = main is not None and any(each.source == "traces" for each in main.clues)
+    examined: list[Source] = ["traces", *judged] if has_requests or in_traces else judged
+    present: list[Source] = ["traces"] * (not requests.is_empty())
+    present += [each.source for each in inquiry.others]
+    return replace(
+        found,
+        status="changed" if verdicts else "unchanged" if examined else "too few",
+        examined=tuple(examined),
+        unexamined=tuple(each for each in present if each not in examined),
+    )
+
+
+def _with_clues(
+    found: Investigation, inquiry: Inquiry, main: Verdict, weight: int
+) -> Investigation:
+    """Add the figures and the clues of the main period."""
+    period, requests = main.period, inquiry.requests
+    during, before = (Requests.of(requests.filter(side)) for side in period.sides)
+    slices = [each.clue for each in inquiry.slices.worse(period)]
+    rise = rise_of_traffic(requests["start"].fill_null(requests["time"]), period, weight)
+    return replace(
+        found,
+        during=during,
+        before=before,
+        normal=_normal(period),
+        clues=frame_of([*main.clues, *slices, *filter(None, [rise])]),
+        affected=tuple(each.text for each in slices),
+        traffic=None if rise is None else rise.text,
+        is_overload=rise is not None and main.has_queue,
     )
 
 
@@ -226,7 +236,7 @@ def _events(recording: Recording, requests: pl.DataFrame, period: Period | None)
     empty = pl.DataFrame(schema=schema)
     if period is None:
         return empty
-    began = requests.filter(_sides(period)[0])["start"].to_numpy().min(initial=period.start)
+    began = requests.filter(period.sides[0])["start"].to_numpy().min(initial=period.start)
     earliest = began - (period.end - period.start) / 4
     parts = [
         recording.frame(name).select(

@@ -6,21 +6,28 @@ earlier calls to be compared with, so that an old one would get the blame.
 
 from __future__ import annotations
 
+import re
 from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
 from foundation_lab.analytics.investigation.blame import ranked
+from foundation_lab.analytics.investigation.clues import without_pod
 from foundation_lab.analytics.investigation.shapes import steps_of
 from foundation_lab.analytics.investigation.traces import traced
+from foundation_lab.recording.traces.routes import without_ids
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from foundation_lab.analytics.investigation.findings import Finding
     from foundation_lab.recording.recording import Recording
 
 _LEAD: Final = 2
 """By which factor the time or the errors of a replica must exceed those of all others."""
+
+_NUMBER: Final = re.compile(r"(?<=[A-Za-z])[-_]\d+$")
 
 
 class ReplicaSets:
@@ -31,6 +38,8 @@ class ReplicaSets:
         self._sets: dict[str | None, str] = {}
         if "foundation.replica.started" in recording.counts:
             self._sets = dict(recording.frame("replica.started")["replica", "service_id"].rows())
+        elif recording.facts.files:
+            self._sets = dict(_by_name(recording.calls))
 
     def judged(self, found: Finding, during: pl.Expr, before: pl.Expr) -> Finding:
         """Return a finding in which each set is one service, unless a single replica stands out."""
@@ -55,3 +64,22 @@ class ReplicaSets:
             rows[name][0] > _LEAD * max(rows[name][1:].drop_nulls(), default=float("inf"))
             for name in ("self_time", "errors")
         )
+
+
+def _by_name(calls: pl.DataFrame) -> Iterator[tuple[str, str]]:
+    """Yield the imported services that are named as replicas, each with the name of its set.
+
+    These are pods of Kubernetes, and numbered services that have an operation in common.
+    """
+    numbered: dict[str, list[str]] = {}
+    for name in calls["service"].drop_nulls().unique().sort():
+        if (stem := without_pod(name)) != name:
+            yield name, stem
+        elif (stem := _NUMBER.sub("", name)) != name:
+            numbered.setdefault(stem, []).append(name)
+    for stem, names in numbered.items():
+        own = calls.filter(pl.col("service").is_in(names)).group_by("service")
+        operations = own.agg(without_ids(pl.col("operation")).drop_nulls().unique())["operation"]
+        first, *others = map(set, operations.to_list())
+        if others and (first.intersection(*others) or not first.union(*others)):
+            yield from ((name, stem) for name in names)

@@ -8,6 +8,8 @@ from typing import Final, Literal, NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.investigation.chance import score_of_shares
+from foundation_lab.analytics.investigation.clues import CLUES, Source
 from foundation_lab.analytics.investigation.worst_period import ENOUGH_REQUESTS
 from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.clock import Clock
@@ -25,6 +27,21 @@ SERVICES: Final = {
 
 _SHOWN: Final = 5
 _MORE_ERRORS, _SLOWER = 0.01, 1.15
+
+_BEYOND_CHANCE: Final = 3.5
+"""The score from which more errors are stated. The usual times are the best ones, so by chance
+alone they have fewer errors than the rest."""
+
+_MOST_OF_SOURCE: Final = 2
+"""The number of further clues that the sentences quote of each source."""
+
+_CHANGED: Final = {"traces": "some calls", "logs": "log messages", "metrics": "metrics"}
+_SEARCHED: Final = {
+    "traces": "calls",
+    "logs": "errors in logs",
+    "metrics": "metrics (errors, latency, queues, CPU, memory)",
+}
+"""What is examined of each source if no period is given."""
 
 
 class Requests(NamedTuple):
@@ -64,13 +81,24 @@ class Investigation:
             its end: `time`, `event`, `subject` and `detail`.
         periods: Up to ten periods in which requests were worse than usual, the worst first:
             `start`, `end`, `service` and `evidence`. The other attributes concern the first one.
-        status: ``changed``, ``unchanged``, or ``too few`` requests to judge.
-        evidence: ``strong`` if times or errors put more than twice as much blame on `service` as on
-            any other service, else ``weak``; ``None`` if no service is named.
+        status: ``changed``, ``unchanged``, or ``too few`` data to judge.
+        evidence: ``strong`` if times or errors that are beyond chance put more than twice as much
+            blame on `service` as on any other service, or if its clues in logs or metrics are
+            strong and lead by half; else ``weak``, or ``None`` if no service is named.
         normal: The periods that the change was compared with, as starts and ends in seconds.
         during: The requests of the period; all requests if there is none.
         before: The requests of the `normal` periods.
         clock: The wall clock of the recording.
+        clues: What was unusual in the period, the strongest first: `service` (null if the clue has
+            none), `source` (``traces``, ``logs`` or ``metrics``), `strength` and `text`. A strength
+            of 2 is notable, and 4 strong; a series that was already unusual before has 0. If no
+            period stands out, these are the errors that are new in the logs.
+        affected: The clues that say which requests became worse, such as those of one route.
+        traffic: The clue that says that the traffic rose, if it did.
+        is_overload: Whether the traffic rose and requests queued at `service`, which is then the
+            bottleneck rather than at fault.
+        examined: The sources that were judged.
+        unexamined: The sources that the recording has, but with too little data to be judged.
     """
 
     start: float | None
@@ -86,6 +114,12 @@ class Investigation:
     during: Requests = field(default_factory=Requests)
     before: Requests = field(default_factory=Requests)
     clock: Clock = field(default_factory=Clock)
+    clues: pl.DataFrame = field(default_factory=lambda: pl.DataFrame(schema=CLUES))
+    affected: tuple[str, ...] = ()
+    traffic: str | None = None
+    is_overload: bool = False
+    examined: tuple[Source, ...] = ("traces",)
+    unexamined: tuple[Source, ...] = ()
 
     @property
     def runner_up(self) -> str | None:
@@ -97,11 +131,11 @@ class Investigation:
     def sentences(self) -> list[str]:
         """The answer as plain text: what changed and when, the cause, then further evidence."""
         if self.status == "too few":
-            return [self._too_few()]
+            return [self._too_few(), *self._clue_lines()]
         if self.start is None or self.end is None:
-            return [f"The behaviour did not change{' in this period' if self.normal else ''}."]
+            return [self._unchanged(), *self._clue_lines(), *self._basis()]
         lines = [f"From {self.clock.period(self.start, self.end)}, {self._symptom()}."]
-        lines += self._causes()
+        lines += [*self._causes(), *self._clue_lines()]
         for time, event, subject, detail in self.events.head(_SHOWN).iter_rows():
             lines.append(f"{self.clock.text(time)}: {event} {subject} ({detail})")
         if len(self.events) > _SHOWN:
@@ -109,7 +143,12 @@ class Investigation:
         for start, end, service, evidence in self.periods[1:].iter_rows():
             cause = f"probably explained by {service}" if evidence == "strong" else "cause unclear"
             lines.append(f"Also from {self.clock.period(start, end)}, {cause}.")
-        return lines
+        return [*lines, *self._basis()]
+
+    def reason_for(self, service: str) -> str:
+        """Return the main clue against one of `services`, in words that name it."""
+        reason = self.services.filter(service=service)["reason"][0]
+        return reason if reason in self.clues["text"] else f"{service}: {reason}"
 
     def __repr__(self) -> str:
         return "\n".join(
@@ -120,7 +159,22 @@ class Investigation:
     def _repr_html_(self) -> str:
         return "<br>".join(html.escape(line) for line in self.sentences)
 
+    def _unchanged(self) -> str:
+        if self.examined == ("traces",) and not self.unexamined:
+            return f"The behaviour did not change{' in this period' if self.normal else ''}."
+        return "Nothing stands out in this period." if self.normal else "No period stands out."
+
+    def _basis(self) -> list[str]:
+        return [text] if (text := basis(self)) else []
+
+    def _clue_lines(self) -> list[str]:
+        return [f"Clue: {text}." for text in further_clues(self)]
+
     def _too_few(self) -> str:
+        if others := " and ".join(each for each in self.unexamined if each != "traces"):
+            if self.normal:
+                return f"The {others} have too little data in this period or outside it."
+            return f"The {others} cannot be searched for a period; give start and end."
         count = f"There are too few requests to judge: {self.during.total:,}"
         if self.normal:
             return f"{count} in this period and {self.before.total:,} to compare them with."
@@ -129,7 +183,8 @@ class Investigation:
     def _symptom(self) -> str:
         now, usual = self.during, self.before
         parts = []
-        if now.errors > usual.errors + _MORE_ERRORS:
+        counts = now.errors * now.total, now.total, usual.errors * usual.total, usual.total
+        if now.errors > usual.errors + _MORE_ERRORS and score_of_shares(*counts) > _BEYOND_CHANCE:
             share, before = share_text(now.errors), share_text(usual.errors)
             parts.append(f"{share} of the requests failed instead of {before}")
         slower = [
@@ -140,14 +195,27 @@ class Investigation:
         if slower and now.errors < 1 - _MORE_ERRORS:
             subject = "the others" if parts else "requests"
             parts.append(f"{subject} were slower: {', '.join(slower)}")
-        return ", and ".join(parts) or "some calls changed, but requests as a whole were no worse"
+        if parts:
+            return ", and ".join(parts)
+        own = self.clues.filter(pl.col("strength") > 0, pl.col("text").ne_missing(self.traffic))
+        sources = own["source"].replace(_CHANGED).unique(maintain_order=True)
+        changed = f"{_listed(sources.to_list() or ['some calls'])} changed"
+        is_judged = now.total and usual.total
+        return f"{changed}, but requests as a whole were no worse" if is_judged else changed
 
     def _causes(self) -> list[str]:
         reasons = dict(self.services.select("service", "reason").iter_rows())
         if self.service is None:
             return ["No single service explains it."]
         first = f"{self.service}: {reasons[self.service]}."
-        if self.evidence == "strong":
+        if self.is_overload:
+            lines = [f"The cause is probably a rise of traffic: {self.traffic}."]
+            lines.append(
+                f"The bottleneck {'is' if self.evidence == 'strong' else 'may be'} {first}"
+            )
+        elif self.affected and len(self.services) == 1:
+            return []  # the only service of a log is often named after its file
+        elif self.evidence == "strong":
             lines = [f"The cause is probably {first}"]
         else:
             lines = ["The evidence is too weak to name the cause.", f"One candidate is {first}"]
@@ -164,3 +232,40 @@ class Investigation:
             each = f"{duration_text(now)} per call{usual}"
             lines.append(f"The longest self time is that of {name}: {each}.")
         return lines
+
+
+def further_clues(found: Investigation) -> list[str]:
+    """Return the main clues that the sentences on the cause and the runner-up do not contain.
+
+    These are the affected requests, the traffic, the best clues of logs and metrics, those of the
+    suspected service first, and the series that were already unusual.
+    """
+    suspects = found.services.filter(pl.col("service").is_in([found.service, found.runner_up]))
+    is_suspect = pl.col("service").eq_missing(pl.lit(found.service, pl.String))
+    others = found.clues.filter(
+        pl.col("source") != "traces", ~pl.col("text").is_in(suspects["reason"].implode())
+    ).sort(is_suspect, descending=True, maintain_order=True)
+    place = pl.int_range(pl.len()).over("source", pl.col("strength") > 0)
+    main = others.filter(place < _MOST_OF_SOURCE).sort(pl.col("strength") == 0, maintain_order=True)
+    traffic = [] if found.traffic is None or found.is_overload else [found.traffic]
+    return [*found.affected[:_MOST_OF_SOURCE], *traffic, *main["text"]]
+
+
+def basis(found: Investigation) -> str | None:
+    """Return which sources were examined and which not; ``None`` if there are only calls."""
+    if {*found.examined, *found.unexamined} <= {"traces"}:
+        return None
+    names = {"traces": "calls"} if found.normal else _SEARCHED
+    parts = []
+    if found.examined:
+        parts.append(f"Examined: {_listed([names.get(each, each) for each in found.examined])}.")
+    if found.unexamined:
+        lacking = _listed(["calls" if each == "traces" else each for each in found.unexamined])
+        parts.append(f"Not examined, for lack of suitable data: {lacking}.")
+    if not found.normal:
+        parts.append("To compare all messages and metrics, give a start and an end.")
+    return " ".join(parts)
+
+
+def _listed(words: list[str]) -> str:
+    return " and ".join(filter(None, [", ".join(words[:-1]), words[-1]]))

@@ -47,9 +47,9 @@ def steps_of(calls: pl.DataFrame) -> pl.DataFrame:
         calls: The result of `traced`.
 
     Returns:
-        `visit`, `start`, `time`, `service`, `operation` and `size` (the number of different steps)
-        of the visit; `step`, `is_remote`, `repeats` and `place`: the rank of the step in this visit
-        by time, null if it is absent.
+        `visit`, `request`, `start`, `time`, `service`, `operation` and `size` (the number of
+        different steps) of the visit; `step`, `is_remote`, `repeats` and `place`: the rank of the
+        step in this visit by time, null if it is absent.
     """
     is_entry = pl.col("row") == pl.col("visit")
     failed = calls.filter(pl.col("outcome") != "ok").select("request")
@@ -71,7 +71,7 @@ def steps_of(calls: pl.DataFrame) -> pl.DataFrame:
     visits = (
         spans.filter(is_entry)
         .head(len(calls) if len(made) else 0)
-        .select("visit", "start", "time", "service", pl.col("operation").fill_null(""))
+        .select("visit", "request", "start", "time", "service", pl.col("operation").fill_null(""))
         .collect()
         .join(made.group_by("visit").len("size"), on="visit", how="left", maintain_order="left")
         .with_columns(pl.col("size").fill_null(0))

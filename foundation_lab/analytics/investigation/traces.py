@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import IS_SPAN, has_role, self_times
+from foundation_lab.recording.traces.peers import peers_of
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -18,10 +19,14 @@ IS_WAIT: Final = pl.col("is_wait")
 def traced(calls: pl.DataFrame, recording: Recording | None = None) -> pl.DataFrame:
     """Return the calls with the columns that an investigation needs.
 
-    `recording` gives the roles of the kinds of calls; by default the catalogue does.
+    `recording` gives the roles of the kinds of calls; by default the catalogue does. It also names
+    the databases and external APIs that have no spans; the spans of their clients count as theirs.
 
     - `is_wait`: whether the call is a wait, such as for a connection of a pool
-    - `self_time`: as in `self_times`; 0 if the duration is unknown
+    - `self_time`: as in `self_times`, plus `backlog`; null if the duration is unknown
+    - `backlog`: the time between the spans of a message's producer and of its consumer
+    - `outbound`: the part of the transit time before the server's span begins
+    - `closing`: the time after the last call to another service, if the request entered here
     - `failed`: whether the call failed by itself. A call that was cancelled, or timed out while it
       waited for another, did not: the other one took the time.
     - `unanswered`: whether a client's call failed without its usual inner call, and the callee is
@@ -34,6 +39,7 @@ def traced(calls: pl.DataFrame, recording: Recording | None = None) -> pl.DataFr
     - `caller_visit`: the `visit` of the parent
     """
     outcome, service, row, above = map(pl.col, ("outcome", "service", "row", "above"))
+    calls = _with_peers(calls, recording)
     inner = (
         calls.drop_nulls("parent")
         .group_by(sequence="parent")
@@ -42,6 +48,8 @@ def traced(calls: pl.DataFrame, recording: Recording | None = None) -> pl.DataFr
             inner_failed=(outcome != "ok").any(),
             inner_error=(outcome == "error").any(),
             inner_kind=pl.col("kind").first(),
+            inner_start=pl.col("start").first(),
+            inner_is_peer=pl.col("is_peer").first(),
             callee=service.first(),
         )
     )
@@ -58,18 +66,25 @@ def traced(calls: pl.DataFrame, recording: Recording | None = None) -> pl.DataFr
         & (pl.col("kind") != "server")
         & (pl.col("inner") == 1)
         & (pl.col("callee") != service)
+        & ~pl.col("inner_is_peer")
         & (is_inside | (pl.col("inner_kind") == "server"))
     )
     # A link that resets a connection cancels the calls at its far end; they did not fail first.
     is_reset = ~IS_SPAN & pl.col("error").eq_missing("ConnectionReset")
     passes_failure_on = pl.when(is_reset).then("inner_error").otherwise("inner_failed")
     request = _roots(rows.select(above.fill_null(row)).to_series())
-    return _with_unanswered(
+    is_message = (pl.col("kind") == "consumer") & (pl.col("kind").gather(above) == "producer")
+    since_sent = (pl.col("start") - pl.col("time").gather(above)).clip(0)
+    backlog = pl.when(is_message).then(since_sent).fill_null(0)
+    placed = (
         rows.select(
             row,
             *_KEPT,
-            pl.col("self_time").fill_null(0),
+            "peer",
+            pl.col("self_time") + backlog,
             pl.when(is_remote).then("callee"),
+            backlog=backlog,
+            outbound=pl.when(is_remote).then(pl.col("inner_start") - pl.col("start")).fill_null(0),
             failed=~outcome.is_in(["ok", "cancelled"])
             & ~passes_failure_on.fill_null(value=False)
             & ~((outcome == "timeout") & pl.col("inner").is_not_null()),
@@ -83,16 +98,54 @@ def traced(calls: pl.DataFrame, recording: Recording | None = None) -> pl.DataFr
         .with_columns(caller_visit=pl.col("visit").gather(above))
         .drop("above")
     )
+    return _with_closing(_with_unanswered(placed)).drop("peer")
 
 
-_KEPT: Final = ("start", "time", "service", "kind", "operation", "outcome", "duration", "caller")
+_KEPT: Final = (
+    *("sequence", "start", "time", "service", "kind"),
+    *("operation", "outcome", "duration", "caller"),
+)
+
+
+def _with_peers(calls: pl.DataFrame, recording: Recording | None) -> pl.DataFrame:
+    """Add `peer` and `is_peer`; give a client's span to a peer that never answers with a span."""
+    peers = None if recording is None else peers_of(recording).drop_nulls().collect()
+    if peers is None or peers.is_empty():
+        return calls.with_columns(peer=pl.lit(None, pl.String), is_peer=False)
+    has_inner = pl.col("sequence").is_in(pl.col("parent").drop_nulls().implode())
+    is_answered = pl.col("has_inner").any().over("service", "operation", "peer")
+    return (
+        calls.join(peers, on="sequence", how="left", maintain_order="left")
+        .with_columns(has_inner=has_inner)
+        .with_columns(is_peer=pl.col("peer").is_not_null() & ~is_answered)
+        .with_columns(
+            service=pl.when("is_peer").then("peer").otherwise("service"),
+            kind=pl.when("is_peer").then(pl.lit("server")).otherwise("kind"),
+        )
+        .drop("has_inner")
+    )
+
+
+def _with_closing(calls: pl.DataFrame) -> pl.DataFrame:
+    """Add `closing`, which is 0 for the other calls."""
+    is_entry = pl.col("row") == pl.col("visit")
+    last_answers = (
+        calls.filter(is_entry | pl.col("callee").is_not_null())
+        .group_by(row=pl.when(is_entry).then("caller_visit").otherwise("visit"))
+        .agg(last_answer=pl.max("time"))
+    )
+    return (
+        calls.join(last_answers, on="row", how="left", maintain_order="left")
+        .with_columns(closing=(pl.col("time") - pl.col("last_answer")).clip(0).fill_null(0))
+        .drop("last_answer")
+    )
 
 
 def _with_unanswered(calls: pl.DataFrame) -> pl.DataFrame:
     """Add `unanswered`, or the `callee` if the operation has only one."""
     if not (calls["failed"].any() and calls["has_inner"].any()):
         return calls.with_columns(unanswered=pl.lit(value=False))
-    keys, is_ok = ["service", "kind", "operation"], pl.col("outcome") == "ok"
+    keys, is_ok = ["service", "kind", "operation", "peer"], pl.col("outcome") == "ok"
     unanswered = (
         pl.col("failed")
         & (pl.col("kind") == "client")

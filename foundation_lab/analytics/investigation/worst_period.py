@@ -47,6 +47,14 @@ class Period(NamedTuple):
     changes: tuple[float, ...] = ()
     is_cluster: bool = False
 
+    @property
+    def sides(self) -> tuple[pl.Expr, pl.Expr]:
+        """Which rows belong to the period by their `time`, and which it is compared with."""
+        time = pl.col("time")
+        during = time.is_between(self.start, self.end)
+        normal = pl.any_horizontal(time.is_between(*each, closed="left") for each in self.normal)
+        return during, normal & ~during
+
     def overlaps(self, other: Period) -> bool:
         """Return whether two periods have some time in common."""
         return self.start < other.end and other.start < self.end

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 import polars as pl
 
+from foundation_lab.analytics.series.counters import IS_COUNTER, RATE
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
@@ -21,9 +22,6 @@ if TYPE_CHECKING:
 
 MOST_METRICS: Final = 24
 """The largest number of metrics in a report."""
-
-_MOST_RESETS: Final = 0.1
-"""The share of its samples at which a counter may fall, because its process has restarted."""
 
 _POINTS: Final = 500
 """The largest number of points in a line."""
@@ -57,10 +55,8 @@ def imported_metrics(recording: Recording) -> list[Chart]:
 
 def _chart(recording: Recording, name: str, samples: pl.DataFrame, notes: list[str]) -> Chart:
     value, unit = pl.col("value"), "value"
-    falls = samples.select((value.diff().over("labels") < 0).mean()).item()
-    if name.endswith(("_total", "_count", "_sum")) and falls is not None and falls <= _MOST_RESETS:
-        increase = pl.when(value.diff() < 0).then(value).otherwise(value.diff())
-        samples = samples.with_columns((increase / pl.col("time").diff()).over("labels"))
+    if samples.select(IS_COUNTER.all()).item():
+        samples = samples.with_columns(value=RATE)
         unit = "increase per second"
     known = samples.filter(value.is_finite())
     largest = known.select(value.abs().max()).item() or 0

@@ -32,6 +32,13 @@ _MOST_SERVICES: Final = 6
 _MOST_EVENTS: Final = 100
 _LONGEST_TEXT: Final = 110
 
+_MOST_CLUES: Final = 8
+_LONGEST_CLUE: Final = 70
+_SOURCE_COLOURS: Final = {"traces": BLUE, "logs": RED, "metrics": GREY}
+
+_ROOM_FOR_CLUES: Final = 3
+"""The length of the axis of strengths, as a multiple of the longest bar."""
+
 _ERRORS, _DURATIONS, _SERVICES = range(3)
 """The panels."""
 
@@ -54,8 +61,13 @@ def investigation(found: Investigation) -> Chart:
     The upper panels show errors and latency of the requests, with the changed period in red, and
     faults, deployments and alerts as marks. The lowest one shows the time that requests spent in
     each service and in transit to it, before and during the change; the likeliest cause is first.
+
+    If the answer rests on logs or metrics alone, the chart shows the strength of their clues.
     """
     requests = found.requests
+    is_in_traces = found.clues.filter(source="traces", service=found.service or "").height > 0
+    if found.start is not None and not is_in_traces and found.clues["source"].ne("traces").any():
+        return _of_clues(found)
     headings = ["failed requests (%)", "duration of successful requests"]
     if found.start is not None:
         headings.append("own time per request and own errors")
@@ -79,15 +91,42 @@ def investigation(found: Investigation) -> Chart:
         _mark_events(canvas, events, time, _ABOVE_ERRORS * max(errors.drop_nulls(), default=0.0))
         _add_services(canvas, found.services.head(_MOST_SERVICES))
     if found.service is not None:
-        reason = f"{found.service}: {found.services['reason'][0]}"
-        canvas.notes.append(shortened(reason, _LONGEST_TEXT))
+        canvas.notes.append(shortened(found.reason_for(found.service), _LONGEST_TEXT))
+    canvas.notes += [shortened(text, _LONGEST_TEXT) for text in found.affected[:1]]
     return canvas.finish(bars="group", margins=Margins(top=125))
+
+
+def _of_clues(found: Investigation) -> Chart:
+    """Return the strongest clues as bars, coloured by their source."""
+    clues = found.clues.filter(pl.col("strength") > 0).head(_MOST_CLUES).with_row_index(offset=1)
+    rows = [
+        f"{number}. {shortened(service or source, LONGEST_ROW_NAME)}"
+        for number, service, source in clues["index", "service", "source"].iter_rows()
+    ]
+    longest = max(clues["strength"])
+    canvas = Canvas(
+        shortened(_title(found), LONGEST_TITLE),
+        Axis("strength of the clue (2 is notable, 4 strong)", range=(0, _ROOM_FOR_CLUES * longest)),
+        Axis(scale="category", is_reversed=True),
+    )
+    for source, colour in _SOURCE_COLOURS.items():
+        if source in clues["source"]:
+            # Every source has all rows, so that the rows keep their order.
+            is_own = pl.col("source") == source
+            own = clues.select(pl.when(is_own).then("strength"), text=pl.when(is_own).then("text"))
+            labels = [shortened(text or "", _LONGEST_CLUE) for text in own["text"]]
+            values = own["strength"].to_numpy()
+            canvas.add(Bars(source, rows, values, colour, is_horizontal=True, labels=labels))
+    return canvas.finish()
 
 
 def _title(found: Investigation) -> str:
     if found.start is None:
-        is_judged = found.status == "unchanged"
-        return "The behaviour did not change" if is_judged else "Too few requests to judge"
+        if found.status == "too few":
+            return "Too few requests to judge"
+        return found.sentences[0].removesuffix(".").removesuffix(" in this period")
+    if found.is_overload:
+        return f"Changed at {found.clock.text(found.start)}, probably explained by the traffic"
     is_strong = found.evidence == "strong"
     cause = f"probably explained by {found.service}" if is_strong else "cause unclear"
     return f"Changed at {found.clock.text(found.start)}, {cause}"

@@ -102,7 +102,8 @@ def test_finding_returns_if_the_one_that_displaced_it_is_displaced():
 
     def explain(period):
         cost = 1.0 + period.start
-        return Finding(period, pl.DataFrame({"service": "a", "cost": cost, "ambiguous": cost}))
+        services = {"service": "a", "cost": cost, "ambiguous": cost, "is_certain": False}
+        return Finding(period, pl.DataFrame(services))
 
     assert [each.period.start for each in findings_of([], periods, explain)] == [20, 0]
 

@@ -1,0 +1,281 @@
+"""Clues in imported metrics: series whose level in a period is far outside their usual range."""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import polars as pl
+
+from foundation_lab.analytics.investigation.clues import (
+    HINT,
+    NOTABLE,
+    STRONG,
+    Clue,
+    below,
+    without_pod,
+)
+from foundation_lab.analytics.investigation.clusters import clusters_of
+from foundation_lab.analytics.investigation.worst_period import SHARE_OF_NORMAL, Period
+from foundation_lab.analytics.series.counters import SERIES, levels
+from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.texts.secrets import without_secrets
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+
+class _Kind(NamedTuple):
+    """What a metric measures.
+
+    Attributes:
+        pattern: Finds the kind in a name in lower case.
+        sign: The harmful direction: 1 is up, -1 down, 0 either.
+        weight: How much a change says about the cause. A lack of resources says most, and traffic
+            least, since it follows any fault.
+        resolution: The least usual range, as a share of the level. Without it, the series that
+            is nearly constant would always be the most unusual.
+        spreads: Whether callers show such a change, too.
+    """
+
+    pattern: str
+    sign: int
+    weight: float
+    resolution: float = 0.1
+    spreads: bool = True
+
+
+_ERRORS: Final = _Kind("error|fail|timeout|exception|5xx|restart|oom_|reject|dropped", 1, 1.0)
+_LATENCY: Final = _Kind(r"latenc|duration|response_?time|delay|(^|_)p\d\d+(_|$)", 1, 1.0)
+_OTHER: Final = _Kind("", 0, 0.5, spreads=False)
+_RESOURCES: Final = _Kind("cpu|mem(?!ber|cache)|heap", 1, 1.5, spreads=False)
+_KINDS: Final = (
+    _Kind("limit|timestamp|uptime|(_info|_created|_time_seconds)$", 0, 0.0),
+    _Kind(
+        "free|idle|(mem|disk|space).*avail|avail.*(mem|disk|space|bytes)", -1, 1.0, spreads=False
+    ),
+    _ERRORS,
+    _Kind("success|(?<!un)availab|(^|_)(up|ready|healthy)$", -1, 1.0, resolution=0.002),
+    _LATENCY,
+    _Kind("queue|backlog|pending|waiting|(^|_)lag(_|$)", 1, 1.0),
+    _RESOURCES,
+    _OTHER,
+)
+"""The first match counts."""
+
+_OWNERS: Final = (
+    *("service", "service_name", "app", "application", "deployment", "k8s_deployment_name"),
+    *("workload", "pod", "pod_name", "k8s_pod_name", "container", "container_name", "job"),
+)
+_HOSTS: Final = ("instance", "host", "host_name", "hostname", "node")
+"""The labels that name the service of a series, and those that stand in for them."""
+
+_STATUSES: Final = re.compile("(status|code|outcome|result)$")
+_FAILED: Final = re.compile(r"(?i)^5(\d\d|xx)$|error|fail|timeout|unavailable")
+
+_FEWEST_SAMPLES: Final = 5
+"""The number of samples outside a period that show what is usual."""
+
+_ENOUGH_SAMPLES: Final = 40
+"""The length of a series whose first quarter shows what is usual, if no period is given."""
+
+_TAIL: Final = 0.02
+"""The share of the usual samples on each side that lie outside the usual range."""
+
+_HELD: Final = 0.25
+"""The share of a period for which a level must be held; single samples are often far off."""
+
+_FULL_WEIGHT: Final = 3
+"""The number of samples in a period from which a series counts in full."""
+
+_FARTHEST: Final = 1000
+"""The largest distance that counts, in usual ranges, so that a damaged value has a limit."""
+
+_FROM_ZERO: Final = 4
+_ERRORS_FROM_ZERO: Final = 20
+"""The distances of a series that was always 0, for which there is no range to measure with."""
+
+_VALUE, _TIME = pl.col("value"), pl.col("time")
+
+
+class _Series(NamedTuple):
+    """The service and kind of a series, the limit of its strength, and its name in sentences."""
+
+    service: str | None
+    kind: _Kind
+    limit: float
+    name: str
+    unit: str
+
+
+class Metrics:
+    """The imported metrics of a recording."""
+
+    source: Final = "metrics"
+
+    def __init__(self, recording: Recording) -> None:
+        self._samples = levels(recording.frame(SAMPLE)).with_columns(
+            series=pl.struct(*SERIES, "form").rank("dense") - 1
+        )
+        distinct = self._samples.unique("series").sort("series")
+        labels = [json.loads(each or "{}") for each in distinct["labels"]]
+        owners = _owners(labels)
+        self._series = [
+            _described(metric, form, own, owners)
+            for metric, form, own in zip(distinct["metric"], distinct["form"], labels, strict=True)
+        ]
+        # Exporters write a latency of 0 when there was no request.
+        is_idle = self._of_series([each.kind is _LATENCY for each in self._series]) & (_VALUE == 0)
+        self._samples = self._samples.filter(~is_idle).drop("labels")
+
+    def clues(self, period: Period) -> list[Clue] | None:
+        """Return the clues of a period; ``None`` if no series has enough samples to be judged."""
+        figures = _figures(self._with_zeros(period.sides[1]), period)
+        if figures.is_empty():
+            return None
+        found = (_clue(self._series[row["series"]], row) for row in figures.iter_rows(named=True))
+        return [each for each in found if each is not None]
+
+    @cached_property
+    def periods(self) -> list[Period] | None:
+        """When a series was far worse than at its beginning; ``None`` if all are too short.
+
+        Only series whose name gives a harmful direction are searched.
+        """
+        kinds = [each.kind for each in self._series]
+        sign = self._of_series([each.sign for each in kinds])
+        rows = self._samples.filter(sign != 0, pl.len().over("series") >= _ENOUGH_SAMPLES)
+        if rows.is_empty():
+            return None
+        beginning = _VALUE.head((pl.len() * SHARE_OF_NORMAL).cast(int))
+        usual = rows.group_by("series").agg(
+            middle=beginning.median(),
+            width=beginning.quantile(1 - _TAIL, "linear") - beginning.quantile(_TAIL, "linear"),
+        )
+        least = pl.col("middle").abs() * self._of_series([each.resolution for each in kinds])
+        ranges = 2 ** (STRONG / self._of_series([each.weight for each in kinds])) - 1
+        is_far = (_VALUE - pl.col("middle")) * sign > ranges * pl.max_horizontal("width", least)
+        marked = rows.join(usual, on="series").with_columns(began="time", mark=is_far)
+        return clusters_of(marked, ["series"], independent=1)
+
+    def _of_series(self, values: list[Any]) -> pl.Expr:
+        """Return for each sample the value of its series."""
+        return pl.lit(pl.Series(values)).gather(pl.col("series"))
+
+    def _with_zeros(self, before: pl.Expr) -> pl.DataFrame:
+        """Return the samples, with earlier zeros for counters of errors that began to exist late.
+
+        Most exporters create the series of a status when it first occurs.
+        """
+        samples = self._samples
+        is_error = self._of_series([each.kind is _ERRORS for each in self._series])
+        late = samples.filter(is_error, ~before.any().over("series"), form="rate")
+        services = pl.DataFrame({"service": [each.service for each in self._series]})
+        services = services.with_row_index("series").cast({"series": samples.schema["series"]})
+        scrapes = samples.filter(before).join(services, on="series").unique(["service", "time"])
+        zeros = (
+            services.join(late, on="series", how="semi")
+            .join(scrapes.select("service", "time"), on="service", nulls_equal=True)
+            .select("series", "time", value=0.0)
+        )
+        return pl.concat([samples, zeros], how="diagonal").sort("time", maintain_order=True)
+
+
+def _owners(labels: list[dict[str, str]]) -> list[str]:
+    """Return the labels that may name a service; those that are the same everywhere come last."""
+    names = (*_OWNERS, *_HOSTS)
+    values = {name: {each[name] for each in labels if name in each} for name in names}
+    return sorted(names, key=lambda name: len(values[name]) < 2)
+
+
+def _described(metric: str, form: str, labels: dict[str, str], owners: list[str]) -> _Series:
+    """Return what the name and the labels of a series say about it."""
+    name = metric.lower()
+    kind = next(each for each in _KINDS if re.search(each.pattern, name))
+    if form == "rate":
+        if any(_STATUSES.search(key) and _FAILED.search(text) for key, text in labels.items()):
+            kind = _ERRORS
+        elif kind.sign < 0 or "idle" in labels.values() or name.endswith("_count"):
+            kind = kind if kind is _ERRORS else _OTHER
+    label = next((each for each in owners if labels.get(each)), None)
+    owner = None if label is None else labels[label]
+    # The time of a client is that of its callees, and a node is shared by many services.
+    is_about_others = (kind is _LATENCY and "client" in name) or (
+        name.startswith("node") and label not in _HOSTS
+    )
+    details = ", ".join(f"{key}={text}" for key, text in labels.items() if key != label)
+    text = f"the mean of {metric}" if form == "mean" else metric
+    text += (f"{{{details}}}" if details else "") + ("" if owner is None else f" of {owner}")
+    service = None if owner is None or is_about_others else without_pod(owner)
+    limit = HINT if kind is _OTHER or is_about_others else math.inf
+    return _Series(service, kind, limit, text, "/s" if form == "rate" else "")
+
+
+def _figures(samples: pl.DataFrame, period: Period) -> pl.DataFrame:
+    """Return the usual range of each series, and its levels in the period and just before it.
+
+    The samples just before the period are not taken as usual, since a fault often begins a little
+    before the time that a user gives.
+    """
+    during, before = period.sides
+    is_earlier = period.start > _TIME
+    count, usual_count = (each.sum().over("series") for each in (during, before))
+    place_from_end = is_earlier.cum_sum(reverse=True).over("series")
+    is_recent = is_earlier & (place_from_end <= (count // 2).clip(2))
+    can_spare = (before & ~pl.col("is_recent")).sum().over("series") >= _FEWEST_SAMPLES
+    inside, recent, usual = (_VALUE.filter(each) for each in (during, "is_recent", "is_usual"))
+    is_long = inside.len() > 1 / _HELD
+
+    def held(share: float) -> pl.Expr:
+        return pl.when(is_long).then(inside.quantile(share, "linear")).otherwise(inside.median())
+
+    return (
+        samples.filter(count > 0, usual_count >= _FEWEST_SAMPLES)
+        .with_columns(is_recent=is_recent)
+        .with_columns(is_usual=before & ~(pl.col("is_recent") & can_spare))
+        .group_by("series")
+        .agg(
+            pl.col("metric").drop_nulls().first(),
+            count=inside.len(),
+            middle=usual.median(),
+            low=usual.quantile(_TAIL),
+            high=usual.quantile(1 - _TAIL),
+            now_high=held(1 - _HELD),
+            now_low=held(_HELD),
+            recent_high=recent.quantile(0.5, "lower"),
+            recent_low=recent.quantile(0.5, "higher"),
+        )
+        .with_columns(common_width=(pl.col("high") - pl.col("low")).median().over("metric"))
+    )
+
+
+def _clue(series: _Series, row: dict[str, Any]) -> Clue | None:
+    """Return the clue of a series, given its row of `_figures`; ``None`` if it is as usual."""
+    kind, middle = series.kind, row["middle"]
+    sign = kind.sign or (1 if row["now_high"] - middle > middle - row["now_low"] else -1)
+    now, recent = (row[f"{name}_{'high' if sign > 0 else 'low'}"] for name in ("now", "recent"))
+    if (change := (now - middle) * sign) <= 0:
+        return None
+    width = max(row["high"] - row["low"], abs(middle) * kind.resolution)
+    if not kind.spreads:  # a few samples of an idle service do not show how much it can vary
+        width = max(width, row["common_width"])
+    from_zero = _ERRORS_FROM_ZERO if kind is _ERRORS else _FROM_ZERO
+    distance = min(change / width if width else from_zero, _FARTHEST)
+    strength = kind.weight * math.log2(1 + distance) * min(row["count"] / _FULL_WEIGHT, 1)
+    strength = below(series.limit, strength)
+    if strength < NOTABLE:
+        return None
+
+    def text(value: float) -> str:
+        return f"{float(f'{value:.3g}'):,.12g}{series.unit}"
+
+    said = f"{without_secrets(series.name)} was {text(now)} instead of {text(middle)}"
+    if recent is not None and (recent - middle) * sign > change / 2:
+        said += f", but it was already unusual before the period: {text(recent)}"
+        return Clue(series.service, "metrics", 0.0, said)
+    if row["low"] < row["high"]:
+        said += f" (usually {text(row['low'])} to {text(row['high'])})"
+    return Clue(series.service, "metrics", strength, said, kind.spreads)

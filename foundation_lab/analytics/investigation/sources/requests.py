@@ -1,0 +1,129 @@
+"""Clues in the requests themselves: a rise of traffic, and the routes or versions affected."""
+
+from __future__ import annotations
+
+import math
+from functools import cache, cached_property
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.changes.comparison import what_changed
+from foundation_lab.analytics.investigation.clues import HINT, USUAL, Clue, below
+from foundation_lab.analytics.investigation.worst_period import Period, worst_periods
+from foundation_lab.recording.traces.attributes import with_routes
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from foundation_lab.recording.recording import Recording
+
+_PARTS: Final = 10
+"""The number of parts in which the rate is measured, in a period and in as long a time before."""
+
+_RISE: Final = 1.5
+"""By which factor the rate must exceed the usual one."""
+
+_ABOVE_BURSTS: Final = 1.2
+"""By which factor it must exceed that of every earlier part, since traffic comes in bursts."""
+
+_LEAST_SCORE: Final = 5.0
+"""By how many standard deviations of Poisson arrivals it must exceed the usual one."""
+
+_CLIENT_COLUMNS: Final = {"service", "client", "kind"}
+"""Slices by these columns alone say no more than the ranking of the services."""
+
+
+class Slice(NamedTuple):
+    """Some requests that became worse, such as those of one route.
+
+    Attributes:
+        clue: Their conditions and their change in words.
+        requests: Their `sequence`, and that of the usual requests that they are compared with.
+    """
+
+    clue: Clue
+    requests: pl.Series
+
+
+def rise_of_traffic(starts: pl.Series, period: Period, weight: int) -> Clue | None:
+    """Return a clue if requests arrived faster at the start of a period than just before it.
+
+    The beginning of the period counts, because a queue stays long after the traffic has fallen.
+
+    Args:
+        starts: When the requests began, in seconds.
+        period: The period.
+        weight: The number of requests that each one stands for.
+    """
+    times = starts.drop_nulls().to_numpy()
+    length = period.end - period.start
+    earlier = min(length, period.start - times.min(initial=period.start))
+    if earlier <= length / _PARTS:
+        return None
+    before = np.histogram(times, _PARTS, (period.start - earlier, period.start))[0]
+    during = np.histogram(times, _PARTS, (period.start, period.end))[0]
+    usual = max(np.median(before), before.mean()) / earlier * _PARTS
+    if not usual:
+        return None
+    seconds = np.arange(1, _PARTS + 1) * length / _PARTS
+    rates = during.cumsum() / seconds
+    scores = (rates - usual) / np.sqrt(usual / earlier + usual / seconds)
+    rate, highest = rates[scores.argmax()], before.max() / earlier * _PARTS
+    if scores.max() < _LEAST_SCORE or rate < max(_RISE * usual, _ABOVE_BURSTS * highest):
+        return None
+    old, new = (f"{float(f'{weight * each:.3g}'):,g}/s" for each in (usual, rate))
+    strength = USUAL + math.log2(rate / usual)
+    return Clue(None, "traces", strength, f"requests rose from {old} to {new}")
+
+
+class Slices:
+    """The requests of a recording by route and by their other attributes.
+
+    Attributes:
+        worse: Returns the slices whose latency or errors grew in a period.
+    """
+
+    def __init__(self, recording: Recording, requests: pl.DataFrame) -> None:
+        self._recording, self._requests = recording, requests
+        self.worse = cache(self._worse)
+
+    def periods(self) -> list[Period]:
+        """Return when the requests of one route were worse than usual, the worst first."""
+        if not self._recording.calls["operation"].count():
+            return []
+        routes = with_routes(self._recording).select("sequence", "route")
+        rows = self._requests.join(routes, on="sequence", maintain_order="left")
+        if rows["route"].n_unique() == 1:
+            return []
+        return worst_periods(rows.with_columns(service=pl.format("{} {}", "service", "route")))
+
+    def _worse(self, period: Period) -> list[Slice]:
+        if self._requests.is_empty():
+            return []
+        during, before = (self._rows.filter(side) for side in period.sides)
+        if during.is_empty() or before.is_empty():
+            return []
+        changes = what_changed(before, during, measures=("latency", "errors")).regressions
+        only = "only " if len({each.slice for each in changes}) == 1 else ""
+        found = []
+        for change in changes:
+            if change.conditions.keys() - _CLIENT_COLUMNS:
+                text = f"{only}{change}".removesuffix(".")
+                clue = Clue(None, "traces", below(HINT, USUAL + math.log2(change.ratio)), text)
+                found.append(Slice(clue, _matching(change.conditions, during, before)))
+        return found
+
+    @cached_property
+    def _rows(self) -> pl.DataFrame:
+        return self._recording.with_attributes(self._requests)
+
+
+def _matching(
+    conditions: Mapping[str, str], during: pl.DataFrame, before: pl.DataFrame
+) -> pl.Series:
+    """Return the requests of a slice. Usual ones need not have a new value, such as a version."""
+    matches = [pl.col(name).cast(pl.String) == value for name, value in conditions.items()]
+    known = [each for each in matches if before.select(each.any()).item()]
+    return pl.concat([during.filter(matches), before.filter(known or True)])["sequence"]

@@ -1,0 +1,109 @@
+"""The verdict on a period: traces decide if their evidence is strong, else all clues together."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+
+import polars as pl
+
+from foundation_lab.analytics.investigation.clues import (
+    NOTABLE,
+    USUAL,
+    Clue,
+    Source,
+    is_conclusive,
+    scores,
+    strongest_first,
+)
+from foundation_lab.analytics.investigation.result import SERVICES
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from foundation_lab.analytics.investigation.findings import Finding
+    from foundation_lab.analytics.investigation.worst_period import Period
+
+_MEASURED, _AMBIGUOUS = 6.0, 3.0
+"""The strength that all the blame of the traces gives, if it rests on times or errors that are
+beyond chance, and otherwise. The second alone stays within that of a weak clue of other sources."""
+
+_LEAST_BLAME: Final = 0.01
+
+
+class Verdict(NamedTuple):
+    """A period with the attributes of `Investigation` that all sources decide.
+
+    `has_queue` says whether the traces show a queue at the service that they blame, and `judged`
+    which of logs and metrics had enough data.
+    """
+
+    period: Period
+    service: str | None
+    evidence: Literal["strong", "weak"] | None
+    services: pl.DataFrame
+    clues: list[Clue]
+    has_queue: bool = False
+    judged: tuple[Source, ...] = ()
+
+    @property
+    def is_change(self) -> bool:
+        """Whether a service is suspected, or logs or metrics without a service changed."""
+        others = [each for each in self.clues if each.source != "traces"]
+        return self.service is not None or any(each.strength >= NOTABLE for each in others)
+
+
+def verdict_of(
+    period: Period, finding: Finding | None, others: list[Clue], callees: Mapping[str, set[str]]
+) -> Verdict:
+    """Return the verdict of all sources.
+
+    Args:
+        period: The period.
+        finding: What the traces show, if anything.
+        others: The clues of logs and metrics.
+        callees: The services that each one calls, directly or not.
+    """
+    clues = strongest_first([*_clues_of(finding), *others])
+    services = pl.DataFrame(schema=SERVICES) if finding is None else finding.services
+    services = services.select(*SERVICES)
+    if not scores(others, callees) or (finding is not None and finding.is_clear):
+        if finding is None:
+            return Verdict(period, None, None, services, clues)
+        has_queue = finding.services["has_queue"].head(1).any()
+        return Verdict(period, finding.service, finding.evidence, services, clues, has_queue)
+    ranking = scores(clues, callees)
+    service = next(iter(ranking))
+    evidence: Literal["strong", "weak"] = (
+        "strong" if is_conclusive(service, others, callees) else "weak"
+    )
+    return Verdict(period, service, evidence, _reranked(services, ranking, clues), clues)
+
+
+def _clues_of(finding: Finding | None) -> list[Clue]:
+    """Return a clue for each service that the traces blame."""
+    if finding is None:
+        return []
+    clues = []
+    for row in finding.services.filter(pl.col("blame") >= _LEAST_BLAME).iter_rows(named=True):
+        is_measured = row["is_certain"] and row["ambiguous"] < row["cost"] / 2
+        strength = USUAL + row["blame"] * (_MEASURED if is_measured else _AMBIGUOUS)
+        clues.append(Clue(row["service"], "traces", strength, f"{row['service']}: {row['reason']}"))
+    return clues
+
+
+def _reranked(services: pl.DataFrame, ranking: dict[str, float], clues: list[Clue]) -> pl.DataFrame:
+    """Return the services in the order of their scores, each with its best clue as the reason."""
+    best = {each.service: each for each in reversed(clues) if each.strength > USUAL}
+    total = sum(score - USUAL for score in ranking.values())
+    rows = [
+        (name, (score - USUAL) / total, None if best[name].source == "traces" else best[name].text)
+        for name, score in ranking.items()
+    ]
+    ranked = pl.DataFrame(rows, {"service": str, "blame": float, "clue": str}, orient="row")
+    return (
+        ranked.join(
+            services.drop("blame"), "service", "full", coalesce=True, maintain_order="left_right"
+        )
+        .with_columns(pl.col("blame").fill_null(0), reason=pl.coalesce("clue", "reason"))
+        .select(*SERVICES)
+    )

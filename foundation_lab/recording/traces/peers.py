@@ -1,0 +1,23 @@
+"""Services that are known only from the spans of their clients: databases and external APIs."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import polars as pl
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+PEERS: Final = ("peer.service", "db.system.name", "db.system", "server.address", "net.peer.name")
+"""Attributes of a client's span that name a service which has no spans of its own."""
+
+
+def peers_of(recording: Recording) -> pl.LazyFrame:
+    """Return the `sequence` of the inner spans of clients, and the `peer` that each names."""
+    if "call.finished" in recording.counts:
+        frame = recording.lazy_frame("call.finished")
+        if "attributes" in frame.collect_schema():
+            peers = [pl.col("attributes").str.json_path_match(f"$['{key}']") for key in PEERS]
+            return frame.filter(kind="client").select("sequence", peer=pl.coalesce(peers))
+    return recording.lazy().select("sequence", peer=pl.lit(None, pl.String)).clear()
