@@ -154,13 +154,13 @@ class Logs:
         if is_by_time:
             score = score_of_shares(now, lengths[0] * _TICKS, before, lengths[1] * _TICKS)
             figures = (
-                f"{now:,} {self._unit} within {lengths[0]:,.0f} s "
-                f"instead of {before:,} within {lengths[1]:,.0f} s"
+                f"{now:,} time{'s' * (now != 1)} in {lengths[0]:,.0f} s "
+                f"instead of {before:,} in {lengths[1]:,.0f} s"
             )
         else:
             score = score_of_shares(now, row["all_now"], before, row["all_before"])
             figures = (
-                f"{now:,} of {row['all_now']:,} {self._unit} "
+                f"in {now:,} of {row['all_now']:,} {self._unit} "
                 f"instead of {before:,} of {row['all_before']:,}"
             )
         surprise = score**2 / 2
@@ -171,7 +171,7 @@ class Logs:
             strength = strength if score > least else below(STRONG, strength)
         change = "more frequent" if score > 0 else "rarer" if now else "missing"
         subject = f"{change if before else 'new'} {'error' if is_error else 'message'}"
-        text = _text(subject, row["service"], row["template"], f"in {figures}")
+        text = _text(subject, row["service"], row["template"], figures)
         return Clue(row["service"], "logs", strength, text, spreads=is_error)
 
 
