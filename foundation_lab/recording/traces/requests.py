@@ -19,6 +19,8 @@ import polars as pl
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.quantities import as_seconds
 from foundation_lab.recording.call_roles import kinds_with_role
+from foundation_lab.recording.traces import agents
+from foundation_lab.recording.traces.attributes import attribute_values
 from foundation_lab.recording.traces.clock_offsets import correct_clocks
 from foundation_lab.recording.traces.missing_spans import adopt_orphans, usual_target
 from foundation_lab.recording.traces.peers import PEERS
@@ -52,18 +54,21 @@ class Request(msgspec.Struct, eq=False, gc=False):
 
     Attributes:
         service, endpoint: Its target, with names that are valid in a scenario file.
-        instance: The host that served it, if that is known.
+        instance: The pod or host that served it, if that is known.
         start, end, outcome: Those of its span.
         sent, received, answer: Start, end and outcome as its caller saw them.
         calls: The requests that it made, in the order of `sent`.
         begin: When it got a worker; see `foundation_lab.learning.limits.workers`.
         trace: The number of the request from outside that led to it.
         is_root: Whether it has no recorded caller.
-        row: Its place among the requests to its endpoint.
         sequence: That of its span in `Recording.calls`.
         is_timed_by_caller: Whether `sent` and `received` come from a span of its caller.
         is_detached: Whether its spans show that its caller did not wait for its end.
         has_span: Whether its own service recorded it, and not only its caller.
+        process: The `service.instance.id` of its span; SDKs give each process its own.
+        has_workers: False for agents, their tools and hosted models, which start on demand.
+        holds: The pool or lock, if it is not a request but the part of its caller that holds one;
+            see `foundation_lab.learning.limits.holds`.
     """
 
     service: str
@@ -79,11 +84,13 @@ class Request(msgspec.Struct, eq=False, gc=False):
     begin: int
     trace: int = 0
     is_root: bool = True
-    row: int = 0
     sequence: int = -1
     is_timed_by_caller: bool = False
     is_detached: bool = False
     has_span: bool = True
+    process: str | None = None
+    has_workers: bool = True
+    holds: str | None = None
 
     @property
     def target(self) -> str:
@@ -178,8 +185,10 @@ class _Span(msgspec.Struct, gc=False):
     kind: str
     service: str
     operation: str | None
-    node: str | None
+    instance: str | None
+    process: str | None
     peer: str | None
+    is_of_agent: bool
     start: int
     time: int
     outcome: str
@@ -206,27 +215,34 @@ def _spans(recording: Recording, notes: list[str], *, whole: bool) -> pl.DataFra
         first = int(np.argmin(starts[MAX_SPANS:] - starts[:-MAX_SPANS]))
         notes.append(f"Of {len(calls):,} spans, the {MAX_SPANS:,} of the busiest period were used.")
         calls = calls.slice(first, MAX_SPANS)
-    more = recording.lazy().select("sequence", "node", peer=pl.lit(None, pl.String))
-    if "call.finished" in recording.counts:
-        frame = recording.lazy_frame("call.finished")
-        if "attributes" in frame.collect_schema():
-            peers = [pl.col("attributes").str.json_path_match(f"$['{key}']") for key in PEERS]
-            found = frame.filter(kind="client").select("sequence", peer=pl.coalesce(peers))
-            more = more.update(found, on="sequence")
     serving = [*_RECEIVING, *kinds_with_role(recording, "server", "consumer")]
     queued = ["consumer", *kinds_with_role(recording, "consumer")]
     policies = kinds_with_role(recording, "wrapper", "gate", "queue")
+    of_agents = list(agents.KINDS) if recording.facts.files else []
     kind = pl.col("kind")
     return (
-        calls.join(more.collect(), on="sequence", how="left", maintain_order="left")
+        calls.join(_origins(recording), on="sequence", how="left", maintain_order="left")
         .with_columns(
             ((pl.col("start", "time") - calls["start"].min()) / NANO).round().cast(pl.Int64),
             without_ids(pl.col("operation")),
             serves=kind.is_in(serving).fill_null(value=False),
             is_queued=kind.is_in(queued).fill_null(value=False),
+            is_of_agent=kind.is_in(of_agents).fill_null(value=False),
             is_policy=kind.is_in(policies).fill_null(value=False),
         )
         .select(_Span.__struct_fields__[:-1])
+    )
+
+
+def _origins(recording: Recording) -> pl.DataFrame:
+    """Return `instance`, `process` and `peer` by `sequence`."""
+    attributes = attribute_values(recording, ("k8s.pod.name", "service.instance.id", *PEERS))
+    nodes = recording.lazy().select("sequence", "node").collect()
+    return nodes.join(attributes, on="sequence", how="left").select(
+        "sequence",
+        instance=pl.coalesce("k8s.pod.name", "node"),
+        process="service.instance.id",
+        peer=pl.coalesce(PEERS),
     )
 
 
@@ -288,11 +304,12 @@ def _requests(inside: _Tree, workloads: set[str], steps: set[_Name]) -> list[Req
             continue
         seen = client or span
         request = Request(
-            service, operation or "request", None if span.target else span.node,
+            service, operation or "request", None if span.target else span.instance,
             span.start, span.time, span.outcome, seen.start, seen.time,
             span.outcome if seen.outcome == "ok" else seen.outcome, [], span.start, len(requests),
             sequence=span.sequence, is_timed_by_caller=bool(client or span.target),
             is_detached=_is_detached(span, seen), has_span=not span.target,
+            process=None if span.target else span.process, has_workers=not span.is_of_agent,
         )  # fmt: skip
         if caller is not None:
             request.trace, request.is_root = caller.trace, False
