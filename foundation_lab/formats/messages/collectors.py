@@ -20,10 +20,13 @@ class Collector(NamedTuple):
     Attributes:
         name: What the notes call it.
         prefix: Its pattern, with some of `_FIELDS` as groups.
+        is_certain: Whether a line without the prefix is a notice of the collector. Otherwise, the
+            prefix may be the application's own, and such a line is part of its output.
     """
 
     name: str
     prefix: str
+    is_certain: bool = True
 
 
 _FIELDS: Final = ("time", "service", "pod", "container", "host", "stream", "priority", "partial")
@@ -40,7 +43,7 @@ _COLLECTORS: Final = (
         "Docker Compose",
         rf"(?<host>(?<service>[A-Za-z][[:word:].-]*?)(?:[-_][0-9]+)?) +\|(?: |$)(?:{_STAMP})?",
     ),
-    Collector("kubectl or Docker", _STAMP),
+    Collector("kubectl or Docker", _STAMP, is_certain=False),
     Collector(
         "a file's name, as grep writes it",
         r"(?:[^ :]*/)?(?<service>[[:word:]-]+)\.log(?:\.[^ :]+:[0-9:]{5} |(?:[.-][^ :]*)?:)",
@@ -54,6 +57,7 @@ _COLLECTORS: Final = (
         "syslog",
         rf"(?:{_PRIORITY})?(?<time>(?:{'|'.join(MONTHS)}) +[0-9]{{1,2}} {CLOCK}|{_ISO}) "
         rf"(?<host>[[:word:].-]+) (?:{_TAG})?",
+        is_certain=False,
     ),
 )
 
@@ -96,6 +100,15 @@ def unwrapped(lines: pl.DataFrame, collector: Collector) -> pl.DataFrame:
         pl.col("text").str.slice(fields["prefix"].str.len_chars().fill_null(0)),
         has_prefix=fields["prefix"].is_not_null(),
     )
+    if not collector.is_certain:
+        inherited = [name for name in _FIELDS if name in lines]
+        lines = lines.with_columns(
+            pl.when("has_prefix").then(name).otherwise(pl.col(name).forward_fill()).alias(name)
+            for name in inherited
+        ).with_columns(pl.col("has_prefix").cum_max())
+    if "time" in lines and not _all_have_stamps(lines.filter("has_prefix")):
+        text = pl.concat_str("time", "text", separator=" ", ignore_nulls=True)
+        lines = lines.with_columns(text=text).drop("time")
     if "time" not in lines:
         lines = lines.with_columns(time=pl.lit(None, pl.String))
     if "priority" in lines:  # eight times the facility, plus the severity
@@ -109,6 +122,13 @@ def pod_of_file(path: Path) -> dict[str, str]:
     """Return ``pod`` and ``container`` if the path is that of a container's log on a node."""
     matches = (re.search(pattern, path.absolute().as_posix()) for pattern in _POD_FILES)
     return next((match.groupdict() for match in matches if match), {})
+
+
+def _all_have_stamps(lines: pl.DataFrame) -> bool:
+    """Return whether the times are the collector's, and not the own ones of some services."""
+    writers = [name for name in ("service", "container") if name in lines]
+    share = pl.col("time").is_not_null().mean()
+    return bool(lines.select(((share.over(writers) if writers else share) > 1 / 2).all()).item())
 
 
 def _with_whole_lines(lines: pl.DataFrame) -> pl.DataFrame:

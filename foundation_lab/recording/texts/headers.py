@@ -109,6 +109,8 @@ def headers_of(lines: pl.Series) -> pl.DataFrame:
     columns = dict.fromkeys(("layout", "header", *_FIELDS), pl.String)
     found = [pl.DataFrame(schema={"index": rows["index"].dtype, **columns})]
     for layout, pattern in LAYOUTS.items():
+        if left.is_empty():  # each pattern takes milliseconds to compile
+            break
         matches = left["line"].str.contains(f"^{pattern}")
         if matches.any():
             found.append(_fields(left.filter(matches), pattern).with_columns(layout=pl.lit(layout)))

@@ -49,35 +49,44 @@ def instants(recording):
     return [f"{start + timedelta(seconds=t):%F %T}" for (t,) in records(recording, "time")]
 
 
-@pytest.mark.parametrize(
-    ("header", "level", "logger"),
-    [
-        ("2026-03-02 12:00:00,250 ERROR shop.cart: ", "ERROR", "shop.cart"),
-        ("2026-03-02 12:00:00,250 ERROR root: ", "ERROR", "root"),
-        ("2026-03-02 12:00:00,250 - cart - ERROR - ", "ERROR", "cart"),
-        ("2026-03-02 12:00:00.250 | ERROR    | shop:add:3 - ", "ERROR", "shop:add:3"),
-        ("12:00:00.250 [main] ERROR com.shop.Cart -- ", "ERROR", "com.shop.Cart"),
-        ("2026-03-02 12:00:00,250 WARN  [pool-1] com.shop.Cart: ", "WARN", "com.shop.Cart"),
-        ("2026-03-02T13:00:00.250+01:00  WARN 7 --- [   main] c.s.Cart   : ", "WARN", "c.s.Cart"),
-        ("Mar 02, 2026 12:00:00 PM com.shop.Cart add\nSEVERE: ", "SEVERE", "com.shop.Cart"),
-        ("ERROR [2026-03-02 12:00:00,250] com.shop.Cart: ", "ERROR", "com.shop.Cart"),
-        ("[2026-03-02 12:00:00,250] ERROR in app: ", "ERROR", "app"),
-        ("[2026-03-02 12:00:00,250: ERROR/MainProcess] ", "ERROR", None),
-        ("[2026-03-02T12:00:00Z WARN  shop::cart] ", "WARN", "shop::cart"),
-        ("2026/03/02 12:00:00 ", None, None),
-        ("2026/03/02 12:00:00 cart.go:3: ", None, "cart.go"),
-        ("2026-03-02T12:00:00.250Z\terror\t", "error", None),
-        ("E0302 12:00:00.250000       1 cart.go:3] ", "E", "cart.go"),
-        ("Mar  2 12:00:00 web-1 shop[7]: ", None, None),
-        ("<11>1 2026-03-02T12:00:00.250Z web-1 shop 7 - - ", "ERROR", None),
-        ("2026-03-02 13:00:00.250 CET [7] ann@shop ERROR:  ", "ERROR", None),
-        ("7:M 02 Mar 2026 12:00:00.250 # ", "WARNING", None),
-        ("[2026-03-02 12:00:00 +0000] [7] [CRITICAL] ", "CRITICAL", None),
-        ("2026/03/02 12:00:00 [crit] 7#7: *12 ", "crit", None),
-        ("[Mon Mar 02 12:00:00.250000 2026] [core:error] ", "error", None),
-        ("E, [2026-03-02T12:00:00.250000 #7] ERROR -- cart: ", "ERROR", "cart"),
-    ],
-)
+HEADERS = [
+    ("2026-03-02 12:00:00,250 ERROR shop.cart: ", "ERROR", "shop.cart"),
+    ("2026-03-02 12:00:00,250 ERROR root: ", "ERROR", "root"),
+    ("2026-03-02 12:00:00,250 - cart - ERROR - ", "ERROR", "cart"),
+    ("2026-03-02 12:00:00.250 | ERROR    | shop:add:3 - ", "ERROR", "shop:add:3"),
+    ("12:00:00.250 [main] ERROR com.shop.Cart -- ", "ERROR", "com.shop.Cart"),
+    ("2026-03-02 12:00:00,250 WARN  [pool-1] com.shop.Cart: ", "WARN", "com.shop.Cart"),
+    ("2026-03-02T13:00:00.250+01:00  WARN 7 --- [   main] c.s.Cart   : ", "WARN", "c.s.Cart"),
+    ("Mar 02, 2026 12:00:00 PM com.shop.Cart add\nSEVERE: ", "SEVERE", "com.shop.Cart"),
+    ("ERROR [2026-03-02 12:00:00,250] com.shop.Cart: ", "ERROR", "com.shop.Cart"),
+    ("[2026-03-02 12:00:00,250] ERROR in app: ", "ERROR", "app"),
+    ("[2026-03-02 12:00:00,250: ERROR/MainProcess] ", "ERROR", None),
+    ("[2026-03-02T12:00:00Z WARN  shop::cart] ", "WARN", "shop::cart"),
+    ("2026/03/02 12:00:00 ", None, None),
+    ("2026/03/02 12:00:00 cart.go:3: ", None, "cart.go"),
+    ("2026-03-02T12:00:00.250Z\terror\t", "error", None),
+    ("E0302 12:00:00.250000       1 cart.go:3] ", "E", "cart.go"),
+    ("Mar  2 12:00:00 web-1 shop[7]: ", None, None),
+    ("<11>1 2026-03-02T12:00:00.250Z web-1 shop 7 - - ", "ERROR", None),
+    ("2026-03-02 13:00:00.250 CET [7] ann@shop ERROR:  ", "ERROR", None),
+    ("7:M 02 Mar 2026 12:00:00.250 # ", "WARNING", None),
+    ("[2026-03-02 12:00:00 +0000] [7] [CRITICAL] ", "CRITICAL", None),
+    ("2026/03/02 12:00:00 [crit] 7#7: *12 ", "crit", None),
+    ("[Mon Mar 02 12:00:00.250000 2026] [core:error] ", "error", None),
+    ("E, [2026-03-02T12:00:00.250000 #7] ERROR -- cart: ", "ERROR", "cart"),
+]
+
+
+def test_headers_of_different_programs_are_split_in_one_column():
+    own = [each for each in HEADERS if "web-1" not in each[0] and "\n" not in each[0]]
+    own = [each for each in own if each[2] != "root"]  # only a whole file shows this logger
+    found = headers_of(pl.Series(f"{header}error in order 17" for header, _, _ in own))
+    expected = [(level, logger, "error in order 17") for _, level, logger in own]
+    assert found.select("level", "logger", "message").rows() == expected
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("header", "level", "logger"), HEADERS)
 def test_header_gives_time_level_and_logger(read, header, level, logger):
     recording = read(f"{header}error in order 17")
     assert instants(recording) == ["2026-03-02 12:00:00"]
@@ -105,6 +114,7 @@ def docker(line):
     return json.dumps({"log": f"{line}\n", "stream": "stderr", "time": STAMP})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("wrap", "service"),
     [
@@ -158,6 +168,15 @@ def test_services_of_compose_may_alternate_and_have_different_formats(read):
         (3.5, "mail", "warn", "bounced"),
     ]
     assert recording.calls.select("service", "outcome").rows() == [("web", "error")]
+
+
+def test_own_time_with_nine_decimals_is_not_taken_for_that_of_a_collector(read):
+    recording = read(
+        f"api-1 | {STAMP} INFO started", "db-1  | 2026-03-02 12:00:07 UTC [7] LOG:  ready"
+    )
+    assert instants(recording) == ["2026-03-02 12:00:00", "2026-03-02 12:00:07"]
+    recording = read(*[f"{STAMP} INFO done"] * 4, f"{STAMP} ERROR failed", *JAVA)
+    assert records(recording, "error")[4:] == [("java.lang.IllegalStateException",)]
 
 
 def test_long_line_of_a_container_is_put_together_and_the_path_names_the_service(read):
