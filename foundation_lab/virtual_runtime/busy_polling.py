@@ -55,7 +55,7 @@ Ordinary work also reads the clock and takes locks, and must not appear to take 
 """
 
 SHORT: Final = MOST_HASTE * PAUSE / YIELDS
-"""Least seconds of a sleep after `YIELDS` shorter ones; a real sleep is never much shorter."""
+"""Least seconds of a sleep or a timeout after `YIELDS` shorter ones; real ones take about that."""
 
 _sleep: Final = asyncio.sleep
 
@@ -92,7 +92,7 @@ def polling_patches(clock: Clock) -> Iterator[Patch]:
 def _patches_of_sleeps() -> Iterator[Patch]:
     is_due = _COUNTED.is_due
     yield_once = vars(asyncio.tasks)["__sleep0"]
-    call_later = StandaloneLoop.call_later
+    call_later, wait_for_a_lock = StandaloneLoop.call_later, VirtualLock._wait
 
     def sleep(waits: Waits, real: Any, scheduler: object, seconds: float) -> None:
         if seconds == 0 and is_due(waits, ident_of_running(), YIELDS):
@@ -111,6 +111,10 @@ def _patches_of_sleeps() -> Iterator[Patch]:
         seconds = _COUNTED.length_of(delay) if callback is END_OF_SLEEP else delay
         return call_later(loop, seconds, callback, *args, **options)
 
+    def wait(lock: VirtualLock, scheduler: ThreadScheduler, timeout: float) -> bool:
+        return wait_for_a_lock(lock, scheduler, _COUNTED.length_of(timeout))
+
+    yield VirtualLock, "_wait", wait
     yield asyncio.tasks, "__sleep0", yield_of_a_task  # what ``asyncio.sleep(0)`` awaits
     yield StandaloneLoop, "call_later", sleep_of_a_task
     yield cooperative(ThreadScheduler, "sleep", sleep)

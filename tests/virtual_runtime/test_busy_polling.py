@@ -127,11 +127,12 @@ def test_pauses_come_up_to_ten_times_as_often_while_the_polling_continues():
         assert reads_until_the_next_pause() == 5000
 
 
-@pytest.mark.parametrize("is_of_a_task", [False, True])
-def test_tiny_sleeps_take_a_fifth_of_a_millisecond_after_500_of_them(is_of_a_task):
+@pytest.mark.parametrize("kind", ["task", "thread", "timeout"])
+def test_tiny_sleeps_take_a_fifth_of_a_millisecond_after_500_of_them(kind):
     async def spin():
+        block = time.sleep if kind == "thread" else threading.Event().wait
         for _ in range(510):
-            await asyncio.sleep(1e-300) if is_of_a_task else time.sleep(1e-300)  # noqa: ASYNC251
+            await asyncio.sleep(1e-300) if kind == "task" else block(1e-300)
 
     with suite() as sim:
         asyncio.run(spin())

@@ -95,7 +95,6 @@ class StandaloneLoop(VirtualLoop):
         for task in self._of_finalizers:  # they must not warn that they were never awaited
             with suppress(RuntimeError):
                 task.get_coro().close()
-        self.network.close(self)
         self.abandon()
 
     def abandon(self) -> None:

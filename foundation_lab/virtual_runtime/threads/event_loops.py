@@ -7,7 +7,7 @@ import asyncio
 import threading
 import warnings
 from contextlib import ExitStack, contextmanager, nullcontext, suppress
-from functools import cache
+from functools import cache, partial
 from importlib import import_module
 from itertools import count
 from typing import TYPE_CHECKING, Any, Final
@@ -22,7 +22,7 @@ from foundation_lab.virtual_runtime.patches import replaced, undone_by
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
     from concurrent.futures import Executor
     from contextlib import AbstractContextManager
 
@@ -66,8 +66,11 @@ def event_loops(sim: Simulation, clocks: VirtualClocks, *, threads: bool) -> Ite
         _LOOPS.add(loop)
         return loop
 
-    places = filter(None, (asyncio, asyncio.events, _Policy, _uvloop()))
-    patches: list[Any] = [(place, "new_event_loop", new_event_loop) for place in places]
+    ask_the_policy = partial(_loop_of_the_policy, new_event_loop)
+    patches: list[Any] = [
+        *((place, "new_event_loop", ask_the_policy) for place in (asyncio, asyncio.events)),
+        *((place, "new_event_loop", new_event_loop) for place in (_Policy, _uvloop()) if place),
+    ]
     if _uvloop() is not None:
         patches.append((_uvloop(), "run", asyncio.run))
     for loop in _LOOPS:
@@ -83,6 +86,18 @@ def event_loops(sim: Simulation, clocks: VirtualClocks, *, threads: bool) -> Ite
         if _Policy is not None:
             block.enter_context(_current_loop(sim))
         yield
+
+
+def _loop_of_the_policy(new_virtual_loop: Callable[[], Any]) -> Any:
+    """Let a policy with a method of its own make the loop, unless that loop waits in C."""
+    policy = _Policy and _policy()
+    if not policy or type(policy).new_event_loop is _Policy.new_event_loop:
+        return new_virtual_loop()
+    loop = policy.new_event_loop()
+    if _uvloop() is not None and isinstance(loop, _uvloop().Loop):
+        loop.close()
+        return new_virtual_loop()
+    return loop
 
 
 def loops_of(sim: Simulation) -> list[VirtualLoop]:

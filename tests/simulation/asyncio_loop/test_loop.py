@@ -976,3 +976,19 @@ def test_task_that_waits_at_the_end_of_a_run_may_be_destroyed(
     del sim
     gc.collect()
     assert caplog.messages == []
+
+
+def test_callbacks_belong_to_their_own_task_although_tasks_share_a_context(sim: Simulation) -> None:
+    shared, owners = contextvars.copy_context(), []
+
+    async def work(child: str | None) -> None:
+        if child is not None:
+            await asyncio.create_task(work(None), name=child, context=shared)
+        asyncio.get_running_loop().call_soon(lambda: owners.append(sim.active_process.name))
+        await asyncio.sleep(1)
+
+    async def main() -> None:
+        await asyncio.create_task(work("child"), name="parent", context=shared)
+
+    sim.run_async(main())
+    assert owners == ["child", "parent"]

@@ -235,3 +235,22 @@ def test_answer_to_an_older_loop_ends_the_long_hold_of_its_request(older, wall, 
         older.run_until_complete(asyncio.sleep(30))
         older.remove_reader(one)
     assert wall.now == 1
+
+
+@pytest.mark.skipif(sys.version_info >= (3, 14), reason="policies are deprecated")
+def test_policy_with_a_method_of_its_own_makes_the_loop(virtual):
+    class Marking(asyncio.DefaultEventLoopPolicy):
+        def new_event_loop(self):
+            loop = super().new_event_loop()
+            loop.is_marked = True
+            return loop
+
+    async def main():
+        return await asyncio.sleep(60, asyncio.get_running_loop().is_marked)
+
+    before = asyncio.get_event_loop_policy()
+    asyncio.set_event_loop_policy(Marking())
+    try:
+        assert (asyncio.run(main()), virtual.now) == (True, 60)
+    finally:
+        asyncio.set_event_loop_policy(before)
