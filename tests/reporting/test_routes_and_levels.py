@@ -18,7 +18,7 @@ from tests.reporting.drawn import Picture
 def log(tmp_path, requests):
     """Return the recording of an access log with a line for each path, status and duration."""
     lines = (
-        f'::1 - - [02/Mar/2026:12:{n // 60:02}:{n % 60:02} +0000] '
+        f"::1 - - [02/Mar/2026:12:{n // 60:02}:{n % 60:02} +0000] "
         f'"GET {path} HTTP/1.1" {status} 5 {seconds:.3f}\n'
         for n, (path, status, seconds) in enumerate(requests)
     )

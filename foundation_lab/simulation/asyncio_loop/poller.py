@@ -12,7 +12,7 @@ from __future__ import annotations
 import time
 from dataclasses import dataclass
 from functools import partial
-from itertools import count
+from itertools import cycle
 from math import inf
 from selectors import EVENT_READ, SelectorKey
 from typing import TYPE_CHECKING, Any, Final
@@ -129,7 +129,7 @@ class Poller:
         self.peers = Peers()
         self.network: MemoryNetwork | None = None
         self.endpoints: Any = None
-        self.ports = count(61000)  # above those that Linux assigns
+        self.ports = cycle(range(61000, 2**16))  # above those that Linux assigns
         self.current_loop: Any = None
         self.is_of_a_suite = False
         self.awaited_files: set[int] = set()

@@ -313,8 +313,10 @@ class _Hosts:
                 host._cancel_restart()
                 if host._program is not None and host._program.is_lasting:
                     self._lasting.append(host)
-                elif host.is_up:
+                    continue
+                if host.is_up:
                     host.crash()
+                host.network.remove_host(host.name)
 
 
 def _explain(name: str, error: BaseException) -> str:

@@ -49,6 +49,8 @@ def network_of_a_block(sim: Simulation) -> Iterator[None]:
         raise
     finally:
         network_of(sim).remote_loop, endpoints = None, poller.endpoints
+        if poller.is_of_a_suite:
+            network_of(sim).restore_conditions()
         # In a suite, the sockets of fixtures outlive a test.
         if endpoints is not None and not (poller.is_of_a_suite and endpoints.members):
             endpoints.close()

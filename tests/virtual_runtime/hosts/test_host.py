@@ -201,9 +201,10 @@ def test_events_of_a_host_have_its_name_as_their_node(virtual):
 
 
 @pytest.mark.slow
-def test_host_of_a_wider_fixture_outlives_a_test_of_a_suite(pytester):
+@on_linux
+def test_only_hosts_and_faults_of_a_wider_fixture_outlive_a_test_of_a_suite(pytester):
     pytester.makepyfile("""
-        import asyncio, pytest, socket
+        import asyncio, pytest, socket, time
         from foundation_lab.testing import Host
 
         async def greet(reader, writer):
@@ -215,16 +216,22 @@ def test_host_of_a_wider_fixture_outlives_a_test_of_a_suite(pytester):
 
         @pytest.fixture(scope="module")
         def lasting():
-            return Host("lasting.test", shop)
+            host = Host("lasting.test", shop)
+            host.network.set_link(latency=1)
+            return host
 
         @pytest.mark.parametrize("restarts", [False, True, False])
         def test_it(lasting, restarts):
             Host("brief.test", shop)
             if restarts:
                 lasting.restart()
+            began = time.monotonic()
             for name in ("lasting.test", "brief.test"):
                 with socket.create_connection((name, 80)) as sock:
                     assert sock.recv(9) == b"hello"
+            assert round(time.monotonic() - began) == 4
+            lasting.network.part("lab", "lasting.test")
+            lasting.network.set_link(latency=7)
     """)
     run_pytest(pytester, "--lab-virtual", inside=False).assert_outcomes(passed=3)
 

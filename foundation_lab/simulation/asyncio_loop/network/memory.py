@@ -9,8 +9,9 @@ from __future__ import annotations
 import asyncio
 import errno
 from contextvars import Context
-from itertools import count
-from typing import TYPE_CHECKING, Any, Final, Protocol, cast
+from functools import partial
+from itertools import cycle
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, cast
 
 import msgspec
 
@@ -72,6 +73,14 @@ class Program(Protocol):
         """Let a search crash the host after a callback, which may have been a step of a task."""
 
 
+class Conditions(NamedTuple):
+    """The default link, the other links and the partitions of a network."""
+
+    link: Link
+    links: dict[tuple[str, str], Link]
+    parted: dict[tuple[str, str], Fault]
+
+
 class MemoryNetwork:
     """Hosts, the links between them, and their servers. A simulation has one network.
 
@@ -108,7 +117,8 @@ class MemoryNetwork:
         self._servers: dict[Address, MemoryServer] = {}
         self._scripted: dict[tuple[VirtualLoop, str, int], MemoryServer] = {}
         self._ends: dict[MemoryTransport, None] = {}
-        self._ports = count(49152)
+        self._ports = cycle(range(49152, 2**16))
+        self._lasting = [self._conditions()]
 
     # -- how it behaves ------------------------------------------------------------------------
 
@@ -177,15 +187,7 @@ class MemoryNetwork:
             a, b = self.name_of(a), self.name_of(b)
             self._parted.pop((a, b), None)
             self._parted.pop((b, a), None)
-        for healed, loop in self._held_handshakes.items():
-            if not loop.is_closed():
-                loop.call_soon_threadsafe(healed.set)
-        for end in list(self._ends):
-            end.out.pump()
-            end.other.out.pump()  # the other end may be closed, and its last data still waiting
-        held, self._held_resets = self._held_resets, []
-        for end in held:
-            self.reset_end(end)
+        self._release_held()
 
     def is_parted(self, a: str, b: str) -> bool:
         """Return whether data from `a` to `b` is held up by a partition."""
@@ -204,7 +206,23 @@ class MemoryNetwork:
             end.break_off(_reset())
         return len(ends) // 2
 
-    # -- the end of a loop or host ---------------------------------------------------------------
+    # -- tests that share a simulation ---------------------------------------------------------
+
+    def keep_conditions(self) -> Callable[[], None]:
+        """Let the present links and partitions outlive a test, until the result is called."""
+        conditions = self._conditions()
+        self._lasting.append(conditions)
+        return partial(self._lasting.remove, conditions)
+
+    def restore_conditions(self) -> None:
+        """Undo the changes of links and partitions that do not outlive a test."""
+        lasting = self._lasting[-1]
+        if self._conditions() != lasting:
+            self.link, self._links = lasting.link, dict(lasting.links)
+            self._parted = dict(lasting.parted)
+            self._release_held()
+
+    # -- the end of a loop or host -------------------------------------------------------------
 
     def close(self, loop: VirtualLoop) -> int:
         """Drop a loop's servers and connections; return the number of its ends of connections.
@@ -227,6 +245,10 @@ class MemoryNetwork:
         self._hosts.add(name)
         self.names.fix_address(name)
         self.fault_check.clients.add(name)
+
+    def remove_host(self, name: str) -> None:
+        """Forget a host that will not start again."""
+        self._hosts.discard(name)
 
     def drop_host(self, name: str, *, loses_data: bool) -> list[object]:
         """Free the ports of a host that has crashed, and reset its connections.
@@ -312,7 +334,7 @@ class MemoryNetwork:
         return SERVED_NAME.get(node) if node == DEFAULT_NODE else node
 
     def free_port(self) -> int:
-        """Return a port that has not been given out."""
+        """Return the next port of the dynamic range."""
         return next(self._ports)
 
     def serves(self, host: str, port: int) -> bool:
@@ -454,6 +476,21 @@ class MemoryNetwork:
         end.on_close = forget
 
     # -- private -------------------------------------------------------------------------------
+
+    def _conditions(self) -> Conditions:
+        return Conditions(self.link, dict(self._links), dict(self._parted))
+
+    def _release_held(self) -> None:
+        """Let handshakes, data and resets continue, unless a partition still holds them up."""
+        for healed, loop in self._held_handshakes.items():
+            if not loop.is_closed():
+                loop.call_soon_threadsafe(healed.set)
+        for end in list(self._ends):
+            end.out.pump()
+            end.other.out.pump()  # the other end may be closed, and its last data still waiting
+        held, self._held_resets = self._held_resets, []
+        for end in held:
+            self.reset_end(end)
 
     def _accepted(self, fault: Fault) -> Fault:
         """Return a fault after noting it; raise `ValueError` if it would miss real sockets."""
