@@ -604,7 +604,8 @@ class VirtualLoop(_Loop):
         poller = poller_of(self.sim)
         if options.get("sock") is not None:
             return await super().create_server(protocol_factory, host, port, **options)
-        if poller.is_of_a_suite and self.program is None and all(map(is_loopback, hosts)):
+        may_be_real = poller.is_of_a_suite and not poller.serves_in_memory
+        if may_be_real and self.program is None and all(map(is_loopback, hosts)):
             with suppress(PermissionError):  # in memory any port is allowed
                 return await super().create_server(protocol_factory, host, port, **options)
 

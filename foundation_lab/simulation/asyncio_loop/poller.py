@@ -122,6 +122,7 @@ class Poller:
         awaited_files: The files that loops watch only while they expect an answer.
         unanswered: The files that were watched in vain when nothing was scheduled any more.
         has_real_locks: Whether the modules of that suite were imported with real locks.
+        serves_in_memory: Whether even that suite's servers of asyncio on localhost are in memory.
         is_polling: Whether a watch is being checked.
     """
 
@@ -135,6 +136,7 @@ class Poller:
         self.awaited_files: set[int] = set()
         self.unanswered: list[int] = []
         self.has_real_locks = False
+        self.serves_in_memory = False
         self.is_polling = False
         self._sim = sim
         self._watches: dict[Watch, None] = {}

@@ -205,6 +205,8 @@ class Bench:
     def use(self, sim: Simulation) -> None:
         """Run the test in the time of a simulation."""
         self.clock, sim.disturber = sim, self.watch
+        if self.run is not None and self.has_own_clock:
+            self.run.prepare(sim)
 
 
 BENCH = pytest.StashKey[Bench]()

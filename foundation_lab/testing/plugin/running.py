@@ -29,6 +29,11 @@ if TYPE_CHECKING:
 
 _ATTEMPT = pytest.StashKey[Attempt]()
 
+_RAN_ONCE = "lab_ran_once"
+"""The property of a test that was not repeated, although an option asks for that."""
+
+RAN_ONCE = "tests without the fixture 'sim' ran only once; to repeat them, too, add --lab-virtual"
+
 LAST_EVENTS = 20
 """Number of events in the report section of a failed test."""
 
@@ -37,6 +42,9 @@ LAST_EVENTS = 20
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
     """Run a test in virtual time as its plan says; leave others to pytest."""
     if not is_virtual(item):
+        asks_for_many = item.config.getoption("--lab-flaky") or item.config.option.lab_seeds > 1
+        if asks_for_many and not item.config.getoption("--lab-virtual"):
+            item.user_properties.append((_RAN_ONCE, True))
         return None
     if runs_unchanged(item):
         from foundation_lab.testing.plugin.virtual_session import session_of  # noqa: PLC0415
@@ -125,6 +133,8 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.section("search for races")
     for line in lines:
         terminalreporter.write_line(line)
+    if any(_RAN_ONCE in dict(getattr(report, "user_properties", ())) for report in reports):
+        terminalreporter.write_line(RAN_ONCE)
     if not config.getoption("--lab-flaky"):
         return
     from foundation_lab.testing.plugin.determinism import verdicts  # noqa: PLC0415  (as the others)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 if TYPE_CHECKING:
@@ -59,6 +60,8 @@ def summary_lines(reports: Iterable[Any], *, names_all: bool) -> Iterator[str]:
             f"{_count(idle, 'test')} with nothing to disturb: no concurrent threads, time limit, "
             "short timer or connection"
         )
+    if find_spec("greenlet") is None:
+        yield "threads were not searched: install foundation-lab[threads]"
     problems = sorted((test, one.problem) for test, one in verdicts.items() if one.problem)
     shown = problems if names_all else problems[:MOST_NAMED]
     for test, problem in shown:

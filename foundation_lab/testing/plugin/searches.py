@@ -160,12 +160,15 @@ class Rounds:
         self.tracer = new_tracer()
         self._has_threads = first.bench.watch.has_threads
         self._most_steps: float = MOST_STEPS if plan.search else inf
-        self._threads_may_fail = True
+        self._threads_may_fail = self._serves_in_memory = True
         self._count = 0
 
     def run_plainly(self) -> Run:
         """Run the test without disturbances, which shows what is normal for it."""
         plain = self.execute(())
+        if plain.error is not None and not plain.is_endless:  # it may need real sockets
+            self._serves_in_memory = False
+            plain = self.execute(())
         self._most_steps = ENDLESS_STEPS + ENDLESS_FACTOR * plain.steps
         self._threads_may_fail = plain.thread_error is not None
         return plain
@@ -187,6 +190,7 @@ class Rounds:
             self.tracer,
             traces_threads=self._has_threads,
             threads_may_fail=self._threads_may_fail,
+            serves_in_memory=self._serves_in_memory,
             most_steps=self._most_steps,
             tells=tells,
         )

@@ -39,6 +39,10 @@ class Point(NamedTuple):
         """The kind of disturbance."""
         return self.site.partition(".")[0]
 
+    def of_kind(self, kind: str) -> Point:
+        """Return the point of another kind of disturbance at the same place."""
+        return self._replace(site=f"{kind}.{self.site.partition('.')[2]}")
+
     def __str__(self) -> str:
         """Return the text that `parse` reads."""
         return f"{self.site}.{self.nth}"

@@ -8,6 +8,7 @@ from contextlib import contextmanager, nullcontext
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.errors import LivelockError
+from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.testing.searching.failures import (
     CONNECTION_FAULTS,
@@ -76,6 +77,7 @@ class Run(HangWatch):
         tracer: Reports the lines of threads.
         traces_threads: Whether the test has threads; a test without them pays nothing for tracing.
         threads_may_fail: Whether an exception that ends a thread is normal for the test.
+        serves_in_memory: Whether servers on localhost are in memory, where connections can break.
         most_steps: Steps after which the run counts as endless.
         tells: Whether to keep the story.
 
@@ -99,6 +101,7 @@ class Run(HangWatch):
         *,
         traces_threads: bool,
         threads_may_fail: bool,
+        serves_in_memory: bool,
         most_steps: float = math.inf,
         tells: bool = False,
     ) -> None:
@@ -118,11 +121,16 @@ class Run(HangWatch):
         self.order = Overtaking(self)
         self._tracer = tracer if traces_threads else None
         self._threads_may_fail = threads_may_fail
+        self._serves_in_memory = serves_in_memory
         self._planned_sites = {point.site for point in self.points}
         self._most_steps = self._step_limit = most_steps
         self._excuses: list[Callable[[BaseException], bool]] = []
         self._has_overlap = False
         self._sim: Simulation | None = None
+
+    def prepare(self, sim: Simulation) -> None:
+        """Prepare a simulation that only this run of an unchanged test uses."""
+        poller_of(sim).serves_in_memory = self._serves_in_memory
 
     @contextmanager
     def disturbing(self, sim: Simulation) -> Iterator[None]:

@@ -128,11 +128,18 @@ class Search:
             )
 
     def _shrink(self, failure: Failure, outcome: Outcome) -> Outcome:
-        """Remove one disturbance at a time, as long as the test fails in the same way."""
+        """Remove one disturbance at a time, as long as the test fails in the same way.
+
+        Then try a hold in place of each nap, which shows that the failure does not need time.
+        """
         for point in outcome.points:
             smaller = self._outcome(tuple(other for other in outcome.points if other != point))
             if failure.is_like(smaller.finding):
                 outcome = smaller
+        for nap in [point for point in outcome.points if point.kind == "nap"]:
+            held = tuple(nap.of_kind("hold") if one == nap else one for one in outcome.points)
+            if failure.is_like(self._outcome(held).finding):
+                outcome = self._outcome(held)
         return outcome
 
     def _is_confirmed(self, failure: Failure, outcome: Outcome) -> bool:

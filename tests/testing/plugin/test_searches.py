@@ -238,3 +238,9 @@ def test_it():
     result.stdout.fnmatch_lines(["schedule-dependent *", "*--lab-replay=0:shuffle:* --lab-virtual"])
     again = run(pytester, COUNTED, tests, options=["--lab-virtual", replay_of(result)])
     again.assert_outcomes(failed=1)
+
+
+def test_the_summary_says_if_seeds_did_not_repeat_a_test(pytester):
+    result = run(pytester, "def test_it(): pass", options=["--lab-seeds=3"])
+
+    result.stdout.fnmatch_lines(["*ran only once*add --lab-virtual"])

@@ -235,3 +235,63 @@ def test_it({argument}):
 
     wait = place_of(POOL, "# waits for the connection")
     result.stdout.fnmatch_lines(["*waits at the failure*", f"  late in *Pool.take ({wait}):*"])
+
+
+ORDERS = """
+import asyncio, contextlib
+
+async def main(attempts):
+    orders = []
+
+    async def serve(reader, writer):
+        with contextlib.suppress(OSError, EOFError), contextlib.closing(writer):
+            orders.append(await reader.readuntil(b"!"))
+            writer.write(b"ok")
+
+    async def order():
+        reader, writer = await asyncio.open_connection("127.0.0.1", port)
+        with contextlib.closing(writer):
+            writer.write(b"tea!")
+            with contextlib.suppress(OSError if attempts == 1 else ()):
+                await reader.read()
+
+    with contextlib.closing(await asyncio.start_server(serve, "127.0.0.1")) as server:
+        port = server.sockets[0].getsockname()[1]
+        for left in reversed(range(attempts)):
+            with contextlib.suppress(OSError if left else ()):
+                await order()
+                break
+    assert orders == [b"tea!"]
+
+def test_it():
+    asyncio.run(main(ATTEMPTS))
+"""
+
+
+@pytest.mark.slow
+def test_a_retry_after_a_reset_is_found_to_order_twice(pytester):
+    result = run(pytester, ORDERS, "ATTEMPTS = 5")
+
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines([">*network*the connection is reset"])
+
+
+@pytest.mark.slow
+def test_a_test_that_assumes_sound_connections_is_not_failed_by_a_reset(pytester):
+    run(pytester, ORDERS, "ATTEMPTS = 1", options=["--lab-search=20"]).assert_outcomes(passed=1)
+
+
+@pytest.mark.slow
+def test_a_test_that_needs_real_sockets_is_searched_with_them(pytester):
+    tests = """
+import os
+
+async def main():
+    with contextlib.closing(await asyncio.start_server(print, "127.0.0.1")) as server:
+        os.fstat(server.sockets[0].fileno())
+        await clients(Pool())
+
+def test_it():
+    asyncio.run(main())
+"""
+    run(pytester, POOL, tests).stdout.fnmatch_lines([">*expires early*"])
