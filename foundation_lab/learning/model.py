@@ -287,7 +287,7 @@ class Model:
         paragraphs = [
             self._summary(),
             _fit_text(self.fit),
-            _services_text(self.services),
+            _services_text(self.services, self._system.on_demand),
             *self.remarks(),
         ]
         return "\n\n".join(paragraphs)
@@ -529,15 +529,16 @@ def _fit_text(fit: pl.DataFrame) -> str:
     return _aligned(rows)
 
 
-def _services_text(services: pl.DataFrame) -> str:
+def _services_text(services: pl.DataFrame, on_demand: set[str]) -> str:
     rows = [["service", "workers", "peak utilisation", "share of work", "replicas"]]
     for row in services.iter_rows(named=True):
         of_workers, of_utilisation = _BASIS_PREFIXES[row["basis"]]
+        has_workers = row["service"] not in on_demand
         rows.append(
             [
                 row["service"],
-                of_workers + str(row["at_least"]),
-                of_utilisation + _whole_percent(row["utilisation"]),
+                of_workers + str(row["at_least"]) if has_workers else "no limit",
+                of_utilisation + _whole_percent(row["utilisation"]) if has_workers else "",
                 _whole_percent(row["work_share"]),
                 str(row["replicas"]),
             ]

@@ -1,11 +1,12 @@
 """Agents, tools and models in traces become services, and their tokens are counted once."""
 
 import json
+import re
 
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, formats
+from foundation_lab import analytics, formats, lab
 from foundation_lab.formats.large import importing, slices
 from foundation_lab.reporting.sequence_diagram import mermaid
 
@@ -229,13 +230,15 @@ def test_import_in_parts_finds_the_same_agents(read, monkeypatch):
 
 
 @pytest.mark.slow
-def test_slow_tool_is_named_as_the_cause(read):
+def test_slow_tool_is_named_as_the_cause_and_has_no_workers(read):
     def run(n):
         start, took = 20 * n, 0.3 + n % 7 / 100 + 6 * (n >= 40)
         inner = chat(start, start + 1, (5, 1)), tool("find", start + 1, start + 1 + took)
         return agent("clerk", start, start + 1 + took, *inner)
 
-    assert analytics.investigate(read(*map(run, range(60)))).service == "find"
+    recording = read(*map(run, range(60)))
+    assert analytics.investigate(recording).service == "find"
+    assert len(re.findall(r"(?m)^(?:clerk|find|small) +no limit", str(lab.learn(recording)))) == 3
 
 
 def test_table_of_spans_with_a_column_for_each_attribute_has_agents():
