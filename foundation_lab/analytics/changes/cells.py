@@ -11,7 +11,7 @@ from typing import Final, Literal, NamedTuple, TypeAlias
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.changes.sides import AFTER, BEFORE, Sides, is_renamed
+from foundation_lab.analytics.changes.sides import AFTER, BEFORE, Sides
 
 Measure: TypeAlias = Literal["latency", "tail", "errors", "traffic"]
 
@@ -30,9 +30,13 @@ SLOW: Final = 1.5
 _FOR_P95: Final = 100
 """A route with fewer earlier durations has no known p95, and so no tail."""
 
+_SHORTEST: Final = 0.01
+"""Durations count as at least this share of their route's median; else a few would dominate."""
+
 NO_VALUE: Final = "(none)"
 
 _LARGEST_KEY: Final = 2**62
+_COUNTABLE: Final = 4
 
 
 class Column(NamedTuple):
@@ -108,7 +112,8 @@ def _column(labels: pl.Series, side: np.ndarray) -> Column | None:
     if np.count_nonzero(by_side, axis=0).max() == 1:
         return None
     is_new = by_side[:-1, BEFORE] < FEWEST
-    return Column(values.to_list(), codes, is_new, is_renamed(labels, side))
+    later = by_side[:-1, AFTER]
+    return Column(values.to_list(), codes, is_new, later[is_new].sum() > later.sum() / 2)
 
 
 def _numbered(codes: list[np.ndarray]) -> tuple[np.ndarray, np.ndarray]:
@@ -126,6 +131,12 @@ def _numbered(codes: list[np.ndarray]) -> tuple[np.ndarray, np.ndarray]:
 
 
 def _ranks(values: np.ndarray) -> np.ndarray:
+    """Return the position of each value among the distinct ones."""
+    if values.max() < _COUNTABLE * len(values):  # counting is much faster than sorting
+        occurs = np.zeros(values.max() + 1, dtype=bool)
+        occurs[values] = True
+        ranks: np.ndarray = (np.cumsum(occurs) - 1)[values]
+        return ranks
     return (pl.Series(values).rank("dense").cast(pl.Int64) - 1).to_numpy()
 
 
@@ -157,17 +168,18 @@ def _against_usual_durations(sides: Sides, stratum: np.ndarray) -> tuple[np.ndar
     """Return the logarithm of each duration over its route's usual one, and where its tail is."""
     is_positive = sides.duration > 0
     resolution = sides.duration[is_positive].min() if is_positive.any() else 1.0
-    duration = np.maximum(sides.duration, resolution / 2)  # a logged 0 is below the resolution
-    is_earlier = (sides.side == BEFORE) & np.isfinite(duration)
+    is_earlier = (sides.side == BEFORE) & np.isfinite(sides.duration)
+    duration = pl.col("duration")
     usual = (
-        pl.DataFrame({"stratum": stratum[is_earlier], "duration": duration[is_earlier]})
+        pl.DataFrame({"stratum": stratum[is_earlier], "duration": sides.duration[is_earlier]})
         .group_by("stratum")
-        .agg(p95=pl.col("duration").quantile(0.95, "higher"), count=pl.len())
-        .filter(pl.col("count") >= _FOR_P95)
+        .agg(duration.median(), p95=pl.when(pl.len() >= _FOR_P95).then(duration.quantile(0.95)))
     )
-    p95 = np.full(stratum.max() + 1, np.inf)
+    median, p95 = np.full((2, stratum.max() + 1), np.nan)
+    median[usual["stratum"].to_numpy()] = usual["duration"].to_numpy()
     p95[usual["stratum"].to_numpy()] = usual["p95"].to_numpy()
-    logarithm = np.log(duration)
+    shortest = np.maximum(resolution / 2, _SHORTEST * median)  # a logged 0 has no logarithm
+    logarithm = np.log(np.maximum(sides.duration, shortest[stratum]))
     totals = np.bincount(stratum[is_earlier], logarithm[is_earlier], len(p95))
     with np.errstate(invalid="ignore"):  # a new route has no usual duration
         mean = totals / np.bincount(stratum[is_earlier], minlength=len(p95))

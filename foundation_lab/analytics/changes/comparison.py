@@ -48,7 +48,7 @@ def what_changed(
     | measure | compares | reported from |
     |---|---|---|
     | `latency` | the geometric mean of successful requests | ×1.2 |
-    | `tail` | the share slower than 1.5 times the earlier p95 | ×2 and 1 point |
+    | `tail` | the share slower than 1.5 times the earlier p95 | surely ×2, and 1 point |
     | `errors` | the share whose outcome is not ``ok`` | ×1.5 |
     | `traffic` | the share of all requests, and their rate | ×1.5 and 5 points |
 

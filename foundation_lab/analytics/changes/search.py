@@ -94,6 +94,8 @@ class Search:
     ) -> None:
         self._cells, self._measure, self._lengths = cells, measure, lengths
         self._terms = cells.sums[measure]
+        self._is_earlier = cells.block < BLOCKS
+        self._requests = np.bincount(~self._is_earlier, self._terms[0], 2)
         self._error_rate = error_rate / (MAX_CONDITIONS + 1)  # for each number of conditions
         self._least_effect = math.log(LEAST_RATIO[measure])
         self._columns = {
@@ -110,22 +112,25 @@ class Search:
             if (estimate := self.estimate(conditions, left)) is None:
                 break
             found.append(estimate)
-            is_borrowed = self._is_new(conditions) & (self._cells.block < BLOCKS)
+            is_borrowed = self._is_new(conditions) & self._is_earlier
             left = left & (~estimate.cells | is_borrowed)
         return found, left
 
     def estimate(self, conditions: Conditions, left: np.ndarray) -> Estimate | None:
         """Return the change of a slice of some cells; ``None`` if it has too few requests."""
         cells = self._selected(conditions, left)
-        sums = self._compared(self._sums(cells), self._is_new(conditions), self._sums(left))
+        own = self._sums(cells)
+        sums = self._compared(
+            own, self._is_new(conditions), self._sums(left) if conditions else own
+        )
         test = self._test(sums)
         if not test.is_valid[0]:
             return None
-        limit = test.limit(self._error_rate_of(len(conditions), self._sums(cells)))
+        limit = test.limit(self._error_rate_of(len(conditions), own))
         is_mean = self._measure == "latency"
         interval = significance.interval_of_means if is_mean else significance.interval_of_shares
         is_large = bool(self._is_large(test, sums)[0])
-        is_change = is_large and bool(test.deviance > limit)
+        is_change = is_large and bool(self._is_certain(test, limit))
         is_unsteady = is_large and not is_mean and bool(test.deviance > limit / test.dispersion)
         return Estimate(
             conditions,
@@ -162,7 +167,7 @@ class Search:
     ) -> list[_Candidate]:
         """Return the slices with one more condition that separate better than their parent."""
         index = np.flatnonzero(self._selected(parent.conditions, left))
-        block, terms = self._cells.block[index], self._terms[:, index]
+        block, terms = self._cells.block[index], self._terms.take(index, axis=1)
         of_parent = _summed(terms, block, 1)
         candidates = []
         for name, column in self._columns.items():
@@ -192,7 +197,7 @@ class Search:
         compared = self._compared(sums, is_new, total)
         own = self._test(compared)
         limit = own.limit(self._error_rate_of(depth, sums))
-        is_change = (own.deviance > limit) & self._is_large(own, compared)
+        is_change = self._is_certain(own, limit) & self._is_large(own, compared)
         others = total - sums
         if self._measure == "traffic":
             gain = np.where(own.is_valid & self._moved(own, sums, others), own.deviance, 0)
@@ -230,7 +235,7 @@ class Search:
         for dropped in reversed(conditions):
             fewer = tuple(each for each in conditions if each != dropped)
             wider = self._selected(fewer, left)
-            is_baseline = self._is_new((dropped,)) & (self._cells.block < BLOCKS)
+            is_baseline = self._is_new((dropped,)) & self._is_earlier
             sums = self._sums(wider & (~cells | is_baseline))
             excluded = self._test(self._compared(sums, self._is_new(fewer), total))
             is_similar = excluded.effect * np.sign(effect) > _ALSO_CHANGED * np.abs(effect)
@@ -250,12 +255,12 @@ class Search:
     def _selected(self, conditions: Conditions, left: np.ndarray) -> np.ndarray:
         cells = left
         for name, code in conditions:
-            is_baseline = self._is_new(((name, code),)) & (self._cells.block < BLOCKS)
+            is_baseline = self._is_new(((name, code),)) & self._is_earlier
             cells = cells & ((self._columns[name].codes == code) | is_baseline)
         return cells
 
     def _sums(self, cells: np.ndarray) -> np.ndarray:
-        return _summed(self._terms[:, cells], self._cells.block[cells], 1)
+        return _summed(self._terms, np.where(cells, self._cells.block, 2 * BLOCKS), 1)
 
     def _compared(
         self, sums: np.ndarray, is_new: np.ndarray | np.bool_, total: np.ndarray
@@ -277,6 +282,18 @@ class Search:
         is_mean = self._measure == "latency"
         return significance.compare_means(sums) if is_mean else significance.compare_shares(sums)
 
+    def _is_certain(self, test: Test, limit: np.ndarray) -> np.ndarray:
+        """Return whether the interval excludes 1; for the tail, whether it excludes `LEAST_RATIO`.
+
+        The tails of real services drift from minute to minute by more than blocks can show.
+        """
+        deviance = test.deviance
+        if self._measure == "tail":  # the deviance grows with the square of the distance
+            size = np.maximum(np.abs(test.effect), self._least_effect)
+            deviance = deviance * (1 - self._least_effect / size) ** 2
+        is_certain: np.ndarray = deviance > limit
+        return is_certain
+
     def _is_large(self, test: Test, sums: np.ndarray) -> np.ndarray:
         is_large: np.ndarray = np.abs(test.own_effect) > self._least_effect
         if self._measure in LEAST_MOVE:
@@ -289,11 +306,10 @@ class Search:
         """Divide the error rate among the sets of columns, and then among slices by their size."""
         if depth == 0:
             return np.array([self._error_rate])
-        later = self._terms[0, self._cells.block >= BLOCKS].sum()
         sizes = sums[0].sum(axis=-1)
-        share = sizes[:, AFTER] / later
+        share = sizes[:, AFTER] / self._requests[AFTER]
         if self._measure == "traffic":  # a slice may have vanished
-            share = sizes.sum(axis=1) / self._terms[0].sum()
+            share = sizes.sum(axis=1) / self._requests.sum()
         rates: np.ndarray = self._error_rate / math.comb(len(self._columns), depth) * share
         return rates
 

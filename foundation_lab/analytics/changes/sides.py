@@ -89,17 +89,10 @@ def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
         duration=duration if failed is None else np.where(failed, np.nan, duration),
         failed=failed,
         labels=pl.DataFrame([rows[name].cast(pl.String) for name in names]),
-        strata=rows.select(name for name in strata if not is_renamed(rows[name], side)),
+        strata=rows.select(name for name in strata if not _is_renamed(rows[name], side)),
         times=times if is_sampled_alike and not are_simultaneous else None,
         are_simultaneous=are_simultaneous,
     )
-
-
-def is_renamed(column: pl.Series, side: np.ndarray) -> bool:
-    """Return whether most later requests have new values, as all pods have after a deployment."""
-    earlier = int(np.searchsorted(side, AFTER))
-    is_known = column[earlier:].is_in(column[:earlier].unique().implode(), nulls_equal=True)
-    return bool(is_known.sum() < len(is_known) / 2)
 
 
 # -- Private ---------------------------------------------------------------------------------------
@@ -169,6 +162,13 @@ def _with_routes(rows: pl.DataFrame, side: np.ndarray) -> pl.DataFrame:
     named = rows if "service" in rows.columns else rows.with_columns(service=pl.lit(""))
     found = routes.routes_of(named.with_columns(pl.col("operation").cast(pl.String)))
     return rows.with_columns(rows["route"].fill_null(found) if "route" in rows.columns else found)
+
+
+def _is_renamed(column: pl.Series, side: np.ndarray) -> bool:
+    """Return whether most later requests have new values, as services named after files do."""
+    earlier = int(np.searchsorted(side, AFTER))
+    is_known = column[earlier:].is_in(column[:earlier].unique().implode(), nulls_equal=True)
+    return bool(is_known.sum() < len(is_known) / 2)
 
 
 def _usual_labels(rows: pl.DataFrame) -> list[str]:
