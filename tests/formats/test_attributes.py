@@ -86,6 +86,7 @@ def test_a_combined_log_keeps_its_user_agent_and_appended_labels(tmp_path):
     ]
     assert recording.calls.select("service", "duration").unique().rows() == [("shop", 0.25)]
     assert "credentials (keep_fields keeps them): ip\n" in recording.describe()
+    assert "free text (keep_fields keeps them): urt" in recording.describe()
 
 
 @pytest.mark.parametrize("count", [2, 9000])  # long files are decoded in another way
@@ -130,3 +131,11 @@ def test_attributes_stay_with_their_rows_when_others_are_left_out(tmp_path):
     lines = ["time,duration_ms,status,zone", "1,5,200,a", "2,5,odd,b", "3,5,200,c", "4,5,200,a"]
     rows, _ = attributes_of(tmp_path, "a.csv", lines, unknown_outcome="skip")
     assert [row["zone"] for row in rows] == ["a", "c", "a"]
+
+
+def test_lines_that_a_collector_wrapped_keep_its_labels(tmp_path):
+    source = {"time": "2026-03-02T12:00:01Z", "kubernetes": {"pod_name": "web-1"}, "zone": "b"}
+    lines = [json.dumps({**source, "log": text}) for text in (f"{LINE} 0.250", "cache is warm")]
+    (row,), recording = attributes_of(tmp_path, "pods.jsonl", lines)
+    assert (row["kubernetes.pod_name"], row["zone"]) == ("web-1", "b")
+    assert json.loads(recording.frame("log.record")["attributes"][0])["zone"] == "b"

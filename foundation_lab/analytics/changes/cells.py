@@ -37,6 +37,7 @@ NO_VALUE: Final = "(none)"
 
 _LARGEST_KEY: Final = 2**62
 _COUNTABLE: Final = 4
+"""Keys are numbered by counting if their range is at most so many times their number."""
 
 
 class Column(NamedTuple):
@@ -63,14 +64,14 @@ class Cells:
         of_request: The cell of each request.
         block: The block of each cell: below `BLOCKS` for the side before, else for the side after.
         columns: The columns that have more than one value.
-        terms: For each measure, what each request adds to the three sums of `significance`.
-        sums: The same for each cell.
+        is_timed: Whether each request has a duration that can be held against earlier ones.
+        sums: For each measure, the terms of `significance` for each cell.
     """
 
     of_request: np.ndarray
     block: np.ndarray
     columns: dict[str, Column]
-    terms: dict[Measure, tuple[np.ndarray, ...]]
+    is_timed: np.ndarray
     sums: dict[Measure, np.ndarray]
 
 
@@ -88,7 +89,7 @@ def cells_of(sides: Sides) -> Cells:
         of_request=cell,
         block=block[first],
         columns={name: each._replace(codes=each.codes[first]) for name, each in varied.items()},
-        terms=terms,
+        is_timed=terms["latency"][0] if "latency" in terms else np.zeros(len(cell), dtype=bool),
         sums={
             measure: np.array([np.bincount(cell, term) for term in own])
             for measure, own in terms.items()

@@ -101,7 +101,6 @@ class _Comparison:
 
     def __init__(self, sides: Sides, cells: Cells, error_rate: float) -> None:
         self._sides, self._cells, self._error_rate = sides, cells, error_rate
-        self._block = cells.block[cells.of_request]
         self._everything = np.ones(len(cells.block), dtype=bool)
         self._steady_latency = self._everything
         self._findings: list[Change] = []
@@ -162,7 +161,7 @@ class _Comparison:
 
     def _note_new_routes(self) -> None:
         is_timed = np.isfinite(self._sides.duration) & (self._sides.side == AFTER)
-        share = 1 - self._cells.terms["latency"][0][is_timed].mean()
+        share = 1 - self._cells.is_timed[is_timed].mean()
         if share > _UNCOMPARED:
             self._notes.append(
                 f"Not compared: the latency of {share_text(share)} of the later requests, whose "
@@ -209,14 +208,12 @@ class _Comparison:
         named = sorted(estimate.conditions, key=lambda each: list(columns).index(each[0]))
         conditions = {name: columns[name].values[code] for name, code in named}
         text = " and ".join(f"{name} = {value}" for name, value in conditions.items())
-        is_inside = estimate.cells[self._cells.of_request]
-        is_left = estimate.left[self._cells.of_request]
-        before, after = self._values(measure, is_inside, is_left, self._sides.side, len(NAMES))
-        inside, others = (
-            self._values(measure, chosen, is_left, self._block, 2 * BLOCKS)
-            for chosen in (is_inside, is_left & ~is_inside)
-        )
         is_later = self._cells.block >= BLOCKS
+        before, after = self._values(measure, estimate.cells, estimate.left, is_later, len(NAMES))
+        inside, others = (
+            self._values(measure, cells, estimate.left, self._cells.block, 2 * BLOCKS)
+            for cells in (estimate.cells, estimate.left & ~estimate.cells)
+        )
         return Change(
             measure=measure,
             slice=text or (ALL if estimate.left.all() else REST),
@@ -232,19 +229,20 @@ class _Comparison:
         )
 
     def _values(
-        self, measure: Measure, chosen: np.ndarray, left: np.ndarray, group: np.ndarray, size: int
+        self, measure: Measure, cells: np.ndarray, left: np.ndarray, group: np.ndarray, size: int
     ) -> np.ndarray:
-        """Return the median or the share of some requests in each group; NaN for an empty one."""
-        terms = self._cells.terms[measure]
+        """Return the median or the share of some cells in each group; NaN for an empty one."""
         if measure == "latency":
-            chosen = chosen & terms[0]
-            rows = pl.DataFrame({"group": group[chosen], "value": self._sides.duration[chosen]})
+            chosen = np.flatnonzero(cells[self._cells.of_request] & self._cells.is_timed)
+            groups = group[self._cells.of_request[chosen]].astype(np.uint8)
+            rows = pl.DataFrame({"group": groups, "value": self._sides.duration[chosen]})
             found = rows.group_by("group").median()
             medians = np.full(size, np.nan)
             medians[found["group"].to_numpy()] = found["value"].to_numpy()
             return medians
+        sums = self._cells.sums[measure]
         trials, events = (
-            (left, chosen) if measure == "traffic" else (terms[0] * chosen, terms[1] * chosen)
+            (sums[0] * left, sums[0] * cells) if measure == "traffic" else sums[:2] * cells
         )
         with np.errstate(invalid="ignore"):
             shares: np.ndarray = np.bincount(group, events, size) / np.bincount(group, trials, size)

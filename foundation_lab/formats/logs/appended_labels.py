@@ -12,6 +12,7 @@ from foundation_lab.formats.tabular.further_columns import further_heading
 
 if TYPE_CHECKING:
     from foundation_lab.formats.attributes import AttributeFilter
+    from foundation_lab.formats.tabular.dialects import Dialect
 
 _SAMPLE: Final = 100
 """The number of lines of a block in which the keys are looked for."""
@@ -26,7 +27,7 @@ _PRODUCT: Final = r"^(?:-|[A-Za-z][^=/]*(?:/.*)?)$"
 _KEY: Final = r"[A-Za-z_][-A-Za-z0-9_.]*"
 
 
-def with_labels(lines: pl.DataFrame, attributes: AttributeFilter) -> pl.DataFrame:
+def with_labels(lines: pl.DataFrame, dialect: Dialect, attributes: AttributeFilter) -> pl.DataFrame:
     """Return lines with a column for each field after the size that the import keeps.
 
     The user agent may be cut out of the text. It is half of a line, so the patterns of the format
@@ -35,7 +36,8 @@ def with_labels(lines: pl.DataFrame, attributes: AttributeFilter) -> pl.DataFram
     texts = lines["text"]
     sample = texts.gather_every(len(texts) // _SAMPLE + 1)
     _, agents, rests = _by_pattern(sample)
-    keys = [key for key in _keys(rests) if attributes.wants_column(_values(rests, key))]
+    unused = [key for key in _keys(rests) if key not in dialect.headings()]
+    keys = [key for key in unused if attributes.wants_column(_values(rests, key))]
     are_agents = 2 * agents.str.contains(_PRODUCT).sum() > agents.count()
     has_agents = are_agents and _USER_AGENT not in keys and attributes.wants_column(agents)
     if not has_agents and not keys:

@@ -27,7 +27,7 @@ from foundation_lab.formats.messages.records import (
     read_records,
     whole_records,
 )
-from foundation_lab.formats.messages.sources import SOURCE_HEADINGS, with_service
+from foundation_lab.formats.messages.sources import SOURCE_HEADINGS, pod_heading, with_service
 from foundation_lab.formats.options import NO_COLUMN
 from foundation_lab.formats.tabular.call_tables import (
     read_call_table,
@@ -35,6 +35,7 @@ from foundation_lab.formats.tabular.call_tables import (
 )
 from foundation_lab.formats.tabular.columns import HEADINGS, KNOWN, TIMES, choose, find, letters
 from foundation_lab.formats.tabular.dialects import TABLE, Dialect, dialect_of
+from foundation_lab.formats.tabular.further_columns import further_heading, further_headings
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -117,14 +118,17 @@ def without_requests(
     """Read the messages that are lines of an access log as calls, and return the other rows."""
     service = find(rows.columns, HEADINGS["service"])
     services = rows[service] if service else pl.repeat(None, len(rows), eager=True)
+    labels = [pl.col(heading) for heading in further_headings(rows)]  # those of a collector
+    if pod := pod_heading(rows):
+        labels.append(pl.col(pod).alias(further_heading(pod)))
     lines = rows.select(
-        LINE, service=services.cast(pl.String), text=pl.col(message).cast(pl.String)
+        LINE, *labels, service=services.cast(pl.String), text=pl.col(message).cast(pl.String)
     )
     is_request = pl.repeat(value=False, n=len(rows), eager=True)
     for (name,), own in lines.with_row_index().group_by("service", maintain_order=True):
         if form := format_of(own["text"].drop_nulls().head(_SAMPLE)):
             requests = own.filter(matching(own["text"], form))
-            texts = requests.select(LINE, pl.col("text").str.strip_chars())
+            texts = requests.drop("index", "service").with_columns(pl.col("text").str.strip_chars())
             with contents.of_service(path, name or name_of(path)):
                 read_text_log(path, [texts], form, options, contents)
             is_request = is_request.scatter(requests["index"], values=True)

@@ -76,7 +76,8 @@ def read_text_log(
             form, seeks_duration = found, False
         if form.time_is_open:
             start_or_end.compare(lines["text"])
-        rows, left = _fields(with_labels(lines, contents.attributes) if is_common else lines, form)
+        labelled = with_labels(lines, form.dialect, contents.attributes) if is_common else lines
+        rows, left = _fields(labelled, form)
         if is_common and len(left):  # messages quote the lines as they were written
             left = lines.join(left, on=LINE, how="semi", maintain_order="left")
         wrong = left.filter(~pl.col("text").str.contains(form.others))

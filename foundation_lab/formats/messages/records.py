@@ -18,6 +18,8 @@ from foundation_lab.formats.messages.sources import pod_heading, writer_headings
 from foundation_lab.formats.schema import LOG
 from foundation_lab.formats.tabular.call_tables import has_number, instants_of, texts_of
 from foundation_lab.formats.tabular.columns import HEADINGS, find
+from foundation_lab.formats.tabular.dialects import TABLE
+from foundation_lab.formats.tabular.further_columns import further_columns
 from foundation_lab.formats.tabular.row_outcomes import NO_ERROR
 from foundation_lab.recording.texts.headers import headers_of
 
@@ -67,6 +69,9 @@ def read_records(table: Table, time: str, contents: Contents) -> None:
     rows = _filled(rows, service=pl.lit(name_of(table.path)))
     if "message" in found:
         rows = _with_fields_of_messages(rows)
+    further = further_columns(table, {"time": time, **found}, TABLE)
+    if (attributes := contents.attributes.of_columns(further)) is not None:
+        rows = rows.with_columns(attributes)
     chosen = ", ".join(f"{role}={each}" for role, each in {"time": time, **found}.items())
     contents.note(table.path, f"log records; columns: {chosen}", *table.notes)
     if "service" not in found:

@@ -18,11 +18,17 @@ if TYPE_CHECKING:
 
 _FURTHER: Final = "further field {} only"
 """The heading of a column that must not be chosen for a role, whatever its name."""
+_ANY_FURTHER: Final = _FURTHER.format("(?s:(.*))")
 
 
 def further_heading(name: str) -> str:
     """Return the heading for a field that can only become an attribute."""
     return _FURTHER.format(name)
+
+
+def further_headings(rows: pl.DataFrame) -> list[str]:
+    """Return the headings that `further_heading` has made."""
+    return [heading for heading in rows.columns if re.fullmatch(_ANY_FURTHER, heading)]
 
 
 def further_columns(table: Table, found: Mapping[str, str], dialect: Dialect) -> pl.DataFrame:
@@ -34,7 +40,7 @@ def further_columns(table: Table, found: Mapping[str, str], dialect: Dialect) ->
     taken = {letters(heading) for heading in used}
     columns: dict[str, pl.Series] = {}
     for heading, column in zip(table.headings, table.frame.iter_columns(), strict=True):
-        name = marked[1] if (marked := re.fullmatch(_FURTHER.format("(.*)"), heading)) else heading
+        name = marked[1] if (marked := re.fullmatch(_ANY_FURTHER, heading)) else heading
         if letters(heading) not in taken and not (marked and name in used):
             columns.setdefault("http.route" if _is_route(name, column) else name.strip(), column)
     return pl.DataFrame(columns)

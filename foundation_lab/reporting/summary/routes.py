@@ -35,7 +35,8 @@ class Route(msgspec.Struct, frozen=True):
         "Routes",
         "route, service, requests, errors = failed, error rate = failed_share, p50 = latency.p50, "
         "p95 = latency.p95, p99 = latency.p99, share of all time = time_share",
-        note="Percentiles are those of successful requests.",
+        note="Routes with a large share of the time or of the errors come first. "
+        "Percentiles are those of successful requests.",
     )
 
     route: str

@@ -57,6 +57,7 @@ def test_a_change_that_begins_halfway_is_found():
     assert named(what_changed(BEFORE, after)) == [("latency", "route = /pay")]
 
 
+@pytest.mark.slow
 def test_slow_spells_are_not_changes():
     pairs = ((requests(n, spells=0.6), requests(n + 50, 600, spells=0.6)) for n in range(10))
     assert [named(each) for pair in pairs if (each := what_changed(*pair)).findings] == []
@@ -82,7 +83,7 @@ def test_a_higher_rate_is_stated_in_requests_per_second():
     assert change.low < 3 < change.high
 
 
-def test_new_pods_are_no_change_even_if_a_route_or_a_region_always_fails():
+def test_new_pods_are_not_a_change_even_if_a_route_or_a_region_always_fails():
     before, after = (
         failing(failing(each, 3, route="/pay"), 5, region="eu") for each in (BEFORE, AFTER)
     )
