@@ -16,7 +16,7 @@ from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime import originals
 
 NAMES = [
-    *((threading, name) for name in ("Lock", "RLock", "get_ident", "local")),
+    *((threading, name) for name in ("Lock", "RLock", "_CRLock", "get_ident", "local")),
     *((signal, name) for name in ("alarm", "setitimer", "getitimer")),
     *((select, "select"), (select, "poll"), (fcntl, "flock"), (fcntl, "lockf")),
     (queue, "SimpleQueue"),
@@ -125,3 +125,10 @@ def test_trio_is_imported_before_the_patches_if_anyio_is_loaded(load, monkeypatc
     with virtual_time(Simulation()):
         originals.keep_trio_real.cache_clear()
     assert locks == {"trio": threading.Lock}
+
+
+def test_copy_of_the_module_time_that_eventlet_makes_sleeps_in_virtual_time(load):
+    copy = load("__original_module_time", sleep=lambda _: None)
+    with virtual_time(Simulation()) as sim:
+        copy.sleep(5)  # lab: allow-sleep it is virtual
+    assert sim.now == 5
