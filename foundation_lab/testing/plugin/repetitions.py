@@ -14,7 +14,7 @@ from _pytest.runner import runtestprotocol
 from foundation_lab.testing.plugin.plan import plan_of, runs_unchanged
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Collection
 
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.plugin.plan import Plan
@@ -114,7 +114,7 @@ def _can_have_own_clock(item: Any, trial: Trial, plan: Plan) -> bool:
     return item.stash[_OWN_CLOCK]  # type: ignore[no-any-return]
 
 
-def command_of(item: Any, trial: Trial, points: Iterable[object] = ()) -> str:
+def command_of(item: Any, trial: Trial, points: Collection[object] = ()) -> str:
     """Return the command that repeats a round, with the options that it depends on."""
     from foundation_lab.testing.trial import command  # noqa: PLC0415  (as the others)
 

@@ -18,7 +18,7 @@ from foundation_lab.testing.plugin.repetitions import BENCH, command_of, failure
 from foundation_lab.testing.plugin.search_summary import Verdict
 from foundation_lab.testing.plugin.sweeps import finish, sweep
 from foundation_lab.testing.searching.guidance import Guidance
-from foundation_lab.testing.searching.run import Run
+from foundation_lab.testing.searching.run import Conditions, Run
 from foundation_lab.testing.searching.search import Search
 from foundation_lab.testing.searching.story import short_story, wait_lines
 from foundation_lab.testing.searching.tracing import new_tracer
@@ -158,42 +158,39 @@ class Rounds:
         self.item = item
         self.plan = plan
         self.tracer = new_tracer()
-        self._has_threads = first.bench.watch.has_threads
-        self._most_steps: float = MOST_STEPS if plan.search else inf
-        self._threads_may_fail = self._serves_in_memory = True
-        self._count = 0
+        self.count = 0
+        most_steps = MOST_STEPS if plan.search else inf
+        self._conditions = Conditions(first.bench.watch.has_threads, most_steps=most_steps)
 
     def run_plainly(self) -> Run:
         """Run the test without disturbances, which shows what is normal for it."""
         plain = self.execute(())
         if plain.error is not None and not plain.is_endless:  # it may need real sockets
-            self._serves_in_memory = False
+            self._conditions = self._conditions._replace(serves_in_memory=False)
             plain = self.execute(())
-        self._most_steps = ENDLESS_STEPS + ENDLESS_FACTOR * plain.steps
-        self._threads_may_fail = plain.thread_error is not None
+        self._conditions = self._conditions._replace(
+            takes_time=plain.takes_time,
+            threads_may_fail=plain.thread_error is not None,
+            most_steps=ENDLESS_STEPS + ENDLESS_FACTOR * plain.steps,
+        )
         return plain
 
     def execute(self, points: tuple[Point, ...]) -> Run:
         """Run the test without formatting a failure, which would cost more than the run."""
-        return self._round(points, tells=False)[1]
+        _, run = self._round(points, tells=False)
+        if run.takes_time:
+            self._conditions = self._conditions._replace(takes_time=True)
+        return run
 
     def tell(self, points: tuple[Point, ...]) -> tuple[Round, Run]:
         """Run the test with pytest's usual reports, and keep the story."""
         return self._round(points, tells=True)
 
     def _round(self, points: tuple[Point, ...], *, tells: bool) -> tuple[Round, Run]:
-        self._count += 1
-        _collect_garbage(is_full=self._count % FULL_COLLECTION == 0)
+        self.count += 1
+        _collect_garbage(is_full=self.count % FULL_COLLECTION == 0)
         restart_timeout(self.item)
-        run = Run(
-            points,
-            self.tracer,
-            traces_threads=self._has_threads,
-            threads_may_fail=self._threads_may_fail,
-            serves_in_memory=self._serves_in_memory,
-            most_steps=self._most_steps,
-            tells=tells,
-        )
+        run = Run(points, self.tracer, self._conditions, tells=tells)
         with warnings.catch_warnings(record=True):  # the first round has shown the usual ones
             return run_round(self.item, self.plan.trials[0], self.plan, self.item.parent, run), run
 
@@ -214,7 +211,7 @@ def _repeated(item: Any, plan: Plan, first: Round) -> Iterator[Rounds]:
         block.callback(setattr, sys, "unraisablehook", sys.unraisablehook)
         if gc.isenabled():
             block.callback(gc.enable)
-        block.callback(lambda: _collect_garbage(is_full=rounds._count > 1))
+        block.callback(lambda: _collect_garbage(is_full=rounds.count > 1))
         sys.unraisablehook = lambda _: None
         gc.disable()
         yield rounds
@@ -265,4 +262,5 @@ class RoundHooks:
             return None
         call.excinfo = None  # or a debugger would stop in each round
         outcome: Any = "passed" if error is None else "failed"
-        return pytest.TestReport(item.nodeid, item.location, {}, outcome, None, call.when)
+        when: Any = call.when
+        return pytest.TestReport(item.nodeid, item.location, {}, outcome, None, when)

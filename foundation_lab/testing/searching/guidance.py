@@ -107,8 +107,7 @@ class Guidance:
         is_new_overlap = bool(earlier) and not by_several <= self._repeated_lines
         self._repeated_lines |= repeated
         self._overlaps += is_new_overlap
-        has_naps = threads.has_short_waits or run.elapsed > 0
-        skipped = self._without if has_naps else self._without | {"nap"}
+        skipped = self._without if run.takes_time else self._without | {"nap"}
         for site in run.sites.values():
             if site.offers == site.open_after or site.kind in skipped:
                 continue

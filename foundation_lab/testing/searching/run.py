@@ -69,16 +69,32 @@ class Outcome(NamedTuple):
         return None if self.is_excused else self.failure
 
 
+class Conditions(NamedTuple):
+    """What earlier runs have shown of a test.
+
+    Attributes:
+        has_threads: Whether it has threads; a test without them pays nothing for tracing.
+        takes_time: Whether time passes in it, or nearly so; else a nap equals a hold.
+        threads_may_fail: Whether an exception that ends a thread is normal for it.
+        serves_in_memory: Whether it passes with servers on localhost in memory, where connections
+            can break.
+        most_steps: The steps after which a run counts as endless.
+    """
+
+    has_threads: bool
+    takes_time: bool = True
+    threads_may_fail: bool = True
+    serves_in_memory: bool = True
+    most_steps: float = math.inf
+
+
 class Run(HangWatch):
     """The `Disturber` of one run. It disturbs the planned points, and lists all that are offered.
 
     Args:
         points: The planned points.
         tracer: Reports the lines of threads.
-        traces_threads: Whether the test has threads; a test without them pays nothing for tracing.
-        threads_may_fail: Whether an exception that ends a thread is normal for the test.
-        serves_in_memory: Whether servers on localhost are in memory, where connections can break.
-        most_steps: Steps after which the run counts as endless.
+        conditions: What is known of the test.
         tells: Whether to keep the story.
 
     Attributes:
@@ -89,7 +105,7 @@ class Run(HangWatch):
         error: The first exception of the test's setup, call or teardown.
         thread_error: The first exception that ended a thread.
         elapsed: The virtual seconds that the test function took.
-        is_endless: Whether the run has taken more than `most_steps`.
+        is_endless: Whether the run has taken too many steps.
         waits: Where tasks and threads waited when the test failed, if the story is kept.
         order: The schedule for a simulation of the fixture `sim`.
     """
@@ -98,11 +114,8 @@ class Run(HangWatch):
         self,
         points: Iterable[Point],
         tracer: TraceFunction | Monitoring,
+        conditions: Conditions,
         *,
-        traces_threads: bool,
-        threads_may_fail: bool,
-        serves_in_memory: bool,
-        most_steps: float = math.inf,
         tells: bool = False,
     ) -> None:
         super().__init__()
@@ -117,20 +130,25 @@ class Run(HangWatch):
         self.elapsed = self.began = 0.0
         self.is_endless = False
         self.loop_points = LoopDisturbances(self)
-        self.thread_points = ThreadDisturbances(self, tracer)
+        offers_naps = conditions.takes_time or any(one.kind == "nap" for one in self.points)
+        self.thread_points = ThreadDisturbances(self, tracer, offers_naps=offers_naps)
         self.order = Overtaking(self)
-        self._tracer = tracer if traces_threads else None
-        self._threads_may_fail = threads_may_fail
-        self._serves_in_memory = serves_in_memory
+        self._tracer = tracer if conditions.has_threads else None
+        self._conditions = conditions
         self._planned_sites = {point.site for point in self.points}
-        self._most_steps = self._step_limit = most_steps
+        self._step_limit = conditions.most_steps
         self._excuses: list[Callable[[BaseException], bool]] = []
         self._has_overlap = False
         self._sim: Simulation | None = None
 
+    @property
+    def takes_time(self) -> bool:
+        """Whether time has passed in the test function, or a thread ran just before a timer."""
+        return self.elapsed > 0 or self.thread_points.has_short_waits
+
     def prepare(self, sim: Simulation) -> None:
         """Prepare a simulation that only this run of an unchanged test uses."""
-        poller_of(sim).serves_in_memory = self._serves_in_memory
+        poller_of(sim).serves_in_memory = self._conditions.serves_in_memory
 
     @contextmanager
     def disturbing(self, sim: Simulation) -> Iterator[None]:
@@ -157,7 +175,7 @@ class Run(HangWatch):
         finally:
             threading.excepthook = excepthook
             self._sim, self.elapsed = None, sim.now - self.began
-        if self.thread_error is not None and not self._threads_may_fail:
+        if self.thread_error is not None and not self._conditions.threads_may_fail:
             raise self.thread_error
 
     def fail(self, error: BaseException) -> None:
@@ -214,7 +232,7 @@ class Run(HangWatch):
         """Count the work of a line or a callback, and end a run that polls forever."""
         self.steps += steps
         if self.steps > self._step_limit and self._sim is not None:
-            self._step_limit += self._most_steps  # for the code that cleans up
+            self._step_limit += self._conditions.most_steps  # for the code that cleans up
             self.is_endless = True
             Timer(self._sim, self._sim.now, self._end_endless_run)
 

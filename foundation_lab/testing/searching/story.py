@@ -50,7 +50,8 @@ def short_story(steps: list[Step]) -> list[str]:
     near = {number for mark in marks for number in range(mark - BEFORE, mark + AFTER + 1)}
     shown = [(number, step) for number, step in enumerate(related) if number in near]
     width = max((len(step.actor) for _, step in shown), default=0)
-    lines, last = [], -1
+    lines: list[str] = []
+    last = -1
     for number, step in shown:
         if lines and number > last + 1:
             lines.append("  ...")

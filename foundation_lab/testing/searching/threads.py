@@ -38,12 +38,12 @@ _GIL_SWITCHES: Final = ("CALL", "JUMP_BACKWARD", "WITH", "FOR_ITER", "RESUME", "
 
 @dataclass(slots=True)
 class _Line:
-    """A line as run by one thread: its two sites, and how often it has run."""
+    """A line as run by one thread: its sites, and how often it has run."""
 
     code: CodeType
     number: int
     hold: Site
-    nap: Site
+    nap: Site | None
     count: int = 0
 
 
@@ -60,17 +60,18 @@ class ThreadDisturbances:
     """Offers the lines of virtual threads, and of the main program beside them, to a run.
 
     Attributes:
-        has_short_waits: Whether something was due within a nap; else a nap equals a hold.
+        has_short_waits: Whether something was due within a nap.
         beyond_the_gil: The lines of holds at which Python with the GIL does not switch threads.
         first_lines: The site of each thread's first hold, in the order of their start.
     """
 
-    def __init__(self, run: Run, tracer: TraceFunction | Monitoring) -> None:
+    def __init__(self, run: Run, tracer: TraceFunction | Monitoring, *, offers_naps: bool) -> None:
         self.has_short_waits = False
         self.beyond_the_gil: list[str] = []
         self.first_lines: list[Site] = []
         self._run = run
         self._tracer = tracer
+        self._offers_naps = offers_naps
         self._home = running_thread()
         self._actors: dict[object, str] = {None: "main"}
         self._lines: dict[tuple[int, int, object], _Line] = {}
@@ -120,7 +121,7 @@ class ThreadDisturbances:
         self.has_short_waits |= 0 < due_in <= NAP
         if can_switch and run.offer(line.hold):
             self._hold(scheduler, frame, line, previous)
-        elif (can_switch or due_in <= NAP) and run.offer(line.nap):
+        elif line.nap is not None and (can_switch or due_in <= NAP) and run.offer(line.nap):
             self._hold(scheduler, frame, line, previous, NAP)
         elif self._turn > LONGEST_TURN and (self._held or run.is_endless):
             self._pause(scheduler, NAP)
@@ -132,11 +133,15 @@ class ThreadDisturbances:
         owners = self._owners.values()
         shared = {code for owner in owners if len(owner.threads) > 1 for code in owner.methods}
         for line in self._lines.values():
-            line.hold.is_shared = line.nap.is_shared = id(line.code) in shared
+            line.hold.is_shared = id(line.code) in shared
+            if line.nap is not None:
+                line.nap.is_shared = line.hold.is_shared
 
     def repeated_lines(self) -> tuple[set[object], set[object]]:
         """Return the lines that have run more than once, and those run by more than one thread."""
-        seen, repeated, by_several = set(), set(), set()
+        seen: set[object] = set()
+        repeated: set[object] = set()
+        by_several: set[object] = set()
         for line in self._lines.values():
             place = line.hold.place
             if place in seen:
@@ -144,7 +149,7 @@ class ThreadDisturbances:
             if place in seen or line.count > 1:
                 repeated.add(place)
             seen.add(place)
-        return repeated, by_several  # type: ignore[return-value]
+        return repeated, by_several
 
     def _new_owner(self, subject: object) -> _Owner:
         """Return the record of an object without keeping the object alive."""
@@ -158,9 +163,11 @@ class ThreadDisturbances:
     def _new_line(self, key: tuple[int, int, object], code: CodeType) -> _Line:
         _, number, body = key
         is_new_thread = body not in self._actors
-        actor = self._actors.setdefault(body, f"thread {len(self._actors)}")
-        place = (f"{file_name(code.co_filename)}:{number}",)
-        hold, nap = self._run.site("hold", place, actor), self._run.site("nap", place, actor)
+        if is_new_thread:
+            self._actors[body] = f"thread {len(self._actors)}"
+        actor, place = self._actors[body], (f"{file_name(code.co_filename)}:{number}",)
+        hold = self._run.site("hold", place, actor)
+        nap = self._run.site("nap", place, actor) if self._offers_naps else None
         if is_new_thread:
             self.first_lines.append(hold)
         line = self._lines[key] = _Line(code, number, hold, nap)
