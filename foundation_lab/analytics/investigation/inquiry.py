@@ -10,7 +10,6 @@ import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import requests as requests_of
 from foundation_lab.analytics.investigation.blame import FEWEST_REQUESTS, inner_services, ranked
-from foundation_lab.analytics.investigation.clues import STRONG
 from foundation_lab.analytics.investigation.findings import (
     MOST_PERIODS,
     Finding,
@@ -90,7 +89,8 @@ class Inquiry:
             for period in _open(nearby(source.periods or []), found):
                 new = self.verdict_on(period)
                 if any(
-                    each.source == source.source and each.strength >= STRONG for each in new.clues
+                    each.source == source.source and each.strength >= source.least_in_search
+                    for each in new.clues
                 ):
                     found = _with(new, found)
         return found[: MOST_PERIODS if time is None else 1]

@@ -203,3 +203,20 @@ def test_report_and_chart_show_the_clues(tmp_path):
         for each in investigation(evidence.found).marks
     }
     assert bars == dict(evidence.found.clues["source", "strength"].rows())
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("one.jsonl", json.dumps({"time": at(0), "level": "ERROR", "message": "no stock"})),
+        (
+            "one.prom",
+            'hits_total{job="web"} 1 1772452800000\nhits_total{job="web"} NaN 1772452860000',
+        ),
+    ],
+)
+def test_too_little_data_is_not_called_unchanged(tmp_path, name, text):
+    (tmp_path / name).write_text(f"{text}\n")
+    recording = formats.read(tmp_path / name)
+    assert "cannot be searched for a period; give start and end" in repr(investigate(recording))
+    assert "have too little data in this period" in repr(investigate(recording, start=0))

@@ -62,6 +62,9 @@ class Logs:
     """The log records of a recording."""
 
     source: Final = "logs"
+    least_in_search: Final = STRONG + 2
+    """The strength that a period from `periods` needs. Its bounds fit a burst of errors, and
+    healthy systems have short bursts."""
 
     def __init__(self, recording: Recording) -> None:
         records = recording.frame(LOG)

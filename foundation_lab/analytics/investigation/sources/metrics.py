@@ -115,6 +115,8 @@ class Metrics:
     """The imported metrics of a recording."""
 
     source: Final = "metrics"
+    least_in_search: Final = STRONG
+    """The strength that a period from `periods` needs."""
 
     def __init__(self, recording: Recording) -> None:
         self._samples = levels(recording.frame(SAMPLE)).with_columns(

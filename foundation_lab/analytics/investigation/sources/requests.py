@@ -117,7 +117,9 @@ class Slices:
 
     @cached_property
     def _rows(self) -> pl.DataFrame:
-        return self._recording.with_attributes(self._requests)
+        # A user's own service may have outcomes that `what_changed` does not know.
+        outcome = pl.when(outcome="ok").then("outcome").otherwise(pl.lit("error"))
+        return self._recording.with_attributes(self._requests).with_columns(outcome=outcome)
 
 
 def _matching(
