@@ -56,6 +56,9 @@ IDLE: Final = 0.05
 A program that computes has more even on a busy machine, so it is not mistaken for one that waits.
 """
 
+STANDS_STILL: Final = "nothing has happened"
+"""The words in the error of a test that made no progress."""
+
 WAITS: Final = (
     "C code that waits for the operating system (a database driver, a file, an older "
     "lock) takes real time, and virtual threads cannot run meanwhile. Run the test in "
@@ -205,7 +208,7 @@ class Watchdog:
             if still >= JUMP * self._limit:
                 part.may_skip_time = True
             if still >= self._limit:
-                part.verdict = f"nothing has happened for {self._limit:g} s of real time: {blocked}"
+                part.verdict = f"{STANDS_STILL} for {self._limit:g} s of real time: {blocked}"
                 part.is_blocked = True
             most = LONG * self._limit
         # The thread makes progress, or a wait enforces this limit itself.

@@ -6,7 +6,7 @@ import gc
 import logging
 import sys
 import warnings
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
@@ -22,6 +22,7 @@ from foundation_lab.testing.searching.run import Conditions, Run
 from foundation_lab.testing.searching.search import Search
 from foundation_lab.testing.searching.story import short_story, wait_lines
 from foundation_lab.testing.searching.tracing import new_tracer
+from foundation_lab.testing.watchdog import STANDS_STILL
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator
@@ -56,7 +57,11 @@ def search(item: Any, plan: Plan, nextitem: Any) -> None:
         finish(item, first, nextitem)
         return
     with _repeated(item, plan, first) as rounds:
-        found, verdict = _searched(rounds, first)
+        try:
+            found, verdict = _searched(rounds, first)
+        except StuckInC as stuck:
+            problem = f"a run waited in C code, where no other virtual thread can run: {stuck}"
+            found, verdict = None, Verdict(problem=problem)
     if found is None and len(plan.trials) > 1:
         sweep(item, plan, nextitem, properties=verdict.properties())
     else:
@@ -71,7 +76,8 @@ def replay(item: Any, plan: Plan, nextitem: Any) -> None:
     done = run_round(item, plan.trials[0], plan, item.parent)
     if not (done.broken or done.skipped):
         with _repeated(item, plan, done) as rounds:
-            rounds.run_plainly()
+            with suppress(StuckInC):  # the replay shows it again
+                rounds.run_plainly()
             done, run = rounds.tell(plan.points)
         missed = [str(point) for point in plan.points if point not in run.outcome().points]
         if missed and not done.broken:
@@ -151,6 +157,10 @@ def _fail(item: Any, done: Round, message: str) -> None:
 # -- Rounds ----------------------------------------------------------------------------------------
 
 
+class StuckInC(Exception):
+    """A run waited in C code, perhaps for a held thread; real threads would have continued."""
+
+
 class Rounds:
     """Runs a test with disturbances, after its first round has passed."""
 
@@ -176,8 +186,14 @@ class Rounds:
         return plain
 
     def execute(self, points: tuple[Point, ...]) -> Run:
-        """Run the test without formatting a failure, which would cost more than the run."""
+        """Run the test without formatting a failure, which would cost more than the run.
+
+        Raises:
+            StuckInC: The watchdog has ended the run.
+        """
         _, run = self._round(points, tells=False)
+        if isinstance(run.error, pytest.fail.Exception) and STANDS_STILL in str(run.error):
+            raise StuckInC(command_of(self.item, self.plan.trials[0], points))
         if run.takes_time:
             self._conditions = self._conditions._replace(takes_time=True)
         return run

@@ -244,3 +244,27 @@ def test_the_summary_says_if_seeds_did_not_repeat_a_test(pytester):
     result = run(pytester, "def test_it(): pass", options=["--lab-seeds=3"])
 
     result.stdout.fnmatch_lines(["*ran only once*add --lab-virtual"])
+
+
+@pytest.mark.slow
+def test_a_search_keeps_no_simulation_of_its_runs(pytester):
+    tests = """
+import gc
+from foundation_lab import Simulation
+
+def simulations():
+    gc.collect()
+    return sum(type(each) is Simulation for each in gc.get_objects())
+
+BEFORE = simulations()
+
+@pytest.mark.lab(search=20)
+def test_it():
+    stock = Stock()
+    in_threads(stock.sell, stock.sell)
+    asyncio.run(clients(Pool()))
+
+def test_afterwards():
+    assert simulations() - BEFORE <= 2
+"""
+    run(pytester, POOL, STOCK, tests, options=[], is_mended=True).assert_outcomes(passed=2)

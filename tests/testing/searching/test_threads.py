@@ -182,3 +182,19 @@ def test_it():
     result = run(pytester, tests, options=["--lab-virtual"])
 
     result.stdout.fnmatch_lines(["*waits at the failure*", "  stuck in <lambda> (test_it.py:4):*"])
+
+
+@pytest.mark.slow
+def test_a_wait_in_c_code_ends_the_search_without_a_finding(pytester):
+    tests = """
+from foundation_lab.virtual_runtime import originals
+
+def test_it():
+    stock, lock = Stock(), originals.new_lock()
+    in_threads(stock.sell, stock.sell)
+    in_threads(*[lock.acquire] * stock.sold)
+"""
+    result = run(pytester, STOCK, tests, options=["--lab-search", "--lab-wall-limit=1"])
+
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["not fully searched: *waited in C code*--lab-replay=0+hold.*"])
