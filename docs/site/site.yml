@@ -42,6 +42,7 @@ nav:
       - testing/hosts.md
       - simpy.md
       - speed.md
+      - large_files.md
   - Reference:
       - scenarios.md
       - scenarios_workloads.md

@@ -26,6 +26,7 @@ from foundation_lab.clock import Clock
 from foundation_lab.errors import UnknownName
 from foundation_lab.instants import passed
 from foundation_lab.quantities import seconds
+from foundation_lab.recording.overview import sample_text
 from foundation_lab.telemetry.events.alert import Acknowledged
 from foundation_lab.telemetry.metrics.expression import as_expression, walk
 from foundation_lab.telemetry.metrics.selector import LOOKBACK, Selector, reach
@@ -136,6 +137,11 @@ def backtest(
         steps += _acknowledge(pager, time, alert_id)
     steps += _changed(pager, changes, inf)
     steps += pager.advance(until)
+    if sample := sample_text(recording.facts):
+        failures += (
+            f"the calls are {sample}, and were not scaled up: rules on their counts and rates "
+            "see too few, and rules on shares and percentiles see more noise",
+        )
     return _history(steps, rules, (start, until), failures, to=to, prometheus=prometheus)
 
 

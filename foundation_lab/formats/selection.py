@@ -11,6 +11,7 @@ from zoneinfo import ZoneInfo
 import polars as pl
 
 from foundation_lab.formats.schema import iso, nanoseconds
+from foundation_lab.recording.excerpt import LONGEST_TRACE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
 Moment: TypeAlias = str | datetime | float
 """A date with a time, or seconds in files without dates."""
 
-LONGEST_TRACE: Final = 300 * 10**9
+_MARGIN: Final = LONGEST_TRACE * 10**9
 """The nanoseconds around a period within which rows are read, so that its traces are whole."""
 
 _HASHES: Final = 2**32
@@ -95,14 +96,14 @@ class Selection:
 
     def is_near(self, time: int) -> bool:
         """Return whether a call that begins at this nanosecond may belong to the period."""
-        is_early = self.start is not None and time < self.start - LONGEST_TRACE
-        return not is_early and (self.end is None or time < self.end + LONGEST_TRACE)
+        is_early = self.start is not None and time < self.start - _MARGIN
+        return not is_early and (self.end is None or time < self.end + _MARGIN)
 
     def near(self, rows: pl.DataFrame) -> pl.DataFrame:
         """Return the rows for which `is_near` holds."""
         if not self.is_period or rows.is_empty():
             return rows
-        return rows.filter(self._contains(_beginning(rows.columns), LONGEST_TRACE))
+        return rows.filter(self._contains(_beginning(rows.columns), _MARGIN))
 
     def traces_outside(self, rows: pl.LazyFrame) -> pl.Series:
         """Return the ids of the traces among the rows that began before or after the period."""

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.investigation.survey import Survey
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.formats import read
 from foundation_lab.learning.arrivals import spread_within_ticks, without_gaps, without_streams
@@ -24,8 +25,9 @@ from foundation_lab.learning.scenario_text import HEADER, INDENT, scenario_text
 from foundation_lab.learning.system import System
 from foundation_lab.output.ownership import MANIFEST, Kind
 from foundation_lab.output.reservation import expanded, reserved
+from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.traces.requests import traces_of, valid_name
+from foundation_lab.recording.traces.requests import MAX_SPANS, traces_of, valid_name
 from foundation_lab.reporting.units import count_text, duration_text, share_text
 from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.documents.yaml_text import MAX_DEPTH
@@ -153,7 +155,7 @@ class Model:
       other traffic.
     - If a server span only wraps another span of the same service, as a sidecar's does, the two
       count as one request.
-    - Of more than a million spans, those of the busiest period are used.
+    - Of more than a million spans, those of the busiest period without an incident are used.
 
     The exact form stores each recorded request without its wait for a worker. It keeps the requests
     of one trace together, so a slow trace stays slow in every service. To add a retry or a time
@@ -202,12 +204,13 @@ class Model:
         self.name = valid_name(recording.facts.name, set())
         self.form = form
 
+        recording, of_period = _normal_period(recording)
         traces = traces_of(recording)
         prepared = _Prepared(traces.requests, notes=[], is_coarse=False)
         if recording.facts.files:
             prepared = _without_flaws(traces.requests)
         self._originals = traces.originals
-        self._notes = [*traces.notes, *prepared.notes]
+        self._notes = [*of_period, *traces.notes, *prepared.notes]
 
         quality = Quality(sample_rate, prepared.is_coarse, is_imported=bool(recording.facts.files))
         self._system = System(prepared.requests, quality, by_site=form == "readable")
@@ -453,6 +456,20 @@ class _Prepared(NamedTuple):
     requests: list[Request]
     notes: list[str]
     is_coarse: bool
+
+
+def _normal_period(recording: Recording) -> tuple[Recording, list[str]]:
+    """Return a recording, or of a large one the busiest time without an incident, with a note."""
+    calls = imported_calls(recording)
+    if calls <= MAX_SPANS:
+        return recording, []
+    survey = Survey(recording)
+    start, end = survey.busiest_normal_time(MAX_SPANS)
+    which = "the busiest time without an incident" if survey.periods else "the busiest time"
+    used = recording.clock.period(start, end)
+    return recording.between(start, end), [
+        f"Of {calls:,} spans, those of {which} were used: {used}."
+    ]
 
 
 def _without_flaws(imported: list[Request]) -> _Prepared:

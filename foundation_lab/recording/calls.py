@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab import errors
+from foundation_lab.output.memory import free_bytes
 from foundation_lab.recording.call_roles import call_parts
 from foundation_lab.recording.parents import enclosing_calls, spans_of
 from foundation_lab.telemetry.call_parts import FROM_FIELDS
@@ -51,11 +52,19 @@ _IMPORTED: Final = ("foundation.request.finished", "call.finished")
 """The events that complete a call in imported recordings; see `foundation_lab.formats.schema`."""
 
 
+_BYTES: Final = 300
+"""The memory for loading one imported call."""
+
+
+_ALWAYS_FREE: Final = 100e6
+"""For fewer bytes, the system is not asked."""
+
+
 def calls_of(recording: Recording) -> pl.DataFrame:
     """Return the calls of a recording; see `Recording.calls`."""
-    imported = _imported(recording)
-    if imported:
-        return pl.concat(imported).sort("sequence").collect()
+    if _imported(recording):
+        _require_memory(imported_calls(recording))
+        return lazy_calls_of(recording).collect()
     parts = call_parts(recording)
     frames = [
         _completed(batch.lazy(), part).collect()
@@ -83,6 +92,25 @@ def calls_of(recording: Recording) -> pl.DataFrame:
         clients, on="correlation_id", how="left", maintain_order="left"
     )
     return calls.with_columns(asked["client"], parent=parents).select(*SCHEMA)
+
+
+def lazy_calls_of(recording: Recording) -> pl.LazyFrame:
+    """Return the calls of a recording; see `Recording.lazy_calls`."""
+    frames = []
+    for name in _imported(recording):
+        # The rows of a table are in the order of their events, so they need no join.
+        stamps = recording.lazy().filter(event=name).select("time", "correlation_id")
+        rows = pl.concat([recording.lazy_table(name), stamps], how="horizontal")
+        absent = SCHEMA.keys() - rows.collect_schema().keys()
+        frames.append(rows.with_columns(**dict.fromkeys(absent)).select(_typed()))
+    if not frames:
+        return recording.calls.lazy()
+    return frames[0] if len(frames) == 1 else frames[0].merge_sorted(frames[1], "sequence")
+
+
+def imported_calls(recording: Recording) -> int:
+    """Return the number of calls that were imported."""
+    return sum(recording.counts[name] for name in _imported(recording))
 
 
 # -- Private ---------------------------------------------------------------------------------------
@@ -127,15 +155,21 @@ def _completed(rows: pl.LazyFrame, part: CallPart) -> pl.LazyFrame:
     return calls
 
 
-def _imported(recording: Recording) -> list[pl.LazyFrame]:
-    """Return the calls of an imported recording by event; they know their start and parent."""
-    frames = [recording.lazy_frame(name) for name in _IMPORTED if name in recording.counts]
-    known = [set(rows.collect_schema().names()) for rows in frames]
-    return [
-        rows.with_columns(**dict.fromkeys(SCHEMA.keys() - columns)).select(_typed())
-        for rows, columns in zip(frames, known, strict=True)
-        if columns >= {"start", "kind", "parent"}
-    ]
+def _imported(recording: Recording) -> list[str]:
+    """Return the events that are imported calls; they know their start and their parent."""
+    names = (name for name in _IMPORTED if name in recording.counts)
+    return [name for name in names if recording.schema(name).keys() >= {"start", "kind", "parent"}]
+
+
+def _require_memory(calls: int) -> None:
+    """Raise an error if so many calls do not fit; polars would end the process instead."""
+    needed = calls * _BYTES
+    if needed > _ALWAYS_FREE and needed > (free := free_bytes()):
+        raise errors.TooLarge(
+            f"{calls:,} calls need about {needed / 1e9:,.1f} GB of memory, and {free / 1e9:,.1f} "
+            "GB are available; use recording.between(start, end) or recording.lazy_calls(), or "
+            "import a period or a sample"
+        )
 
 
 def _typed() -> list[pl.Expr]:

@@ -1,25 +1,36 @@
-"""Some requests of a simulated recording, as a recording of their own."""
+"""Some requests of a recording, or a period of it, as a recording of their own."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 import polars as pl
 
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.storage.parts import stamped
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-_REPLICA = "foundation.replica.started"
+_REPLICA: Final = "foundation.replica.started"
+_REQUEST: Final = "foundation.request.finished"
+
+LONGEST_TRACE: Final = 300
+"""The seconds after a period in which the remaining calls of its requests are looked for."""
+
+_GOLDEN: Final = 0.6180339887498949
+"""Its multiples spread evenly, so a sample is in step with no periodic pattern of requests."""
 
 
-def excerpt(recording: Recording, correlation_ids: pl.Series) -> Recording:
+def excerpt(
+    recording: Recording, correlation_ids: pl.Series, sequences: pl.Series | None = None
+) -> Recording:
     """Return the events with these correlation ids, numbered from 0; other causes become null.
 
-    The starts of replicas are kept, too: they say which service a replica belongs to.
+    The starts of replicas are kept, too: they say which service a replica belongs to. So
+    are the imported events in `sequences`, which may have no id.
     """
     if (rows := recording._in_memory) is not None:
         spine = rows.events_of(correlation_ids, _REPLICA)
@@ -27,8 +38,43 @@ def excerpt(recording: Recording, correlation_ids: pl.Series) -> Recording:
         wanted = pl.col("correlation_id").is_in(correlation_ids.implode())
         if _REPLICA in recording.counts:
             wanted |= pl.col("event") == _REPLICA
-        spine = pl.concat(batch.filter(wanted) for batch in recording.batches()).rechunk()
+        if sequences is not None:
+            wanted |= pl.col("sequence").is_in(sequences.implode())
+        spine = recording.lazy().filter(wanted).collect(engine="streaming").rechunk()
     return Recording([_Excerpt(recording, spine)], recording.facts)
+
+
+def is_in_sample(number: pl.Expr, share: float) -> pl.Expr:
+    """Return whether the row with a number belongs to an evenly spread share of all rows."""
+    return number * _GOLDEN % 1 < share
+
+
+def between(recording: Recording, start: float, end: float, share: float = 1) -> Recording:
+    """Return the events of a period, with a share of its requests; see `Recording.between`."""
+    time, trace, event = pl.col("time"), pl.col("correlation_id"), pl.col("event")
+    near = recording.lazy().filter(time.is_between(start, end + LONGEST_TRACE))
+    begins_inside = (time - pl.col("duration").fill_null(0)).is_between(start, end, closed="left")
+    is_chosen = begins_inside & is_in_sample(pl.col("sequence"), share)
+    requests = near.filter(event == _REQUEST, trace.is_not_null())
+    chosen = requests.filter(is_chosen).select(trace).collect(engine="streaming").to_series()
+    wanted = pl.when(trace.is_null()).then(is_chosen).otherwise(trace.is_in(chosen.implode()))
+    if share == 1:  # events such as log records may have the id of a trace that is not recorded
+        others = requests.filter(~is_chosen).select(trace).collect(engine="streaming").to_series()
+        wanted |= begins_inside & ~trace.is_in(others.implode())
+    rows = near.filter(wanted | ((event == SAMPLE) & begins_inside))
+    if _REPLICA in recording.counts:
+        rows = pl.concat([recording.lazy().filter(time < start, event == _REPLICA), rows])
+    spine = rows.collect(engine="streaming").sort("sequence")
+    rate = (recording.facts.sample_rate or 1) * share
+    facts = msgspec.structs.replace(
+        recording.facts,
+        since=start,
+        until=end,
+        scenario=None,  # it would not give these events again
+        notes=(*recording.facts.doubts, f"only {recording.clock.period(start, end, date=True)}"),
+        sample_rate=rate if rate < 1 else None,
+    )
+    return Recording([_Excerpt(recording, spine)] if len(spine) else [], facts)
 
 
 class _Excerpt:
@@ -54,10 +100,19 @@ class _Excerpt:
         if name not in self._read:
             is_own = self._spine["event"] == name
             old, new = self._kept.filter(is_own), self._spine["sequence"].filter(is_own)
-            batches = self._whole.batches(name, self.schema(name).names())
-            rows = pl.concat(_rows_of(batch, old) for batch in batches)
-            self._read[name] = rows.with_columns(new)
+            rows = self._rows(name, old).with_columns(new)
+            if self._whole.facts.files and "parent" in rows:
+                rows = rows.with_columns(self._new(rows["parent"]))
+            self._read[name] = rows
         return self._read[name].lazy()
+
+    def _rows(self, name: str, sequences: pl.Series) -> pl.DataFrame:
+        if self._whole._in_memory is not None:  # the recorder's columns are converted in batches
+            batches = self._whole.batches(name, self.schema(name).names())
+            return pl.concat(_rows_of(batch, sequences) for batch in batches)
+        sequence = pl.col("sequence")
+        near = self._whole.lazy_table(name).filter(sequence.is_between(sequences[0], sequences[-1]))
+        return near.filter(sequence.is_in(sequences.implode())).collect(engine="streaming")
 
     def frame(self, name: str, columns: Sequence[str] | None = None) -> pl.LazyFrame:
         return stamped(self.table(name), self.spine().filter(event=name), columns)

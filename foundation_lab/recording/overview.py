@@ -16,11 +16,18 @@ if TYPE_CHECKING:
 def line(kind: str, facts: Facts, events: int) -> str:
     """Return one line: name, seed, number of events, duration and status; or an import's period."""
     if facts.files:
-        return f"<{kind} {facts.name!r}: {events:,} events {_period(facts)}>"
+        sample = f", {sample_text(facts)}" if facts.sample_rate else ""
+        return f"<{kind} {facts.name!r}: {events:,} events {_period(facts)}{sample}>"
     return (
         f"<{kind} {facts.name!r} seed={facts.seed}: {events:,} events in "
         f"{facts.until:g} virtual seconds, {facts.status}>"
     )
+
+
+def sample_text(facts: Facts) -> str | None:
+    """Return which share of the traces a recording has, unless it has all."""
+    rate = facts.sample_rate
+    return None if rate is None else f"a sample of 1 trace in {float(f'{1 / rate:.4g}'):,g}"
 
 
 def understood(facts: Facts, most: int = 10) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any
 
@@ -12,7 +13,7 @@ from foundation_lab.errors import InvalidRecording, UnknownName
 from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.recording import overview
-from foundation_lab.recording.calls import calls_of, open_requests
+from foundation_lab.recording.calls import calls_of, lazy_calls_of, open_requests
 from foundation_lab.recording.dates import dated
 from foundation_lab.recording.schema import KINDS, SPINE, STAMPS, Facts, TableFacts
 from foundation_lab.recording.storage.batches import batches_of
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
 
     import pandas as pd
 
+    from foundation_lab.clock import Moment
     from foundation_lab.recording.metrics.recorded import RecordedSamples
     from foundation_lab.recording.recorder import Recorder
     from foundation_lab.recording.storage.frames import Rows
@@ -271,10 +273,49 @@ class Recording:
 
         Most questions about latency concern one kind and one outcome:
         ``recording.calls.filter(kind="client", outcome="ok")``.
+
+        Raises:
+            TooLarge: Imported calls would not fit into the memory; use `lazy_calls` or `between`.
         """
         if self._calls is None:
             self._calls = calls_of(self)
         return self._calls
+
+    def lazy_calls(self) -> pl.LazyFrame:
+        """Return `calls` as a lazy frame; of an import, for more calls than the memory holds.
+
+        Collect a filter or an aggregate of it with ``engine="streaming"``.
+        """
+        return lazy_calls_of(self) if self._calls is None else self._calls.lazy()
+
+    def between(self, start: Moment | None = None, end: Moment | None = None) -> Recording:
+        """Return a period as a recording; only that period is loaded.
+
+        It has the requests that began in the period, with their events of up to five minutes after
+        it, and the other events of the period. Times stay as they are, and events get new numbers.
+
+        Args:
+            start: Seconds, ``"5m"``, or with a wall clock ``"12:05"`` or a `datetime`.
+            end: Likewise; by default the end of the recording.
+
+        Raises:
+            ValueError: A time cannot be parsed, or the period is empty.
+
+        Examples:
+            >>> from foundation_lab import lab
+            >>> lab.run("first_run", until=3).between(1, 2).calls["start"].min() >= 1
+            True
+        """
+        from foundation_lab.recording.excerpt import between  # noqa: PLC0415  (it imports this)
+
+        begin, last = self.horizon
+        after_last = math.nextafter(last, math.inf)
+        first = begin if start is None else max(self.clock.seconds(start, "start"), begin)
+        stop = after_last if end is None else min(self.clock.seconds(end, "end"), after_last)
+        if stop <= first:
+            whole = self.clock.period(begin, last, date=True)
+            raise ValueError(f"start={start!r}, end={end!r}: give a period within {whole}")
+        return between(self, first, stop)
 
     def open_requests(self) -> pl.DataFrame:
         """Return the requests that had started and not ended when the recording ended.
@@ -369,10 +410,11 @@ class Recording:
     def horizon(self) -> tuple[float, float]:
         """The start and end in virtual seconds.
 
-        The start is 0 or the first event, whichever is earlier; the end is `facts.until` or the
-        last event, whichever is later.
+        The start is `facts.since` or the first event, whichever is earlier; the end is
+        `facts.until` or the last event, whichever is later.
         """
-        begin, end = 0.0 if len(self) else min(0.0, self.facts.until), self.facts.until
+        since, end = self.facts.since, self.facts.until
+        begin = since if len(self) else min(since, end)
         for batch in self.batches(columns=["time"]):
             times = batch["time"].to_numpy()
             begin, end = float(times.min(initial=begin)), float(times.max(initial=end))

@@ -86,8 +86,9 @@ class Facts(msgspec.Struct, frozen=True):
         exact_parents: Whether the events determine the parent of every call; false in older
             recordings. See `foundation_lab.recording.parents`.
         notes: What was understood of the files: totals, formats, columns and assumptions.
-        sample_rate: The share of all traces that the files have, if their spans state one below 1.
+        sample_rate: The share of all traces that the recording has, if it is known to be below 1.
         revision: The `REVISION` of the events of a run; 0 if the recording does not state it.
+        since: The time at which a result of `Recording.between` begins, in seconds.
     """
 
     name: str = "simulation"
@@ -105,6 +106,7 @@ class Facts(msgspec.Struct, frozen=True):
     notes: tuple[str, ...] = ()
     sample_rate: float | None = None
     revision: int = 0
+    since: float = 0.0
 
     @property
     def doubts(self) -> tuple[str, ...]:

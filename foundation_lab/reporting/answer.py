@@ -74,8 +74,11 @@ def reasons(evidence: Evidence, summary: Summary) -> list[tuple[str, str]]:
     if full := [each.finding for each in summary.servers if each.all_busy and each.finding]:
         lines.append(("Workers", "\n".join(full[:_LISTED])))
     lines += _incidents(summary, clock)
-    if evidence.weight > 1:
-        share = f"one request in {evidence.weight:,}"
+    share = f"one request in {evidence.weight:,}"
+    if scope := evidence.found.scope:
+        exact = f" Calls between services are those of {share}; requests are all counted."
+        lines.append(("Sample", scope + exact * (evidence.weight > 1)))
+    elif evidence.weight > 1:
         lines.append(("Sample", f"Period, cause and calls between services are those of {share}."))
     return lines
 

@@ -1,7 +1,7 @@
 """The calls, requests and investigation that the answer and the views of a report rest on.
 
-All calls of a long run take several times the memory of its events, so these come from a sample
-of its requests. Counts, latencies and the slowest requests are exact in any case.
+All calls of a long run or a large import take several times the memory of its events, so these come
+from a sample of its requests. Counts, latencies and the slowest requests are exact in any case.
 """
 
 from __future__ import annotations
@@ -15,7 +15,9 @@ import polars as pl
 from foundation_lab import analytics
 from foundation_lab.analytics.investigation.investigation import investigate_sample
 from foundation_lab.analytics.investigation.result import Requests
-from foundation_lab.recording.excerpt import excerpt
+from foundation_lab.analytics.investigation.survey import is_large
+from foundation_lab.recording.calls import imported_calls
+from foundation_lab.recording.excerpt import between, excerpt, is_in_sample
 from foundation_lab.reporting.views.examples import chosen, examples
 from foundation_lab.reporting.views.latencies import EXAMPLES, windows_of
 
@@ -30,10 +32,7 @@ SAMPLED_EVENTS = 250_000
 LEAST_SAMPLE = 2_000
 """The smallest number of requests in a sample."""
 
-_GOLDEN = 0.6180339887498949
-"""Its multiples spread evenly, so the sample is in step with no periodic pattern of requests."""
-
-_COLUMNS = ("time", "outcome", "error", "duration", "correlation_id")
+_COLUMNS = ("sequence", "time", "outcome", "error", "duration", "correlation_id")
 
 
 class Evidence:
@@ -47,7 +46,11 @@ class Evidence:
     def __init__(self, recording: Recording) -> None:
         self.recording = recording
         self.weight = 1
-        if len(recording) > MOST_EVENTS and not recording.facts.files:
+        self._is_large_import = is_large(recording)
+        if self._is_large_import:
+            self.requests = pl.concat(recording.batches("request.finished", _COLUMNS))
+            self.weight = max(imported_calls(recording) // SAMPLED_EVENTS, 2)
+        elif len(recording) > MOST_EVENTS and not recording.facts.files:
             self.requests = pl.concat(recording.batches("request.finished", _COLUMNS))
             if not self.requests["correlation_id"].has_nulls():
                 most = len(self.requests) // LEAST_SAMPLE
@@ -60,15 +63,20 @@ class Evidence:
         """The recording, or the events of a sample of its requests."""
         if self.weight == 1:
             return self.recording
-        is_chosen = pl.int_range(pl.len()) * _GOLDEN % 1 < 1 / self.weight
+        if self._is_large_import:  # the lines of a log may have no ids
+            return between(self.recording, *self.recording.horizon, share=1 / self.weight)
+        is_chosen = is_in_sample(pl.int_range(pl.len()), 1 / self.weight)
         return excerpt(self.recording, self.requests.filter(is_chosen)["correlation_id"])
 
     @cached_property
     def found(self) -> analytics.Investigation:
         """The investigation of the `sample`, with the figures of all requests."""
-        found = investigate_sample(self.sample, self.weight)
         if self.weight == 1:
-            return found
+            return analytics.investigate(self.recording)
+        if self._is_large_import:
+            found = analytics.investigate(self.recording)
+        else:
+            found = investigate_sample(self.sample, self.weight)
         usual, during = self.sides(found)
         if during is None:
             return replace(found, during=Requests.of(usual))
@@ -82,7 +90,7 @@ class Evidence:
         rows = chosen(self.requests, windows_of(self.recording), EXAMPLES)
         if self.weight == 1:
             return examples(self.recording, rows)
-        own = excerpt(self.recording, rows["correlation_id"])
+        own = excerpt(self.recording, rows["correlation_id"].drop_nulls(), rows["sequence"])
         return examples(own, chosen(analytics.requests(own.calls), windows_of(own), EXAMPLES))
 
     def sides(self, found: analytics.Investigation) -> tuple[pl.DataFrame, pl.DataFrame | None]:

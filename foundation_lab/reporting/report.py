@@ -7,14 +7,18 @@ the answer, continues with views, figures and tables, and embeds the summary as 
 # ruff: noqa: PLC0415  (only reports need Jinja2, numpy and the views)
 from __future__ import annotations
 
+import math
 import re
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
 from foundation_lab.clock import Clock
+from foundation_lab.output.memory import free_bytes
 from foundation_lab.output.ownership import REPORT
 from foundation_lab.output.reservation import expanded, reserved
+from foundation_lab.recording.calls import imported_calls
+from foundation_lab.recording.overview import sample_text
 from foundation_lab.reporting.answer import USUAL_FAILURES, answer, reasons
 from foundation_lab.reporting.summary.objectives import LEAST_SUCCESS
 from foundation_lab.reporting.summary.summary import summarise
@@ -33,6 +37,10 @@ if TYPE_CHECKING:
 
 MAX_ROWS = 200
 """The largest number of rows that a report shows of a table."""
+
+_MOST_BYTES = 2e9
+_BYTES_OF_REQUEST, _BYTES_OF_CALL = 400, 1500
+"""The memory of a report: its limit, and the need for an imported request and for a loaded call."""
 
 FIRST_ROUTES = 12
 """The number of routes above the views; a click shows the others."""
@@ -68,7 +76,9 @@ def write_report(
     For simulations above 500,000 events, the report uses a uniform sample of requests, about
     250,000 events in all, and says so. The period of a change, its cause and the calls between
     services are estimated from this sample. Counts, latencies and the slowest requests are exact.
-    `analytics.investigate` and the views of a notebook always use all calls.
+    `analytics.investigate` and the views of a notebook use all calls of a simulation. For imports
+    above 1.5 million calls, the calls between services come from such a sample, too. Above 5
+    million imported requests, the whole report is that of a sample.
 
     The file is replaced atomically. Only an earlier report is overwritten, no other file.
 
@@ -140,6 +150,8 @@ def render(
     if wall_clock:
         recording.clock.origin("wall_clock=True")
     clock = Clock() if wall_clock is False else recording.clock
+    if summary is None and evidence is None:
+        recording = _within_memory(recording)
     summary = summarise(recording) if summary is None else summary
     figures, missing = _figures(recording, metrics, clock)
     evidence = Evidence(recording) if evidence is None else evidence
@@ -186,6 +198,7 @@ def render(
         unread=facts.unread,
         understood=facts.notes,
         doubts=facts.doubts,
+        sample=sample_text(facts),
         scenario=None if scenario is None else _scenario_text(scenario),
         versions=recording.versions,
         summary_json=in_script(_embedded(summary)),
@@ -209,6 +222,19 @@ class Section(NamedTuple):
     title: str
     html: str
     subtitle: str = ""
+
+
+def _within_memory(recording: Recording) -> Recording:
+    """Return a recording, or a sample of an import whose requests alone do not fit."""
+    needed = recording.counts.get("foundation.request.finished", 0) * _BYTES_OF_REQUEST
+    if not recording.facts.files or needed <= (room := min(_MOST_BYTES, free_bytes())):
+        return recording
+    from foundation_lab.recording.excerpt import between
+
+    calls = imported_calls(recording) * _BYTES_OF_CALL
+    sample = between(recording, *recording.horizon, share=1 / math.ceil(calls / room))
+    sample.facts = msgspec.structs.replace(sample.facts, notes=recording.facts.notes)
+    return sample
 
 
 def _views(evidence: Evidence) -> list[Section]:
@@ -282,6 +308,10 @@ def _cards(evidence: Evidence, summary: Summary) -> list[Card]:
     whole, usual = Requests.of(evidence.requests), evidence.found.before
     seconds, in_flight = summary.run.end - summary.run.begin, summary.requests.in_flight
     rate = f"{number_text(whole.total / seconds if seconds else None)} per second"
+    if (share := evidence.recording.facts.sample_rate) and seconds:
+        rate = (
+            f"in the sample; about {number_text(whole.total / share / seconds)} per second in all"
+        )
     rate += f", {in_flight:,} in flight" if in_flight else ""
     success, failed = share_text(1 - whole.errors), round(whole.errors * whole.total)
     cards = [

@@ -2,9 +2,12 @@
 
 import io
 
+from foundation_lab import formats
 from foundation_lab.errors import InvalidFile
 from foundation_lab.recording.recording import Recording
 from tests.cli.test_cli import command_line, refused
+from tests.formats import random_traces
+from tests.formats.samples import write_lines
 
 
 def test_options_apply_to_all_files(tmp_path):
@@ -57,3 +60,18 @@ def test_learn_reads_standard_input_with_the_options_of_import(tmp_path, monkeyp
 def test_learn_refuses_options_for_a_saved_recording(tmp_path):
     done = command_line("learn", "shop", "--set", "unit=ms", folder=tmp_path)
     assert "--set applies when files are read" in refused(done)
+
+
+def test_a_folder_is_imported_by_period_and_sample(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "monday").mkdir()
+    lines = random_traces.otlp_lines(random_traces.random_spans(1))
+    write_lines(tmp_path / "monday" / "traces.jsonl", *lines)
+    period = {"start": "2026-03-02T12:00:10", "end": "2026-03-02T12:00:30"}
+    options = [f"--{name}={time}" for name, time in period.items()]
+    result = command_line(
+        "import", "monday", *options, "--sample-rate=0.5", "--no-report", folder=tmp_path
+    )
+    assert result.returncode == 0, result.stderr
+    expected = formats.read("monday", sample_rate=0.5, **period)
+    assert Recording.load("runs/monday").digest == expected.digest != formats.read("monday").digest

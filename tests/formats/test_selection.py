@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 import polars as pl
 import pytest
 
-from foundation_lab import formats
+from foundation_lab import alerting, formats
 from foundation_lab.errors import InvalidFile
 from tests.formats import random_traces
 from tests.formats.samples import write_lines
@@ -101,3 +101,10 @@ def test_a_period_without_traces_is_named(files):
 def test_wrong_arguments_are_refused(files, arguments, message):
     with pytest.raises(ValueError, match=message):
         formats.read(files["otlp"], **arguments)
+
+
+def test_a_backtest_says_that_it_sees_a_sample(files):
+    rules = [alerting.AlertRule("Busy", "sum(rate(request_finished_total[1m])) > 100")]
+    whole, sample = (formats.read(files["otlp"], sample_rate=rate) for rate in (1, 0.5))
+    assert "sample" not in str(alerting.backtest(whole, rules))
+    assert "a sample of 1 trace in 2, and were not scaled" in str(alerting.backtest(sample, rules))

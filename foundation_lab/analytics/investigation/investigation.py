@@ -12,12 +12,15 @@ from foundation_lab.analytics.investigation.clues import Source, frame_of
 from foundation_lab.analytics.investigation.inquiry import Inquiry
 from foundation_lab.analytics.investigation.result import SERVICES, Investigation, Requests
 from foundation_lab.analytics.investigation.sources.requests import rise_of_traffic
+from foundation_lab.analytics.investigation.survey import Survey, is_large
 from foundation_lab.analytics.investigation.worst_period import (
     ENOUGH_REQUESTS,
     MOST_WINDOWS,
     Period,
 )
 from foundation_lab.analytics.series.windows import red_metrics
+from foundation_lab.recording.calls import imported_calls
+from foundation_lab.recording.overview import sample_text
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.investigation.verdict import Verdict
@@ -27,6 +30,7 @@ if TYPE_CHECKING:
 
 _WINDOWS: Final = 60
 _ENOUGH_IN_PERIOD: Final = 30
+_MOST_PERIODS: Final = 10
 _MINUTE: Final = 60.0
 _PERIODS: Final = {"start": float, "end": float, "service": str, "evidence": str}
 _EVENTS: Final = {
@@ -89,6 +93,10 @@ def investigate(
     a period, only errors and known metrics of at least 40 samples are searched, and the first
     quarter of the recording is taken as usual.
 
+    Of more than 1.5 million imported calls, the period is found in a histogram by service and time.
+    Only that period and a baseline around it are loaded, if necessary as a sample of half a million
+    calls; without a period, such a sample of the whole time is. The result's `scope` says which.
+
     Args:
         recording: A recording, simulated or imported.
         at: Explain the change at this time instead of the worst one: seconds, ``"5m"``, or with a
@@ -110,14 +118,10 @@ def investigate(
         ('changed', 'search', 'strong')
     """
     asked = _asked(recording.clock, at, start, end)
-    inquiry = Inquiry(recording)
-    if asked is None:
-        return _result(inquiry, inquiry.search(), 1, None)
-    if at is not None and (nearest := inquiry.search(asked, recording.clock.seconds(at))):
-        return _result(inquiry, nearest, 1, None)
-    verdict = inquiry.verdict_on(asked)
-    is_change = verdict.is_change or inquiry.slices.worse(verdict.period)
-    return _result(inquiry, [verdict] if is_change else [], 1, verdict)
+    moment = None if at is None else recording.clock.seconds(at)
+    if is_large(recording):
+        return _in_excerpt(recording, asked, moment)
+    return _in_memory(recording, asked, moment)
 
 
 def investigate_sample(sample: Recording, weight: int) -> Investigation:
@@ -127,6 +131,50 @@ def investigate_sample(sample: Recording, weight: int) -> Investigation:
 
 
 # -- private ---------------------------------------------------------------------------------------
+
+
+def _in_memory(recording: Recording, asked: Period | None, at: float | None) -> Investigation:
+    inquiry, weight = Inquiry(recording), 1 / (recording.facts.sample_rate or 1)
+    if asked is None:
+        found = _result(inquiry, inquiry.search(), weight, None)
+    elif at is not None and (nearest := inquiry.search(asked, at)):
+        found = _result(inquiry, nearest, weight, None)
+    else:
+        verdict = inquiry.verdict_on(asked)
+        is_change = verdict.is_change or inquiry.slices.worse(verdict.period)
+        found = _result(inquiry, [verdict] if is_change else [], weight, verdict)
+    if weight == 1:
+        return found
+    sample = sample_text(recording.facts)
+    return replace(found, scope=f"This rests on {sample}; rates are scaled up, counts are not.")
+
+
+def _in_excerpt(recording: Recording, asked: Period | None, at: float | None) -> Investigation:
+    """Investigate the period that is asked for, or the worst one of the `Survey`."""
+    survey = Survey(recording)
+    worst = asked or next(iter(survey.periods), None)
+    excerpt = survey.around(worst)
+    found = _in_memory(excerpt, asked, at)
+    if asked is None and worst is not None and not any(map(worst.overlaps, _periods(found))):
+        found = _in_memory(excerpt, worst, None)  # what is slight in a sample is certain in all
+    known = _periods(found)
+    others = [] if asked else [e for e in survey.periods if not any(map(e.overlaps, known))]
+    rows = [(each.start, each.end, None, None) for each in others if each != worst]
+    periods = pl.concat([found.periods, pl.DataFrame(rows, schema=_PERIODS, orient="row")])
+    searched = (
+        "" if asked else f"All {imported_calls(recording):,} calls were searched by service. "
+    )
+    loaded = f"The details are those of {recording.clock.period(*excerpt.horizon)}."
+    return replace(
+        found,
+        periods=periods.head(_MOST_PERIODS if known else 0),
+        clock=recording.clock,
+        scope=f"{searched}{loaded} {found.scope or ''}".rstrip(),
+    )
+
+
+def _periods(found: Investigation) -> list[Period]:
+    return [Period(*row, (), 0.0) for row in found.periods.select("start", "end").iter_rows()]
 
 
 def _asked(
@@ -161,7 +209,7 @@ def _normal(period: Period) -> tuple[tuple[float, float], ...]:
 
 
 def _result(
-    inquiry: Inquiry, verdicts: list[Verdict], weight: int, unchanged: Verdict | None
+    inquiry: Inquiry, verdicts: list[Verdict], weight: float, unchanged: Verdict | None
 ) -> Investigation:
     """Return the result for the periods that changed, or else for the one that was asked for."""
     recording, requests = inquiry.recording, inquiry.requests
@@ -201,7 +249,7 @@ def _result(
 
 
 def _with_clues(
-    found: Investigation, inquiry: Inquiry, main: Verdict, weight: int
+    found: Investigation, inquiry: Inquiry, main: Verdict, weight: float
 ) -> Investigation:
     """Add the figures and the clues of the main period."""
     period, requests = main.period, inquiry.requests

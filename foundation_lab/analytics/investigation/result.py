@@ -99,6 +99,7 @@ class Investigation:
             bottleneck rather than at fault.
         examined: The sources that were judged.
         unexamined: The sources that the recording has, but with too little data to be judged.
+        scope: Says on which period or sample the result rests, unless it is all of the traffic.
     """
 
     start: float | None
@@ -120,6 +121,7 @@ class Investigation:
     is_overload: bool = False
     examined: tuple[Source, ...] = ("traces",)
     unexamined: tuple[Source, ...] = ()
+    scope: str | None = None
 
     @property
     def runner_up(self) -> str | None:
@@ -131,7 +133,7 @@ class Investigation:
     def sentences(self) -> list[str]:
         """The answer as plain text: what changed and when, the cause, then further evidence."""
         if self.status == "too few":
-            return [self._too_few(), *self._clue_lines()]
+            return [self._too_few(), *self._clue_lines(), *filter(None, [self.scope])]
         if self.start is None or self.end is None:
             return [self._unchanged(), *self._clue_lines(), *self._basis()]
         lines = [f"From {self.clock.period(self.start, self.end)}, {self._symptom()}."]
@@ -165,7 +167,7 @@ class Investigation:
         return "Nothing stands out in this period." if self.normal else "No period stands out."
 
     def _basis(self) -> list[str]:
-        return [text] if (text := basis(self)) else []
+        return [text for text in (basis(self), self.scope) if text]
 
     def _clue_lines(self) -> list[str]:
         return [f"Clue: {text}." for text in further_clues(self)]

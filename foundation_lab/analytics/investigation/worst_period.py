@@ -95,6 +95,13 @@ def worst_periods(requests: pl.DataFrame) -> list[Period]:
     return found
 
 
+def worse_windows(costs: np.ndarray) -> Iterator[tuple[int, int, float]]:
+    """Yield the first window, the one after the last, and the severity of each worse period."""
+    parts = _parts(costs)
+    usual = np.concatenate([costs[first:last] for first, last in _best_parts(parts, costs)])
+    return _worse(parts, costs, usual)
+
+
 def _periods(requests: pl.DataFrame) -> list[Period]:
     """Return the periods in which the requests of one service were worse than usual."""
     count = min(len(requests) // _PER_WINDOW, MOST_WINDOWS)

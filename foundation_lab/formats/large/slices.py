@@ -129,11 +129,12 @@ def bridging_traces(ordered: list[Ordered]) -> pl.Series:
 
 def shared_rows(path: Path, offset: int, traces: pl.Series, links: pl.Series) -> pl.DataFrame:
     """Return the rows of an ordered slice that other slices need, with their `NUMBER`."""
-    rows = scan(path).with_columns((pl.int_range(pl.len()) + offset).alias(NUMBER))
+    rows = _numbered(path, offset)
     is_needed = pl.col(TRACE).is_in(traces.implode())
     if len(links) and "span" in rows.collect_schema():
         is_needed |= pl.col("span").is_in(links.implode())
-    return rows.filter(is_needed).collect()
+    # With the other engine, a few rows keep the texts of all in memory.
+    return rows.filter(is_needed).collect(engine="streaming")
 
 
 def context_of(own: Ordered, offset: int, shared: pl.DataFrame) -> pl.DataFrame:
@@ -148,7 +149,7 @@ def link(
     path: Path, offset: int, context: pl.DataFrame, *, origin: int, first: Path, contents: Contents
 ) -> Linked:
     """Replace an ordered slice with a part of a recording; see `completed` for the arguments."""
-    own = scan(path).with_columns((pl.int_range(pl.len()) + offset).alias(NUMBER)).collect()
+    own = _numbered(path, offset).collect()
     earlier, later = (
         context.filter(pl.col(NUMBER) < offset),
         context.filter(pl.col(NUMBER) > offset),
@@ -167,3 +168,7 @@ def link(
         part = write_rows(ImportedPart(rows), path.with_suffix(""))
     path.unlink()
     return Linked(part, rows["time"][-1], rates, contents)
+
+
+def _numbered(path: Path, offset: int) -> pl.LazyFrame:
+    return scan(path).with_row_index(NUMBER).with_columns(pl.col(NUMBER).cast(pl.Int64) + offset)

@@ -68,12 +68,28 @@ def with_routes(recording: Recording) -> pl.DataFrame:
     return recording.calls.with_columns(_ROUTES[recording])
 
 
+def imported_requests(recording: Recording) -> pl.DataFrame:
+    """Return `route`, `service`, `outcome` and `duration`; few attributes are in memory at once."""
+    own = ("service", "outcome", "duration")
+    if _REQUEST not in recording.counts:
+        return pl.DataFrame(schema={"route": pl.String} | {name: SCHEMA[name] for name in own})
+    optional = [name for name in ("operation", "attributes") if name in recording.schema(_REQUEST)]
+    batches = []
+    for batch in recording.batches(_REQUEST, [*own, *optional]):
+        rows = batch.drop("attributes", strict=False)
+        if "attributes" in batch and _names_routes(batch["attributes"]):
+            rows = rows.with_columns(_decoded(batch["attributes"], routes.ATTRIBUTES))
+        batches.append(rows)
+    rows = pl.concat([pl.DataFrame(schema={"operation": pl.String}), *batches], how="diagonal")
+    return rows.select(routes.routes_of(rows), *own)
+
+
 def route_sources(recording: Recording) -> pl.DataFrame:
     """Return, for each of `Recording.calls`, `sequence` and the columns that `routes_of` reads."""
     calls = recording.calls
     sources = calls.select("sequence", "service", operation=_operations(calls))
     texts = _joined(sources.select("sequence"), _texts(recording))["attributes"]
-    if not texts.str.contains_any([f'"{key}"' for key in routes.ATTRIBUTES]).any():
+    if not _names_routes(texts):
         return sources
     return sources.with_columns(_decoded(texts, routes.ATTRIBUTES).get_columns())
 
@@ -150,6 +166,10 @@ def _operations(calls: pl.DataFrame) -> pl.Series:
     )
     rows = calls.join(first, on="correlation_id", how="left", maintain_order="left")
     return rows.select(pl.when(is_unnamed).then("called").otherwise("operation")).to_series()
+
+
+def _names_routes(texts: pl.Series) -> bool:
+    return texts.str.contains_any([f'"{key}"' for key in routes.ATTRIBUTES]).any()
 
 
 def _joined(rows: pl.DataFrame, more: pl.DataFrame) -> pl.DataFrame:

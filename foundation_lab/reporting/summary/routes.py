@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, ClassVar
 import msgspec
 import polars as pl
 
-from foundation_lab.recording.traces.attributes import with_routes
+from foundation_lab.recording.traces.attributes import imported_requests
 from foundation_lab.reporting.summary.description import Description, Share
 from foundation_lab.reporting.summary.measures import Latency, latencies
 from foundation_lab.telemetry import events
@@ -79,8 +79,7 @@ def routes(recording: Recording) -> tuple[Route, ...]:
 def _requests(recording: Recording) -> pl.DataFrame:
     """Return route, service, outcome and duration of each request."""
     if recording.facts.files:
-        calls = with_routes(recording).filter(pl.col("parent").is_null())
-        return calls.select("route", "service", "outcome", "duration")
+        return imported_requests(recording)
     # The calls of a long simulation would take several times the memory of these columns.
     served = recording.frame(
         events.server.Finished, ["endpoint", "service_id", "outcome", "duration"]

@@ -47,7 +47,7 @@ class Slice(NamedTuple):
     requests: pl.Series
 
 
-def rise_of_traffic(starts: pl.Series, period: Period, weight: int) -> Clue | None:
+def rise_of_traffic(starts: pl.Series, period: Period, weight: float) -> Clue | None:
     """Return a clue if requests arrived faster at the start of a period than just before it.
 
     The beginning of the period counts, because a queue stays long after the traffic has fallen.
