@@ -138,10 +138,8 @@ def backtest(
     steps += _changed(pager, changes, inf)
     steps += pager.advance(until)
     if sample := sample_text(recording.facts):
-        failures += (
-            f"the calls are {sample}, and were not scaled up: rules on their counts and rates "
-            "see too few, and rules on shares and percentiles see more noise",
-        )
+        effect = "rules on their counts and rates see too few, and other rules see more noise"
+        failures += (f"the calls are {sample}, and were not scaled up: {effect}",)
     return _history(steps, rules, (start, until), failures, to=to, prometheus=prometheus)
 
 

@@ -13,8 +13,8 @@ from foundation_lab.errors import too_deep
 from foundation_lab.formats.attributes import AttributeFilter
 from foundation_lab.formats.samples.joining import rows_of
 from foundation_lab.formats.samples.parts import GrowingPart, Key, pairs_of
-from foundation_lab.formats.secrets import column_without_secrets, without_secrets
 from foundation_lab.formats.selection import Selection
+from foundation_lab.recording.texts.secrets import column_without_secrets, without_secrets
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

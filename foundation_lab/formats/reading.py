@@ -21,11 +21,11 @@ from foundation_lab.formats.large.workers import Execution
 from foundation_lab.formats.options import ClientErrors, Options, UnknownOutcome, field_names
 from foundation_lab.formats.pipes import Pipes
 from foundation_lab.formats.recognition import read_any_table
-from foundation_lab.formats.secrets import without_secrets
 from foundation_lab.formats.selection import Moment, Selection
 from foundation_lab.formats.sources import File, files_of, named_by
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import whole
+from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.tables.parse_options import DateOrder, Decimal, ParseOptions, TimeUnit
 from foundation_lab.tables.table import Table
 

@@ -24,6 +24,9 @@ SAMPLE: Final = schema.SAMPLE
 MODEL_CALL: Final = "foundation.model.call"
 REQUEST: Final = "foundation.request.finished"
 
+LATEST: Final = 2**63 - 1
+"""The latest time in nanoseconds that a recording can hold, in the year 2262."""
+
 ROWS: Final[dict[str, pl.DataType]] = {
     "event": pl.String(),
     "start": pl.Int64(),  # nanoseconds, since 1970 if the files have dates; null without duration

@@ -7,7 +7,8 @@ import warnings
 import pytest
 
 from foundation_lab import formats
-from foundation_lab.formats import pieces, recognition, spans
+from foundation_lab.formats import pieces, recognition
+from foundation_lab.formats.traces import spans
 from foundation_lab.tables import files
 from tests.formats import random_traces
 from tests.formats.samples import write_lines

@@ -7,7 +7,7 @@ import pytest
 
 from foundation_lab import formats
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formats.secrets import column_without_secrets, without_secrets
+from foundation_lab.recording.texts.secrets import column_without_secrets, without_secrets
 
 
 @pytest.mark.parametrize(

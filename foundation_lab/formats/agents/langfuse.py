@@ -15,8 +15,8 @@ from foundation_lab.formats.agents.conventions import COSTS, METADATA, USAGE
 from foundation_lab.formats.contents import name_of
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.schema import nanoseconds
-from foundation_lab.formats.spans import UNREADABLE, Span, Spans
 from foundation_lab.formats.tabular.columns import letters
+from foundation_lab.formats.traces.spans import UNREADABLE, Span, Spans
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence

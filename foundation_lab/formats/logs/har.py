@@ -15,8 +15,7 @@ import polars as pl
 
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.outcomes import of_error, of_span
-from foundation_lab.formats.schema import CALL, ROWS, nanoseconds
-from foundation_lab.formats.spans import LATEST
+from foundation_lab.formats.schema import CALL, LATEST, ROWS, nanoseconds
 
 if TYPE_CHECKING:
     from pathlib import Path

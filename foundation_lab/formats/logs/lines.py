@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formats.secrets import without_secrets
+from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.tables.encodings import unicode_encoding
 from foundation_lab.tables.files import PART, read_parts
 from foundation_lab.tables.table import Table

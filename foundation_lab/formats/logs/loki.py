@@ -16,7 +16,7 @@ from foundation_lab.formats.contents import name_of
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.logs.lines import LINE
 from foundation_lab.formats.logs.structured_logs import read_messages
-from foundation_lab.formats.spans import LATEST
+from foundation_lab.formats.schema import LATEST
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

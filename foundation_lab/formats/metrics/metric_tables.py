@@ -16,7 +16,6 @@ from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.contents import name_of
 from foundation_lab.formats.metrics.prometheus_names import label_name
 from foundation_lab.formats.samples.parts import Source
-from foundation_lab.formats.secrets import without_secrets
 from foundation_lab.formats.tabular.call_tables import (
     has_number,
     instants_of,
@@ -25,6 +24,7 @@ from foundation_lab.formats.tabular.call_tables import (
 )
 from foundation_lab.formats.tabular.columns import HEADINGS, TIMES, choose, find, letters
 from foundation_lab.formats.tabular.dialects import TABLE
+from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.tables.headings import DATES
 
 if TYPE_CHECKING:

@@ -22,7 +22,7 @@ import numpy as np
 from foundation_lab.formats.metrics.prometheus_names import metric_name, target_labels
 from foundation_lab.formats.otlp_values import Attributes, plain
 from foundation_lab.formats.samples.parts import Source, pairs_of
-from foundation_lab.formats.spans import LATEST
+from foundation_lab.formats.schema import LATEST
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

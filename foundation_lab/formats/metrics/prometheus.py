@@ -17,7 +17,7 @@ import msgspec
 
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.samples.parts import UNNAMED, Source
-from foundation_lab.formats.spans import LATEST
+from foundation_lab.formats.schema import LATEST
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

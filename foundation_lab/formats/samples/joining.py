@@ -13,7 +13,7 @@ from foundation_lab.formats.samples.identity import by_series, contradict, group
 from foundation_lab.formats.samples.parts import UNNAMED, Part
 from foundation_lab.formats.samples.staleness import Downloads, Schedule
 from foundation_lab.formats.schema import SAMPLE
-from foundation_lab.formats.secrets import column_without_secrets
+from foundation_lab.recording.texts.secrets import column_without_secrets
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -12,8 +12,7 @@ from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.contents import Timing, name_of
 from foundation_lab.formats.options import NO_COLUMN, UNITS
 from foundation_lab.formats.otlp_values import SPAN_KINDS
-from foundation_lab.formats.schema import CALL
-from foundation_lab.formats.spans import LATEST
+from foundation_lab.formats.schema import CALL, LATEST
 from foundation_lab.formats.tabular import jmeter_samples
 from foundation_lab.formats.tabular.columns import HEADINGS, TIMES, choose, find, letters
 from foundation_lab.formats.tabular.dialects import JMETER, TABLE

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from foundation_lab.formats.otlp_values import SPAN_KINDS
-from foundation_lab.formats.schema import nanoseconds
-from foundation_lab.formats.spans import LATEST, ORIGIN, OWN
+from foundation_lab.formats.schema import LATEST, nanoseconds
 from foundation_lab.formats.traces.chrome import chrome_lines
 from foundation_lab.formats.traces.sampling import trace_state_of
+from foundation_lab.formats.traces.spans import ORIGIN, OWN
 from foundation_lab.output.ownership import Kind
 from foundation_lab.output.reservation import reserved
 from foundation_lab.quantities import seconds

@@ -24,7 +24,9 @@ from foundation_lab.formats.otlp_values import (
     value_of,
 )
 from foundation_lab.formats.schema import LOG, ROWS
-from foundation_lab.formats.spans import (
+from foundation_lab.formats.traces.otlp_protobuf import resources
+from foundation_lab.formats.traces.sampling import rate_of_span
+from foundation_lab.formats.traces.spans import (
     LATEST,
     ORIGIN,
     UNREADABLE,
@@ -33,8 +35,6 @@ from foundation_lab.formats.spans import (
     Span,
     Spans,
 )
-from foundation_lab.formats.traces.otlp_protobuf import resources
-from foundation_lab.formats.traces.sampling import rate_of_span
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator

@@ -8,7 +8,7 @@ import msgspec
 
 from foundation_lab.formats.documents import streamed_documents
 from foundation_lab.formats.otlp_values import identifier
-from foundation_lab.formats.spans import Process, Span, Spans, exception_in
+from foundation_lab.formats.traces.spans import Process, Span, Spans, exception_in
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

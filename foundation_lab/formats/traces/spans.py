@@ -18,7 +18,7 @@ from msgspec.structs import astuple
 from foundation_lab.formats.attributes import json_without_secrets
 from foundation_lab.formats.otlp_values import identifier
 from foundation_lab.formats.outcomes import STATUS_CODES, of_span
-from foundation_lab.formats.schema import CALL, ROWS
+from foundation_lab.formats.schema import CALL, LATEST, ROWS
 from foundation_lab.formats.traces.sampling import OF_SAMPLERS, rate_of_span
 
 if TYPE_CHECKING:
@@ -34,9 +34,6 @@ OWN: Final = "foundation_lab."
 
 ORIGIN: Final = "foundation_lab.origin"
 """The attribute of processes with the nanosecond at which the exported recording begins."""
-
-LATEST: Final = 2**63 - 1
-"""The latest time in nanoseconds that a recording can hold, in the year 2262."""
 
 AT_ONCE = 2_000
 """The number of spans that are kept as Python objects; more would leave the processor's cache."""
