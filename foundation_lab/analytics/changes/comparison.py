@@ -175,7 +175,9 @@ class _Comparison:
         is_left = left[self._cells.of_request]
         counts = np.array(
             [
-                np.histogram(times[is_left[self._sides.side == side]], BLOCKS, times[[0, -1]])[0]
+                np.histogram(
+                    times[is_left[self._sides.side == side]], BLOCKS, (times[0], times[-1])
+                )[0]
                 for side, times in enumerate(self._sides.times)
             ]
         )

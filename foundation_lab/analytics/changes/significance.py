@@ -51,8 +51,8 @@ class Test(NamedTuple):
         """Return the deviance that chance exceeds with the given probability."""
         from scipy import special  # noqa: PLC0415  (heavy)
 
-        quantile: np.ndarray = special.stdtrit(self.freedom, error_rate / 2)
-        return self.dispersion * quantile**2
+        limit: np.ndarray = self.dispersion * special.stdtrit(self.freedom, error_rate / 2) ** 2
+        return limit
 
 
 def compare_means(sums: np.ndarray) -> Test:
@@ -126,8 +126,8 @@ def _deviance(events: np.ndarray, trials: np.ndarray, share: np.ndarray) -> np.n
 
 
 def _log_ratio(values: np.ndarray) -> np.ndarray:
-    ratio: np.ndarray = values[:, AFTER] / values[:, BEFORE]
-    return np.log(ratio)
+    logarithms: np.ndarray = np.log(values[:, AFTER] / values[:, BEFORE])
+    return logarithms
 
 
 def _spread(residuals: np.ndarray, counts: np.ndarray, least: float | np.ndarray) -> np.ndarray:
@@ -141,7 +141,8 @@ def _spread(residuals: np.ndarray, counts: np.ndarray, least: float | np.ndarray
     later = (np.diff(residuals[:, AFTER]) ** 2).sum(axis=1) / 2
     freedom = _freedom(counts)
     spread = np.maximum(np.stack([earlier, later], axis=1) / np.maximum(freedom, 1), least)
-    return np.where(freedom > 0, spread, spread[:, ::-1])
+    known: np.ndarray = np.where(freedom > 0, spread, spread[:, ::-1])
+    return known
 
 
 def _freedom(counts: np.ndarray) -> np.ndarray:
