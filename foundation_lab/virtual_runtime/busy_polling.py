@@ -57,6 +57,9 @@ Ordinary work also reads the clock and takes locks, and must not appear to take 
 SHORT: Final = MOST_HASTE * PAUSE / YIELDS
 """Least seconds of a sleep or a timeout after `YIELDS` shorter ones; real ones take about that."""
 
+SWITCH: Final = 50e-6
+"""Least seconds between the ends of such sleeps: real threads share the processor, too."""
+
 _sleep: Final = asyncio.sleep
 
 
@@ -98,7 +101,7 @@ def _patches_of_sleeps() -> Iterator[Patch]:
         if seconds == 0 and is_due(waits, ident_of_running(), YIELDS):
             real(scheduler, _COUNTED.begin_pause(waits))
         else:
-            real(scheduler, _COUNTED.length_of(seconds))
+            real(scheduler, _COUNTED.length_of(seconds, waits.sim.now))
 
     def yield_of_a_task() -> Any:
         waits, loop = Waits.active, asyncio._get_running_loop()
@@ -108,11 +111,11 @@ def _patches_of_sleeps() -> Iterator[Patch]:
         return yield_once()
 
     def sleep_of_a_task(loop: Any, delay: float, callback: Any, *args: Any, **options: Any) -> Any:
-        seconds = _COUNTED.length_of(delay) if callback is END_OF_SLEEP else delay
+        seconds = _COUNTED.length_of(delay, loop.sim.now) if callback is END_OF_SLEEP else delay
         return call_later(loop, seconds, callback, *args, **options)
 
     def wait(lock: VirtualLock, scheduler: ThreadScheduler, timeout: float) -> bool:
-        return wait_for_a_lock(lock, scheduler, _COUNTED.length_of(timeout))
+        return wait_for_a_lock(lock, scheduler, _COUNTED.length_of(timeout, scheduler.sim.now))
 
     yield VirtualLock, "_wait", wait
     yield asyncio.tasks, "__sleep0", yield_of_a_task  # what ``asyncio.sleep(0)`` awaits
@@ -143,7 +146,7 @@ class _Polls:
 
     def reset(self) -> None:
         """Forget all polls."""
-        self._instant = self._end_of_pause = -inf
+        self._instant = self._end_of_pause = self._end_of_short_sleep = -inf
         self._counts = Counter[object]()
         self._pauses = self._short_sleeps = 0
 
@@ -171,12 +174,15 @@ class _Polls:
         self._end_of_pause = end
         return PAUSE
 
-    def length_of(self, seconds: float) -> float:
+    def length_of(self, seconds: float, now: float) -> float:
         """Count a sleep if it is shorter than `SHORT`, and return how long it takes."""
         if not 0 < seconds < SHORT:
             return seconds
         self._short_sleeps += 1
-        return SHORT if self._short_sleeps > YIELDS else seconds
+        if self._short_sleeps <= YIELDS:
+            return seconds
+        self._end_of_short_sleep = max(now + SHORT, self._end_of_short_sleep + SWITCH)
+        return self._end_of_short_sleep - now
 
 
 _COUNTED: Final = _Polls()

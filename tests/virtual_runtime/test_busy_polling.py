@@ -157,3 +157,11 @@ def test_callback_that_schedules_itself_lets_timers_fire():
         loop.call_later(0.005, loop.stop)
         loop.run_forever()
     assert sim.now == 0.01
+
+
+def test_tiny_sleeps_of_many_threads_end_one_after_another():
+    with suite() as sim:
+        repeat(lambda: time.sleep(1e-300), 500)
+        for _ in range(21):
+            started(time.sleep, 1e-300)
+    assert sim.now == pytest.approx(0.0002 + 20 * 50e-6)

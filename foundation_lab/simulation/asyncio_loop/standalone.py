@@ -14,9 +14,10 @@ from asyncio import format_helpers
 from contextlib import suppress
 from functools import cached_property
 from heapq import heappop, heappush
-from math import inf
+from math import inf, isnan
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakValueDictionary
 
 from simpy.core import StopSimulation
 
@@ -62,6 +63,7 @@ class StandaloneLoop(VirtualLoop):
         self._next_iteration: set[SoonHandle] = set()
         self._overdue: list[TimerHandle | SleepingTasks] = []
         self._clock_check: TimerHandle | None = None
+        self._by_deadline = WeakValueDictionary[float, TimerHandle]()
         self._stopped_at = sim.now
         self._iterations = (sim.now, 0)
 
@@ -130,7 +132,9 @@ class StandaloneLoop(VirtualLoop):
         if delay is not None and self._has_another_clock():
             return self.call_at(self.time() + delay, callback, *args, context=context)
         timer = super().call_later(delay, callback, *args, context=context)
-        timer.until = self.sim._now + delay
+        if not hasattr(timer, "until"):  # sleeps have it, and so has the result of `call_at`
+            timer.until = self.sim._now + delay
+            timer._when = self._now() + delay  # type: ignore[union-attr]
         return timer
 
     def call_at(  # type: ignore[override]
@@ -141,18 +145,33 @@ class StandaloneLoop(VirtualLoop):
         context: Variables | None = None,
     ) -> TimerHandle:
         """Call a function at a time of the loop's clock, but not before the next iteration."""
-        now, has_another_clock = self._now(), self._has_another_clock()
-        is_held = when is not None and (has_another_clock or when <= now)
-        timer = super().call_at(inf if is_held else when, callback, *args, context=context)
-        timer.until = self.sim._now + (when - now)
-        if is_held:
-            timer._when, timer._waiter = when, GONE
-            if has_another_clock:
-                heappush(self._scheduled, timer)
-            else:
-                self._overdue.append(timer)
+        if when is None or isnan(when):
+            return super().call_at(when, callback, *args, context=context)  # it raises the error
+        timer = super().call_at(inf, callback, *args, context=context)  # it only makes the handle
+        timer._when, timer.until = when, self._instant_of(when)
+        if self._has_another_clock():
+            timer._waiter = GONE
+            heappush(self._scheduled, timer)
             self._request_iteration()
+        elif timer.until <= self.sim._now:
+            timer._waiter = GONE
+            self._overdue.append(timer)
+            self._request_iteration()
+        elif timer.until < inf:
+            self._by_deadline[when] = timer
+            self._schedule(timer, timer.until)
         return timer
+
+    def _instant_of(self, when: float) -> float:
+        """Return the time of the simulation at which the loop's clock shows a time.
+
+        Each reading makes that clock a little later, but equal deadlines must stay together.
+        """
+        now, late = self.sim._now, self._lateness.late
+        earlier = self._by_deadline.get(when)
+        if earlier is not None and earlier.until > now:
+            return earlier.until
+        return self._reading.instant_of(when, now + late) - late
 
     # -- threads -------------------------------------------------------------------------------
 

@@ -55,6 +55,7 @@ def loop_patches() -> list[Patch]:
     kind = asyncio.BaseEventLoop
     run_forever: Any = kind.run_forever
     call_soon_threadsafe: Any = kind.call_soon_threadsafe
+    call_at: Any = kind.call_at
 
     def run(loop: Any) -> None:
         driver = _Driver.here()
@@ -67,7 +68,17 @@ def loop_patches() -> list[Patch]:
             _note_call_of_an_older_loop(callback)
         return call_soon_threadsafe(loop, callback, *args, **options)
 
-    return [(kind, "run_forever", run), (kind, "call_soon_threadsafe", call)]
+    def set_timer(loop: Any, *args: Any, **options: Any) -> Any:
+        driver = _Driver.here()
+        if driver is not None and not loop.is_running():
+            driver.adopt(loop)  # the new timer is on the virtual clock, and must not be shifted
+        return call_at(loop, *args, **options)
+
+    return [
+        (kind, "run_forever", run),
+        (kind, "call_soon_threadsafe", call),
+        (kind, "call_at", set_timer),
+    ]
 
 
 @contextmanager
@@ -109,11 +120,15 @@ class _Driver:
         driver = cls.active
         return driver if driver is not None and driver._thread == running_thread() else None
 
-    def driving(self, loop: Any) -> replaced:
-        """Return the block in which a loop waits in virtual time."""
+    def adopt(self, loop: Any) -> None:
+        """Move the timers of a loop to the virtual clock, unless that is done."""
         if loop not in self.loops:
             self.loops.add(loop)
             _shift_timers(loop, time.monotonic() - real("monotonic"))  # noqa: TID251  (the virtual one)
+
+    def driving(self, loop: Any) -> replaced:
+        """Return the block in which a loop waits in virtual time."""
+        self.adopt(loop)
         # A loop runs timers that are due within its clock resolution, which must not be smaller
         # than a rounding step of the virtual clock.
         resolution = max(loop._clock_resolution, ulp(time.monotonic() + LONGEST_RUN))  # noqa: TID251

@@ -72,6 +72,8 @@ def log_of(seed, loop, block):
     """Run a program on a loop, and return its log; `block` is the blocking sleep."""
     steps, runner = draw(seed)
     program = Program(loop, block)
+    if seed % 4 == 3:
+        loop.set_task_factory(getattr(asyncio, "eager_task_factory", None))
     contextvars.Context().run(getattr(program, runner), steps)
     log = program.log.copy()
     program.discard()
@@ -262,8 +264,9 @@ class Program:
     # -- steps with bodies -------------------------------------------------------------------------
 
     async def spawn(self, _name, _delay, number, first, second):
-        self.start(first, context=self.context if number < 6 else None)
-        self.start(second, context=self.context if number < 3 else None)
+        shared = None if self.loop.get_task_factory() else self.context  # an eager task enters it
+        self.start(first, context=shared if number < 6 else None)
+        self.start(second, context=shared if number < 3 else None)
 
     async def await_task(self, _name, _delay, number, first, _second):
         task = self.start(first)

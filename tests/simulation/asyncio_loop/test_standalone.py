@@ -129,3 +129,21 @@ def test_callback_may_run_iterations_itself_as_nested_runs_do(loop):
     loop.call_soon(run_nested, asyncio.sleep(3, "slept"))
     loop.run_forever()
     assert (results, loop.sim.now) == (["slept"], 3)
+
+
+def test_equal_deadlines_expire_in_one_iteration_although_readings_take_time():
+    ran = []
+
+    def expire(name):
+        ran.append(name)
+        loop.call_soon(ran.append, "next iteration")
+
+    with virtual_time(Simulation(), read_cost=0.001), closing(asyncio.new_event_loop()) as loop:
+        deadline = loop.time() + 1
+        for name in ("outer", "inner"):
+            loop.call_at(deadline, expire, name)
+            loop.time()
+        later = loop.call_later(2, loop.stop)
+        assert later.when() == pytest.approx(deadline + 1.002, abs=1e-6)
+        loop.run_forever()
+    assert ran == ["outer", "inner", "next iteration", "next iteration"]

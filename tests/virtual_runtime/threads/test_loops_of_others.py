@@ -279,3 +279,11 @@ def test_coroutine_passed_to_a_loop_in_an_older_thread_warns(sim: Simulation, ol
     finally:
         older.call_soon_threadsafe(older.stop)
         thread.join()
+
+
+def test_timer_that_is_set_in_virtual_time_before_the_first_run_keeps_its_delay(virtual):
+    loop = asyncio.SelectorEventLoop()
+    loop.call_later(5, loop.stop)
+    loop.run_forever()
+    loop.close()
+    assert virtual.now == 5
