@@ -1,5 +1,6 @@
 """The search for other names of the standard library's clocks, locks and waits."""
 
+import _thread
 import fcntl
 import queue
 import select
@@ -16,7 +17,7 @@ from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime import originals
 
 NAMES = [
-    *((threading, name) for name in ("Lock", "RLock", "_CRLock", "get_ident", "local")),
+    *((threading, name) for name in ("Lock", "RLock", "get_ident", "local")),
     *((signal, name) for name in ("alarm", "setitimer", "getitimer")),
     *((select, "select"), (select, "poll"), (fcntl, "flock"), (fcntl, "lockf")),
     (queue, "SimpleQueue"),
@@ -132,3 +133,10 @@ def test_copy_of_the_module_time_that_eventlet_makes_sleeps_in_virtual_time(load
     with virtual_time(Simulation()) as sim:
         copy.sleep(5)  # lab: allow-sleep it is virtual
     assert sim.now == 5
+
+
+def test_name_of_the_reentrant_lock_in_c_is_replaced_too(load):
+    module = load("shop_with_locks", RLock=_thread.RLock)
+    with virtual_time(Simulation()):
+        assert module.RLock is threading.RLock
+    assert module.RLock is _thread.RLock

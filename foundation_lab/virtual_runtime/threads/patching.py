@@ -326,8 +326,7 @@ def _wrapped(cls: type, name: str, replacement: Callable[..., Any]) -> Patch:
 def _patches_for_all_threads() -> Iterator[Patch]:
     for name in ("Lock", "_allocate_lock"):
         yield threading, name, VirtualLock
-    for name in ("RLock", "_CRLock"):  # the second stands for aliases of ``_thread.RLock``
-        yield threading, name, VirtualRLock
+    yield threading, "RLock", VirtualRLock
     yield threading, "get_ident", ident_of_running
     yield threading, "local", _threading_local.local
     yield _threading_local, "current_thread", owner_of_values
