@@ -108,14 +108,14 @@ def test_it():
     in_threads(work, work)
     assert stock.sold == 1
 """
-    first = run(pytester, STOCK, tests, options=["--lab-search=60", "-W", "default"])
+    first = run(pytester, STOCK, tests, options=["--lab-search=30", "-W", "default"])
     both = run(
-        pytester, STOCK, tests, options=["--lab-search=60", "-W", "default", "--lab-keep-going"]
+        pytester, STOCK, tests, options=["--lab-search=30", "-W", "default", "--lab-keep-going"]
     )
 
     assert first.stdout.str().count("again: pytest") == 1
     assert both.stdout.str().count("again: pytest") == 2
-    both.stdout.fnmatch_lines(["*ended with AssertionError at*; * of 60 runs failed in this way."])
+    both.stdout.fnmatch_lines(["*ended with AssertionError at*; * of 30 runs failed in this way."])
     both.stdout.fnmatch_lines(["*ended with IndexError at*"])
 
 

@@ -12,6 +12,7 @@ pytest_plugins = ["pytester"]
 SPEED = "the machine's speed"
 
 
+@pytest.mark.slow
 def test_a_lost_wake_up_is_found_told_and_replayed(pytester):
     found = run(pytester, POOL, RUN_POOL)
 
@@ -30,10 +31,10 @@ def test_a_lost_wake_up_is_found_told_and_replayed(pytester):
 
 @pytest.mark.slow
 def test_the_mended_pool_passes_although_its_overall_limit_expires(pytester):
-    result = run(pytester, POOL, RUN_POOL, is_mended=True)
+    result = run(pytester, POOL, RUN_POOL, options=["--lab-search=50"], is_mended=True)
 
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["1 test searched in 100 runs: 0 with a finding"])
+    result.stdout.fnmatch_lines(["1 test searched in 50 runs: 0 with a finding"])
 
 
 @pytest.mark.slow

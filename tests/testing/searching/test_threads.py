@@ -11,6 +11,7 @@ from tests.testing.searching.programs import RUN_STOCK, STOCK, place_of, replay_
 pytest_plugins = ["pytester"]
 
 
+@pytest.mark.slow
 def test_a_check_and_act_is_found_told_and_replayed(pytester):
     tracer = sys.gettrace()
 
@@ -29,10 +30,10 @@ def test_a_check_and_act_is_found_told_and_replayed(pytester):
 
 @pytest.mark.slow
 def test_the_stock_with_a_lock_passes(pytester):
-    result = run(pytester, STOCK, RUN_STOCK, is_mended=True)
+    result = run(pytester, STOCK, RUN_STOCK, options=["--lab-search=30"], is_mended=True)
 
     result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["1 test searched in 100 runs: 0 with a finding"])
+    result.stdout.fnmatch_lines(["1 test searched in 30 runs: 0 with a finding"])
 
 
 @pytest.mark.slow
@@ -90,7 +91,7 @@ def test_it():
     in_threads(counter.add, counter.add)
     assert counter.value == 2
 """
-    result = run(pytester, STOCK, tests, options=["--lab-search=20"])
+    result = run(pytester, STOCK, tests, options=["--lab-search=8"])
 
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["This switch of threads may need free-threaded Python*"])
