@@ -85,7 +85,7 @@ def folder(prepared: Path, tmp_path: Path) -> Path:
 def test_example_runs(folder: Path, example: str) -> None:
     name, *arguments = shlex.split(example)
     options = {text for option in GROUP.commands[name].params for text in option.opts}
-    quick = ["--until", "1s"] if "--until" in options else []
+    quick = ["--until", "1s"] if "--until" in options and "after.log" not in arguments else []
     quick += ["--no-report"] if "--report" in options else []
     done = command_line(name, *quick, *arguments, folder=folder)
     assert done.returncode == 0, done.stderr

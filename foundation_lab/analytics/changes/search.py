@@ -111,9 +111,10 @@ class Search:
             conditions = self._widened(best, left)
             if (estimate := self.estimate(conditions, left)) is None:
                 break
+            if found and self._measure == "traffic" and not self._moves_among_all(conditions):
+                break
             found.append(estimate)
-            is_borrowed = self._is_new(conditions) & self._is_earlier
-            left = left & (~estimate.cells | is_borrowed)
+            left = self._without(conditions, left)
         return found, left
 
     def estimate(self, conditions: Conditions, left: np.ndarray) -> Estimate | None:
@@ -224,6 +225,11 @@ class Search:
         is_larger: np.ndarray = of_slice > of_others
         return is_larger
 
+    def _moves_among_all(self, conditions: Conditions) -> bool:
+        """Return whether a share changed by itself; without a new version, its pods seem idle."""
+        estimate = self.estimate(conditions, np.ones_like(self._is_earlier))
+        return estimate is not None and estimate.is_change
+
     def _widened(self, conditions: Conditions, left: np.ndarray) -> Conditions:
         """Return the conditions without those whose excluded requests changed, too."""
         if len(conditions) == 1:
@@ -258,6 +264,17 @@ class Search:
             is_baseline = self._is_new(((name, code),)) & self._is_earlier
             cells = cells & ((self._columns[name].codes == code) | is_baseline)
         return cells
+
+    def _without(self, conditions: Conditions, left: np.ndarray) -> np.ndarray:
+        """Return the cells that are left after a finding.
+
+        Both sides lose all that meets the conditions with known values. If only the later side lost
+        a region's requests on a new version, its mix of regions would seem to be a further change.
+        """
+        known = tuple(each for each in conditions if not self._is_new((each,)))
+        removed = self._selected(known or conditions, left)
+        remaining: np.ndarray = left & ~(removed if known else removed & ~self._is_earlier)
+        return remaining
 
     def _sums(self, cells: np.ndarray) -> np.ndarray:
         return _summed(self._terms, np.where(cells, self._cells.block, 2 * BLOCKS), 1)

@@ -190,3 +190,14 @@ def test_equal_blocks_give_the_g_test_and_an_interval_near_that_of_katz():
     katz = stats.contingency.relative_risk(480, 6000, 240, 12_000).confidence_interval()
     assert significance.interval_of_shares(sums, 3.8415) == pytest.approx(katz, rel=0.01)
     assert math.exp(test.effect[0]) == pytest.approx(4, rel=0.01)
+
+
+def test_a_new_version_in_a_region_that_was_always_slow_has_that_region_as_its_baseline():
+    before, after = (slower(each, 5, region="eu") for each in (BEFORE, AFTER))
+    version = pl.when(pl.col("pod") <= "b").then(pl.lit("2.4")).otherwise(pl.lit("2.3"))
+    after = slower(after.with_columns(version=version), 1.8, region="us", version="2.4")
+    result = what_changed(before.with_columns(version=pl.lit("2.3")), after)
+    assert [(each.measure, each.slice) for each in result.findings if each.conditions] == [
+        ("latency", "region = us and version = 2.4"),
+        ("traffic", "version = 2.4"),
+    ]
