@@ -48,8 +48,8 @@ _SHORTEST: Final = 100_000
 _HALVINGS: Final = 10
 """Finds a limit to a thousandth of its range."""
 
-_BETTER_FIT: Final = 6
-"""The fall in chi-squared from which `cores` is preferred; by chance, it is below 4 in 95 %."""
+_BETTER_FIT: Final = 3
+"""The logarithm of the likelihood ratio from which `cores` is preferred: 20 to 1."""
 
 
 class Contention(NamedTuple):
@@ -87,7 +87,7 @@ def contention_of(plans: list[Plan], shifts: Mapping[Request, int]) -> Contentio
     cores = _root(lambda each: work.dependence(_core_speeds(each, work.peak)), 1, work.peak)
     key, value, speeds = "serial", share, _serial_speeds(share, work.peak)
     on_cores = _core_speeds(cores, work.peak)
-    if work.misfit(on_cores) + _BETTER_FIT < work.misfit(speeds):
+    if work.likelihood(on_cores) > work.likelihood(speeds) + _BETTER_FIT:
         key, value, speeds = "cores", cores, on_cores
 
     alone = work.alone(speeds)
@@ -170,14 +170,16 @@ class _Work:
         totals = np.bincount(self._owners, self.alone(speeds))
         return _dependence(self._found, totals, self._endpoints)
 
-    def misfit(self, speeds: Numbers) -> float:
-        """Return chi-squared for the differences in that work between the numbers found."""
-        totals = np.bincount(self._owners, self.alone(speeds))
-        logs = _centred(np.log(totals + _SHORTEST), self._endpoints)
-        levels = self._found.round().astype(int)
-        sums = np.bincount(levels, logs)
-        counts = np.maximum(np.bincount(levels), 1)
-        return float((sums**2 / counts).sum() / max(logs.var(), np.finfo(float).eps))
+    def likelihood(self, speeds: Numbers) -> float:
+        """Return the log-likelihood of the ends of requests, if their work is log-normal.
+
+        The density of an end is that of the work, times the speed at that moment.
+        """
+        logs = np.log(np.bincount(self._owners, self.alone(speeds)) + _SHORTEST)
+        variance = _centred(logs, self._endpoints).var() + np.finfo(float).eps
+        at_end = speeds[self._at_work[np.searchsorted(self._times, self._ends) - 1]]
+        of_speeds = self._mean_by_owner(np.log(at_end)).sum()
+        return float(of_speeds - logs.sum() - len(logs) * np.log(variance) / 2)
 
     def plans_with(self, lengths: Numbers) -> dict[Request, Plan]:
         """Return the plans with other lengths for their intervals."""

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
+from functools import lru_cache
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -164,6 +165,11 @@ def with_locks(held: Held) -> Held:
     return _with_holds(held, found, "lock")
 
 
+def is_checkout(call: Request) -> bool:
+    """Return whether a call obtains a connection from its caller's pool."""
+    return not call.has_span and _is_name_of_checkout(call.endpoint)
+
+
 def senders_of(requests: list[Request], services: set[str]) -> dict[Request, Sender]:
     """Return the senders of the calls to some services that have no span of a client.
 
@@ -216,6 +222,11 @@ def _has_both_spans(call: Request) -> bool:
     return call.has_span and call.has_workers and call.is_timed_by_caller and not call.is_detached
 
 
+@lru_cache(maxsize=1024)  # a million calls have few names
+def _is_name_of_checkout(name: str) -> bool:
+    return bool(_CHECKOUT.search(name))
+
+
 def _is_statement(call: Request) -> bool:
     return not call.has_span and call.has_workers and call.holds is None
 
@@ -247,7 +258,7 @@ def _checkouts(caller: Request, database: str) -> Iterator[_Use]:
     calls = caller.calls
     runs: list[list[int]] = []
     for place in _places(caller, database):
-        if _CHECKOUT.search(calls[place].endpoint):
+        if is_checkout(calls[place]):
             runs.append([place])
         elif runs:
             runs[-1].append(place)
@@ -277,7 +288,7 @@ def _statements(caller: Request) -> Iterator[_Use]:
         seen = set()
         for place in places:
             call = caller.calls[place]
-            if call.endpoint not in seen and not _CHECKOUT.search(call.endpoint):
+            if call.endpoint not in seen and not is_checkout(call):
                 seen.add(call.endpoint)
                 yield _use(caller, place, places[-1], call.sent, call.received)
 

@@ -102,7 +102,8 @@ def _queueing(
     for name, own in _services(requests).items():
         if any(each.has_span for each in own) != with_spans:
             continue
-        instances = instances_of(own)
+        # A wait for a pool that remains in a checkout would give the database the pool's size.
+        instances = instances_of([each for each in own if not holds.is_checkout(each)] or own)
         if quality.is_coarse or not has_workers(own):
             found[name] = unknown_queueing(instances)
         elif quality.sample_rate < 1:
