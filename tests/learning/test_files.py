@@ -12,6 +12,7 @@ from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.learning import model as models
 from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.load import load_scenario
+from tests.learning.traced import World, working
 
 INTERNAL, SERVER, CLIENT = 1, 2, 3
 PLAIN = [("web", "home", SERVER, 0, 0, 30), ("cart", "get", SERVER, 1, 10, 20)]
@@ -175,3 +176,17 @@ def test_names_lose_their_accents_and_stay_legible_in_comments(traces):
     text = lab.learn(traces([("café", "订单", SERVER, 0, 0, 30)])).text
     assert "  cafe:  # café\n" in text
     assert "  unnamed:  # 订单\n" in text
+
+
+def test_replicas_of_an_entry_take_turns_in_the_recorded_requests_and_are_slowed_together():
+    world = World(lambda visit: visit.serve("api", working(0.1), pod=visit.number % 2), count=8)
+    model = world.learned()
+    recorded = world.recording().calls.sort("start")["duration"]
+    for variant, factor in ((None, 1), ("slow_api", 2)):
+        served = lab.run(model, variant=variant, until=2).frame("server.finished")
+        first = served.sort(pl.col("time") - pl.col("duration")).head(8)
+        assert first["duration"].to_list() == pytest.approx((recorded * factor).to_list())
+        assert set(first["service_id"]) == {"api-1", "api-2"}
+    scaler = "services.scaler={kind: autoscaler, replicas: api, target: 0.5, maximum: 4}"
+    with pytest.raises(InvalidFile, match="write node"):
+        model.scenario(variant="slow_api", overrides=[scaler, "services.api.backend.workers=2"])

@@ -1,0 +1,72 @@
+"""Holds in the steps of a model, on requests written by hand."""
+
+import json
+
+import pytest
+
+from foundation_lab.learning.limits.search import Quality
+from foundation_lab.learning.system import System
+from tests.learning.by_hand import request, snapshot, traces
+
+
+def statement(start, end, name, **more):
+    return request(start, end, f"db.{name}", has_span=False, is_timed_by_caller=True, **more)
+
+
+def transaction(now, wait, first="connect", outcome="ok", **more):
+    """Work for 5 ms, wait, use the database for 1 + 9 + 90 ms, and work for another 20 ms."""
+    got = now + 5 + wait
+    calls = (
+        statement(now + 5, got + 1, first),
+        statement(got + 10, got + 100, "get", outcome=outcome),
+    )
+    return request(now, got + 120, "api.get", *calls, outcome=outcome, **more)
+
+
+def rounds(first="connect", **more):
+    """In each round, the second request waits until 2 ms after the first one's last statement."""
+    return [
+        transaction(1000 * n + late, wait, first, **more)
+        for n in range(12)
+        for late, wait in ((0, 0), (50, 52))
+    ]
+
+
+def steps(system):
+    return [json.loads(each) for each in system.table().filter(endpoint="api.get")["steps"]]
+
+
+@pytest.mark.parametrize(("first", "name"), [("connect", "api_pool"), ("UPDATE", "api_lock")])
+def test_hold_has_no_wait_and_lasts_until_the_next_request_can_have_it(first, name):
+    requests = traces(*rounds(first))
+    before = snapshot(requests)
+    system = System(requests, Quality())
+    inside = [{"call": f"db.{first}", "rows": [1]}, 0.009, {"call": "db.get", "rows": [1]}, 0.002]
+    assert steps(system)[1] == [0.005, {"hold": name, "steps": inside}, 0.018]
+    assert {each.end - each.start for each in system.endpoints[f"db.{first}"]} == {10**6}
+    assert system.exact("t")["services"][name]["size"] == 1
+    assert snapshot(requests) == before
+
+
+def test_request_that_fails_within_a_hold_does_not_fail_twice():
+    system = System(traces(*rounds(), transaction(20_000, 0, outcome="error")), Quality())
+    assert "error_rate" not in json.dumps(steps(system)[-1])
+    assert system.exact("t")["services"]["api"]["endpoints"]["get"]["recorded"]["calls"] == {
+        "db.connect": "db.connect",
+        "db.get": "db.get",
+    }
+
+
+def test_sample_shows_a_pool_but_neither_its_size_nor_a_lock():
+    sampled = Quality(sample_rate=0.5)
+    assert System(traces(*rounds()), sampled).pools["api_pool"].size is None
+    assert System(traces(*rounds("UPDATE")), sampled).pools == {}
+
+
+def test_agents_and_hosted_models_get_no_limits():
+    requests = [request(1000 * (n // 3), 1000 * (n // 3) + 100 * (n % 3 + 1)) for n in range(60)]
+    assert System(requests, Quality()).workers["api"].number == 1
+    for each in requests:
+        each.has_workers = False
+    system = System(requests, Quality())
+    assert (system.workers["api"].number, system.on_demand) == (None, {"api"})
