@@ -22,14 +22,14 @@ if TYPE_CHECKING:
     from foundation_lab.learning.system import System
     from foundation_lab.recording.traces.requests import Request
 
-_BUSY: Final = 0.75
-"""A trace is in a busy moment if more traces arrived just before it than before this share."""
+_BUSY: Final = 2
+"""A busy moment has so many standard deviations more recent arrivals than the mean."""
 
-_FEWEST_CASES: Final = 30
-"""The busy and the other cases from which their means are compared."""
+_FEWEST_TRACES: Final = 100
+"""The traces from which a time is tested, so that the statistic is nearly normal."""
 
 _STANDARD_ERRORS: Final = 3.5
-"""How much longer a time must be in busy moments; a model has dozens of times that are tested."""
+"""How clearly a time must rise with the recent arrivals; a model has dozens of times to test."""
 
 _LEAST_EXCESS: Final = 0.01
 """A smaller excess, as a share of the mean duration of a trace, changes no forecast."""
@@ -86,16 +86,21 @@ def growing_times(system: System) -> list[str]:
     trace_starts[traces[is_root]] = starts[is_root]
     trace_ends = trace_starts.copy()
     np.maximum.at(trace_ends, traces, ends)
-    window = float((trace_ends - trace_starts)[traces[is_root]].mean())
-    recent = np.searchsorted(arrivals, trace_starts) - np.searchsorted(
-        arrivals, trace_starts - window
-    )
+    durations = trace_ends - trace_starts
+    usual = float(durations[traces[is_root]].mean())
 
     excesses = {}
     for name, rows in _fixed_times(system).items():
-        of_traces, times = np.array(rows).T
-        excess = _excess_when_busy(times, recent[of_traces])
-        if excess > _LEAST_EXCESS * window:
+        of_traces, lengths = np.array(rows).T
+        # The times of one trace are not independent, so each trace counts once.
+        own, places = np.unique(of_traces, return_inverse=True)
+        times = np.bincount(places, lengths) / np.bincount(places)
+        moments = trace_starts[own]
+        # The queue may be one for all requests, or only for those that have this time.
+        of_all = _recent(arrivals, moments, usual)
+        of_its_own = _recent(np.sort(moments), moments, durations[own].mean())
+        excess = max(_excess_when_busy(times, of_all), _excess_when_busy(times, of_its_own))
+        if excess > _LEAST_EXCESS * usual:
             excesses[name] = excess
     return sorted(excesses, key=lambda name: -excesses[name])
 
@@ -125,15 +130,26 @@ def _way(call: Request) -> int:
     return max((call.received - call.sent) - (call.end - call.start), 0)
 
 
+def _recent(arrivals: Numbers, moments: Numbers, window: float) -> Numbers:
+    """Return the number of arrivals within a window before each moment."""
+    counts: Numbers = np.searchsorted(arrivals, moments) - np.searchsorted(
+        arrivals, moments - window
+    )
+    return counts
+
+
 def _excess_when_busy(times: Numbers, recent_arrivals: Numbers) -> float:
     """Return by how much times are longer in busy moments; 0 if chance can explain that."""
-    is_busy = recent_arrivals > np.quantile(recent_arrivals, _BUSY)
-    busy, others = times[is_busy], times[~is_busy]
-    if min(len(busy), len(others)) < _FEWEST_CASES:
+    if len(times) < _FEWEST_TRACES or not recent_arrivals.std():
         return 0.0
-    excess = float(busy.mean() - others.mean())
-    standard_error = np.sqrt(busy.var() / len(busy) + others.var() / len(others))
-    return excess if excess > _STANDARD_ERRORS * standard_error else 0.0
+    scores = (recent_arrivals - recent_arrivals.mean()) / recent_arrivals.std()
+    # With logarithms, a few very long waits do not hide the many short ones in their variance.
+    lengths = times - times.min()
+    logs = np.log1p(lengths / max(lengths.mean(), 1))
+    products = (logs - logs.mean()) * scores
+    if products.sum() <= _STANDARD_ERRORS * np.sqrt((products**2).sum()):
+        return 0.0
+    return float(_BUSY * (times * scores).mean())
 
 
 def _of_growing_times(system: System) -> Iterator[dict[str, Any]]:

@@ -46,6 +46,15 @@ def calls_two(web):
     yield web.env.all_of(map(web.env.process, calls))
 
 
+@entry
+def guards_a_call(web):
+    yield web.sleep(0.01)
+    with web.slot("semaphore") as permit:
+        yield permit
+        yield from web.call("stock", 0.1)
+    yield web.sleep(0.03)
+
+
 def queries(*, connect=True, keeps=False):
     @entry
     def handle(web):
@@ -113,6 +122,7 @@ SYSTEMS = {
     "workers of a callee": (calls_stock, {"stock": 4}, {"stock.workers": 4}),
     "workers of the entry": (calls_stock, {"web": 5}, {"web.workers": 5}),
     "pool of two callees": (calls_two, {"http": 6}, {"web_pool.size": 6}),
+    "semaphore": (guards_a_call, {"semaphore": 4}, {"web_pool.size": 4}),
     "pool with connect": (queries(), {"pool": 3}, {"web_pool.size": 3}),
     "pool without connect": (queries(connect=False), {"pool": 3}, {"web_pool.size": 3}),
     "pool kept to the end": (queries(keeps=True), {"pool": 4}, {"web_pool.size": 4}),

@@ -3,6 +3,7 @@
 Each is found by `ceilings`, over the intervals in which it would be held:
 
 - A pool of HTTP connections: during each call, to one service or to all of them.
+- A semaphore around such calls: the same, but the wait is in the caller's own time.
 - A pool of a database: from a span such as ``connect``, which contains the wait, to the last
   statement or the end of the request. Without such spans, the wait is in the request's own time.
 - A lock: the same from a statement that waits for it, such as an ``UPDATE`` of a hot row.
@@ -108,16 +109,17 @@ def with_pools_of_calls(held: Held, waits_for_worker: Callable[[Request], bool])
     """Add the pools that services use for their calls to other traced services."""
     found: list[tuple[str, _Found]] = []
     for service, callers, shifts in _callers(held.requests):
-        uses = _uses_of_calls(callers)
-        by_callee = [*grouped(uses, lambda use: use.calls[0].service).values()]
-        candidates = [uses, *by_callee] if len(by_callee) > 1 else by_callee
-        for some in candidates:
-            ceiling = _ceiling(some, shifts)
-            explained = sum(waits_for_worker(use.calls[0]) for use in some)
-            if ceiling and np.count_nonzero(ceiling.waits) > _MORE_WAITS * explained:
-                found.append((service, _Found(some, ceiling._replace(turnaround=0))))
-                if some is uses:
-                    break
+        pools = _of_callees(_uses_of_calls(callers), shifts, waits_for_worker)
+        found += [(service, each) for each in pools]
+    return _with_holds(held, found, "pool")
+
+
+def with_semaphores(held: Held) -> Held:
+    """Add the pools for such calls at which a request waits before its client's span begins."""
+    found: list[tuple[str, _Found]] = []
+    for service, callers, shifts in _callers(held.requests):
+        uses = [use for each in callers for use in _guarded_calls(each)]
+        found += [(service, each) for each in _of_callees(uses, shifts, lambda _: False)]
     return _with_holds(held, found, "pool")
 
 
@@ -218,6 +220,17 @@ def _uses_of_calls(callers: list[Request]) -> list[_Use]:
     return uses
 
 
+def _guarded_calls(caller: Request) -> Iterator[_Use]:
+    """Yield the client's span of each call, with its retries."""
+    if not any(map(_has_both_spans, caller.calls)):
+        return
+    ready = dict(zip(caller.calls, _ready(caller), strict=True))
+    for attempts in attempts_of(caller):
+        first, end = attempts[0], attempts[-1].received
+        if _has_both_spans(first) and end <= caller.end:
+            yield _Use(caller, attempts, ready[first], first.sent, end, end)
+
+
 def _has_both_spans(call: Request) -> bool:
     return call.has_span and call.has_workers and call.is_timed_by_caller and not call.is_detached
 
@@ -308,6 +321,21 @@ def _ready(caller: Request) -> list[int]:
 
 
 # -- Counting --------------------------------------------------------------------------------------
+
+
+def _of_callees(
+    uses: list[_Use], shifts: Mapping[Request, int], is_explained: Callable[[Request], bool]
+) -> Iterator[_Found]:
+    """Yield one pool for the calls to all services, or else those for single services."""
+    by_callee = [*grouped(uses, lambda use: use.calls[0].service).values()]
+    for some in [uses, *by_callee] if len(by_callee) > 1 else by_callee:
+        ceiling = _ceiling(some, shifts)
+        explained = sum(is_explained(use.calls[0]) for use in some)
+        if ceiling and np.count_nonzero(ceiling.waits) > _MORE_WAITS * explained:
+            # The span of the client covers the turnaround.
+            yield _Found(some, ceiling._replace(turnaround=0))
+            if some is uses:
+                return
 
 
 def _best(candidates: list[list[_Use]], shifts: Mapping[Request, int] | None) -> _Found | None:

@@ -2,7 +2,7 @@
 
 1. The workers of services with spans. Only then is it known when each request was ready to call.
 2. Pools for the calls to such services. A pool that explains more waits replaces their workers.
-3. Pools of databases, then the locks within them. Their waits lie in the spans of statements.
+3. Pools of databases, semaphores and locks. Their waits lie in statements or in own times.
 4. The workers of services without spans, from what remains of those; and the workers of services
    whose callers record no spans of clients.
 """
@@ -78,7 +78,7 @@ def limits_of(requests: list[Request], quality: Quality) -> Limits:
     if not quality.is_coarse:
         held = holds.with_pools_of_databases(held, can_count=quality.allows_counting)
     if quality.allows_counting:
-        held = holds.with_locks(held)
+        held = holds.with_locks(holds.with_semaphores(held))
 
     remaining = _queueing(held.requests, quality, with_spans=False)
     if quality.allows_counting:

@@ -213,7 +213,9 @@ def _has_another_cause(visits: Visits, workers: int, *, is_noisy: bool) -> bool:
     if is_noisy and visits.durations.sum() < _LEAST_UTILISATION * capacity:
         return True
     own_times = visits.signs - visits.starts
-    columns = (visits.present, own_times, visits.endpoints)
+    # Requests that start together are ordered by their lengths, so they must not count each other.
+    simultaneous = np.arange(len(own_times)) - np.searchsorted(visits.starts, visits.starts)
+    columns = (visits.present - simultaneous, own_times, visits.endpoints)
     return slow_each_other(*(each[found_a_worker] for each in columns))
 
 
