@@ -125,7 +125,7 @@ def _is_group(path: Keys, value: Any) -> bool:
 
 
 def _hashes(group: dict[str, Any], path: Keys) -> dict[str, str]:
-    hashes = {}
+    hashes: dict[str, str] = {}
     for key, value in group.items():
         place = (*path, key)
         if _is_group(place, value):

@@ -3,7 +3,6 @@
 import pytest
 from typer.testing import CliRunner
 
-from foundation_lab import lab
 from foundation_lab.cli import app
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.documents.document import read_yaml
