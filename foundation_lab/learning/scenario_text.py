@@ -100,7 +100,7 @@ def _entry(key: str, value: Any, path: tuple[str, ...], comments: Comments) -> I
     place = (*path, key)
     comment = _comment(comments[place]) if place in comments else ""
     head = f"{_flow(key)}:"
-    line = f"{head} {_flow(value, key)}"
+    line = f"{head} {_flow(value, _unit(path[-1] if path else '', key))}"
     if key == "text" and place[0] == "learned":  # YAML joins the lines of a quoted text
         yield from textwrap.wrap(line, _room(path) - len(INDENT), **_WHOLE_WORDS)
     elif not _is_block(key, value, line, path):
@@ -145,7 +145,7 @@ def _is_block(key: str, value: Any, line: str, path: tuple[str, ...]) -> bool:
 def _flow(value: Any, key: str = "") -> str:
     """Return a value on one line; its `key` decides the unit."""
     if isinstance(value, dict):
-        entries = [f"{_flow(name)}: {_flow(each, name)}" for name, each in value.items()]
+        entries = [f"{_flow(k)}: {_flow(each, _unit(key, k))}" for k, each in value.items()]
         return "{" + ", ".join(entries) + "}"
     if isinstance(value, list):
         return "[" + ", ".join(map(_flow, value)) + "]"
@@ -156,6 +156,11 @@ def _flow(value: Any, key: str = "") -> str:
     if isinstance(value, str) and _PLAIN.fullmatch(value):
         return value
     return json.dumps(value, ensure_ascii=False)
+
+
+def _unit(outer: str, key: str) -> str:
+    """Return the key that decides the unit of a value; a service may be called ``work``."""
+    return "" if outer == "in_progress" else key
 
 
 def _number(value: float, key: str) -> str:

@@ -69,14 +69,14 @@ def get(server, path):
 
 def main(load, traces):
     def look_up(_, path):
-        time.sleep(random.Random(path).uniform(*WORK))
+        time.sleep(random.Random(path).uniform(*WORK))  # lab: allow-sleep a real server works
 
     def show(tracer, path):
         with tracer.start_as_current_span("GET", kind=SpanKind.CLIENT):
             get(stock, path)
 
     def send(number, due):
-        time.sleep(max(zero + due - time.monotonic(), 0))
+        time.sleep(max(zero + due - time.monotonic(), 0))  # lab: allow-sleep real arrivals
         sent = time.monotonic()
         get(shop, f"/item/{number}")
         return time.monotonic() - sent

@@ -75,7 +75,9 @@ def test_call_with_a_wrong_clock_is_moved_into_its_caller(traces):
     assert endpoints(path) == {"home": ["cart.get", {"work": "20ms"}]}
 
 
-@pytest.mark.parametrize("name", ["true", "5s", "007", "0x1F", "a.b", "ö\nseed: 2 \x1b", "x" * 200])
+@pytest.mark.parametrize(
+    "name", ["true", "work", "5s", "007", "0x1F", "a.b", "ö\nseed: 2 \x1b", "x" * 200]
+)
 def test_any_recorded_name_gives_a_valid_scenario(traces, name):
     model = lab.learn(traces([(name, name, SERVER, 0, 0, 30), (f"{name}!", name, SERVER, 1, 1, 9)]))
     assert model.fit["p50_model"].to_list() == pytest.approx([0.03, 0.008])
