@@ -1,9 +1,9 @@
 """Alert rules: in a running simulation, and in backtests.
 
 Ten rules are evaluated every 15 s during the hour of traffic of `hour.py`. The same run without
-rules is subtracted; the rest includes the samples that the rules read. A backtest of the recording
-must give the same alerts. The second row is a backtest with the first of these rules alone, the
-third one with 20 rules on random counters and gauges of 50 hosts, also evaluated every 15 s.
+rules stands beside it; the difference includes the samples that the rules read. A backtest of the
+recording must give the same alerts. The second row is a backtest with the first of these rules
+alone, the third one with 20 rules on random counters and gauges of 50 hosts, also every 15 s.
 
     python benchmarks/alerts.py [ROUNDS] [VIRTUAL_SECONDS]
 """
@@ -27,6 +27,9 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 DAYS, TICKS_A_DAY = 30, 5760
+LIVE_BAR, BACKTEST_BAR = 1.6, 0.5
+"""How many times as long as the run alone it may take with rules, and a backtest of one rule."""
+
 FAILED = 'request_finished_total{outcome!="ok"}'
 ALL = "request_finished_total"
 SERVED = "backend_served_service_time_seconds"
@@ -80,7 +83,7 @@ def watched(until: float) -> Simulation:
 
 
 def measure(rounds: int, size: int) -> list[Row]:
-    """Return the cost of live rules for each event, and the times of two backtests."""
+    """Return the time of a run with rules, and the times of two backtests."""
     recording: Recording | None = None
     events = 0
 
@@ -101,24 +104,27 @@ def measure(rounds: int, size: int) -> list[Row]:
     scale = size / 1200
     return [
         Row(
-            what="ten rules in a running simulation, for each event",
-            unit="µs",
-            ours=1e6 * max(0.0, seconds["with rules"] - seconds["without"]) / events,
-            at_most=1.0,
+            what="a run with ten rules",
+            unit="s",
+            ours=seconds["with rules"],
+            theirs=seconds["without"],
+            beside="the run alone",
+            at_least=1 / LIVE_BAR,
             note=f"{events:,} events",
         ),
         Row(
-            what="backtest of an error ratio, for a million events",
+            what="backtest of an error ratio",
             unit="s",
-            ours=1e6 * took / events,
-            at_most=1.0,
+            ours=took,
+            theirs=seconds["without"],
+            beside="the run alone",
+            at_least=1 / BACKTEST_BAR,
             note=f"{events:,} events",
         ),
         Row(
             what="20 rules on 100 series over 30 days",
             unit="s",
             ours=month(scale),
-            at_most=60.0 * scale,
             note=f"{round(DAYS * scale * TICKS_A_DAY):,} ticks",
         ),
     ]

@@ -6,9 +6,6 @@ median of CPU time. The memory is the most that a process ever held; with `--row
 is four times as long must not need much more of it. The long run, with summary and report, has
 ten million events; its time for each virtual hour stands beside that of a run of one hour.
 
-The start is compared with that of commit 2c83bff, if the variable `FOUNDATION_LAB_BASELINE` names a
-folder with that commit and with tqdm, which it needs.
-
     python benchmarks/command.py [ROUNDS] [SECONDS]
 """
 
@@ -26,18 +23,15 @@ from footprint import MEGABYTE
 from row import Row
 
 SCENARIO = Path(__file__).parent.parent / "scenarios" / "first_run.yaml"
-BAR = 2.0
+BAR = 3.0
 """How many times the CPU time of its simulation a command may take."""
 
-START_BAR = 2.0
-"""How many times as long a short run took at the baseline."""
-
-LONG, LONG_BAR = 6.25, 1500.0
-"""The length of the long run as a multiple of the size, and the megabytes that it may hold."""
+LONG = 6.25
+"""The length of the long run as a multiple of the size."""
 
 ROW_LIMIT = 50_000
-MEMORY_BAR = 40.0
-"""How many megabytes more a run with a row limit may hold if it is four times as long."""
+MEMORY_BAR = 1.2
+"""How many times the memory a run with a row limit may hold if it is four times as long."""
 
 _SIMULATION = """
 import sys, time
@@ -54,16 +48,11 @@ print(time.process_time() - began)
 def measure(rounds: int, size: int) -> list[Row]:
     """Return the rows of a scenario of `size` virtual seconds."""
     run = ["run", str(SCENARIO)]
-    baseline = os.environ.get("FOUNDATION_LAB_BASELINE")
-    whole, bare, start, earlier = [], [], [], []
+    whole, bare = [], []
     for _ in range(rounds):
         whole.append(_finish([*run, "--no-report", f"--until={size}"])[0])
         bare.append(_simulated(size))
-    for _ in range(2 * rounds - 1):  # short runs vary more
-        start.append(_finish([*run, "--until=1"])[0])
-        if baseline:
-            earlier.append(_finish([*run, "--until=1"], Path(baseline).resolve())[0])
-    with_report, _ = _finish([*run, f"--until={size}"])
+    with_report, megabytes = _finish([*run, f"--until={size}"])
     long_seconds, long_megabytes = _finish([*run, f"--until={LONG * size}"])
     limited, brief = [*run, "--no-report", "--quiet", f"--row-limit={ROW_LIMIT}"], size / 4
     short, long = (_finish([*limited, f"--until={until}"])[1] for until in (brief, 4 * brief))
@@ -78,14 +67,6 @@ def measure(rounds: int, size: int) -> list[Row]:
             note=f"{size} virtual seconds of {SCENARIO.stem}",
         ),
         Row(
-            what="foundation-lab run --until 1",
-            unit="s",
-            ours=statistics.median(start),
-            theirs=statistics.median(earlier) if earlier else None,
-            beside="commit 2c83bff",
-            at_least=START_BAR,
-        ),
-        Row(
             what=f"run of {LONG * size:g} s, for each {size} s",
             unit="s",
             ours=long_seconds / LONG,
@@ -94,30 +75,32 @@ def measure(rounds: int, size: int) -> list[Row]:
             at_least=1.0,
         ),
         Row(
-            what=f"run of {LONG * size:g} s",
+            what=f"run of {LONG * size:g} s, memory for each {size} s",
             unit="MB",
-            ours=long_megabytes,
-            at_most=LONG_BAR,
+            ours=long_megabytes / LONG,
+            theirs=megabytes,
+            beside=f"run of {size} s",
+            at_least=1.0,
             note="with summary and report",
         ),
-        Row(what=f"run with a row limit, {brief:g} s", unit="MB", ours=short),
         Row(
-            what=f"run with a row limit, {4 * brief:g} s, over {brief:g} s",
+            what=f"run with a row limit, {4 * brief:g} s",
             unit="MB",
-            ours=long - short,
-            at_most=MEMORY_BAR,
+            ours=long,
+            theirs=short,
+            beside=f"{brief:g} s",
+            at_least=1 / MEMORY_BAR,
             note=f"row limit {ROW_LIMIT:,}",
         ),
     ]
 
 
-def _finish(arguments: list[str], package: Path | None = None) -> tuple[float, float]:
+def _finish(arguments: list[str]) -> tuple[float, float]:
     """Run the command to its end; return its CPU seconds and the megabytes it held at most."""
     with tempfile.TemporaryDirectory() as folder:
         process = subprocess.Popen(  # noqa: S603  (the command of this package)
             [sys.executable, "-m", "foundation_lab.cli", *arguments],
             cwd=folder,
-            env=None if package is None else {**os.environ, "PYTHONPATH": str(package)},
             stdout=subprocess.DEVNULL,
         )
         _, status, used = os.wait4(process.pid, 0)

@@ -36,7 +36,8 @@ HOUR, DAY = 3600.0, 86_400.0
 CURVE = (12, 8, 6, 5, 5, 8, 16, 34, 52, 60, 64, 68, 72, 70, 66, 64, 66, 74, 88, 96, 90, 66, 40, 20)
 """How busy each hour is, in relation to the others."""
 
-TIME_BAR = 2.0
+TIME_BAR = 1.5
+"""How many times as long as thinning by hand the drawing of an arrival may take."""
 
 
 def table(arrivals: int) -> Table:
@@ -183,7 +184,7 @@ def _row(
         ours=each["ours"],
         theirs=each["by hand"],
         beside="thinning by hand",
-        at_most=bar,
+        at_least=bar and 1 / bar,
         note=f"{numbers['ours']:,} arrivals, {len(CURVE)} rows",
     )
 

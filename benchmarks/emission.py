@@ -34,7 +34,8 @@ SEED = 7
 MIX = 12
 """Events between two moves of the clock: four times three classes."""
 
-TIME_BAR, BYTES_BAR, FRAME_BAR = 0.5, 48.0, 50.0
+BYTES_BAR = 2.0
+"""How many times as much memory the events take as objects; `instructions.py` guards the times."""
 
 
 def emit_objects(sim: Simulation, events: int) -> Generator[Any, Any, None]:
@@ -147,7 +148,6 @@ def _times(rounds: int, events: int) -> list[Row]:
             what="emit an event by its fields",
             unit="µs",
             ours=each["state"] - each["idle"],
-            at_most=TIME_BAR,
             note=of_all,
         ),
         Row(
@@ -163,14 +163,12 @@ def _times(rounds: int, events: int) -> list[Row]:
             note=of_all,
         ),
     ]
-    bars = {"recording.events": FRAME_BAR}
     rows += [
         Row(
             what=f"build {name}",
             unit="ms",
             ours=statistics.median(times[1:]) * 1e3,  # the first is the warm-up
-            at_most=bars.get(name),
-            note=f"{events:,} rows" if name in bars else f"{events // 3:,} rows",
+            note=f"{events:,} rows" if name.endswith("events") else f"{events // 3:,} rows",
         )
         for name, times in frames.items()
     ]
@@ -179,13 +177,16 @@ def _times(rounds: int, events: int) -> list[Row]:
 
 def _memory(events: int) -> list[Row]:
     grown, buffers = in_a_fresh_process(growth, "emit_objects", events)
+    as_objects = in_a_fresh_process(growth_of_objects, events)
     with_ids, _ = in_a_fresh_process(growth, "emit_with_ids", events)
     return [
         Row(
             what="memory of an event",
             unit="bytes",
             ours=grown / events,
-            at_most=BYTES_BAR,
+            theirs=as_objects / events,
+            beside="objects in a list",
+            at_least=BYTES_BAR,
             note=f"growth of a process by {events:,} events",
         ),
         Row(what="recorder.bytes of an event", unit="bytes", ours=buffers / events),
@@ -205,6 +206,17 @@ def growth(loop: str, events: int) -> tuple[int, int]:
     before = resident()
     sim = run(of_name[loop], events)
     return resident() - before, sim.recorder.bytes
+
+
+def growth_of_objects(events: int) -> int:
+    """Return by how many bytes this process grows when it keeps the events with their times."""
+    before, kept = resident(), []
+    for number in range(events // 3):
+        seconds = number * 0.001
+        kept.append((seconds, bank.Arrived("bank", number)))
+        kept.append((seconds, bank.Served("teller", number, seconds)))
+        kept.append((seconds, bank.Departed("bank", "ok", number, seconds)))
+    return resident() - before
 
 
 if __name__ == "__main__":

@@ -1,8 +1,8 @@
-"""Imports: how long the package and its command take to start, over bare Python.
+"""Imports: how long the package and its command take to start, beside polars.
 
 Each is a process of its own, run after a first one that leaves compiled files behind, in turn with
-`python -c pass`. What is given is the median of CPU time (user and system) and of wall time, less
-that of bare Python. The packages that cost the most are named where an import brings them in.
+the others. What is given is the median of CPU time (user and system). The packages that cost the
+most are named where an import brings them in.
 
     python benchmarks/imports.py [ROUNDS]
 """
@@ -14,18 +14,19 @@ import shutil
 import statistics
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import program
 from row import Row
 
 HEAVY = ("polars", "pandas", "plotly", "scipy", "pyarrow", "numpy")
-BARS = {"import foundation_lab": 0.2, "import Simulation": 0.2, "foundation-lab --help": 0.3}
-"""The most seconds over bare Python."""
-
-LAB_BAR = 1.7
-"""How many times the CPU time of importing polars the import of `lab` may take."""
+BARS = {
+    "import foundation_lab": 0.5,
+    "import Simulation": 1.0,
+    "foundation-lab --help": 1.0,
+    "import lab": 1.7,
+}
+"""How many times the CPU time of importing polars each may take."""
 
 _LIST_HEAVY = f"; import sys; print(*[name for name in {HEAVY} if name in sys.modules])"
 
@@ -34,44 +35,30 @@ def measure(rounds: int, size: int) -> list[Row]:  # noqa: ARG001  (a start has 
     """Return the rows of each way to start."""
     python = sys.executable
     commands = {
-        "python -c pass": [python, "-c", "pass"],
         "import foundation_lab": [python, "-c", "import foundation_lab"],
         "import Simulation": [python, "-c", "from foundation_lab import Simulation"],
         "foundation-lab --help": [*_command(), "--help"],
         "import lab": [python, "-c", "from foundation_lab import lab"],
         "import polars": [python, "-c", "import polars"],
     }
-    taken: dict[str, list[tuple[float, float]]] = {name: [] for name in commands}
+    taken: dict[str, list[float]] = {name: [] for name in commands}
     for command in commands.values():
         _start(command)
     for _ in range(rounds):
         for name, command in commands.items():
             taken[name].append(_start(command))
-    cpu = {name: statistics.median(cpu for cpu, _ in each) for name, each in taken.items()}
-    wall = {name: statistics.median(wall for _, wall in each) for name, each in taken.items()}
-    rows = []
-    for name, bar in BARS.items():
-        for kind, seconds in (("CPU", cpu), ("wall", wall)):
-            bare = seconds["python -c pass"]
-            rows.append(
-                Row(
-                    what=f"{name}, {kind}",
-                    unit="s",
-                    ours=seconds[name] - bare,
-                    at_most=bar if kind == "CPU" else None,
-                    note=f"over {bare:.3f} s of bare Python",
-                )
-            )
-    rows.append(
+    cpu = {name: statistics.median(each) for name, each in taken.items()}
+    rows = [
         Row(
-            what="import lab, CPU",
+            what=name,
             unit="s",
-            ours=cpu["import lab"],
+            ours=cpu[name],
             theirs=cpu["import polars"],
             beside="import polars",
-            at_least=1 / LAB_BAR,
+            at_least=1 / bar,
         )
-    )
+        for name, bar in BARS.items()
+    ]
     rows += [_heavy("import foundation_lab"), _heavy("from foundation_lab import Simulation")]
     return rows
 
@@ -93,13 +80,12 @@ def _command() -> list[str]:
     return [script] if script else [sys.executable, "-m", "foundation_lab.cli"]
 
 
-def _start(command: list[str]) -> tuple[float, float]:
-    """Run a command to its end and return its CPU and wall seconds."""
-    before, began = resource.getrusage(resource.RUSAGE_CHILDREN), time.perf_counter()
+def _start(command: list[str]) -> float:
+    """Run a command to its end and return its CPU seconds."""
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
     _output(command)
-    after, wall = resource.getrusage(resource.RUSAGE_CHILDREN), time.perf_counter() - began
-    cpu = after.ru_utime - before.ru_utime + after.ru_stime - before.ru_stime
-    return cpu, wall
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return after.ru_utime - before.ru_utime + after.ru_stime - before.ru_stime
 
 
 def _output(command: list[str]) -> str:

@@ -2,9 +2,9 @@
 
 A fresh process for each way to keep events records customers of a bank, six events each under a
 correlation id of its own. Its memory, as the operating system counts it, is read after an eighth, a
-quarter, a half and all of the events. A recording that is spilled must stop growing: from the
-eighth to the end it may grow by what as many rows as the row limit take in memory, and no more.
-Aggregates must take the same at any length. `Most at any time` includes what lies between.
+quarter, a half and all of the events. A recording that is spilled, and aggregates, must stop
+growing: the process may be only slightly larger at the end than after an eighth. `Most at any
+time` includes what lies between.
 
     python benchmarks/memory.py [ROUNDS] [EVENTS]
 """
@@ -29,42 +29,36 @@ SHARES = (8, 4, 2, 1)
 LIMIT_SHARE = 20
 """The row limit is ``events / LIMIT_SHARE``."""
 
-AGGREGATES_BAR = 5.0
-"""How many megabytes a process may grow by, however long it runs, when aggregates are kept."""
+GROWTH_BAR = 1.05
+"""How many times its memory after an eighth a process may have at the end, unless it keeps all."""
 
 
 def measure(rounds: int, size: int) -> list[Row]:
     """Return the rows of each way to keep events."""
     limit = max(1, size // LIMIT_SHARE)
-    kept = _grown({}, rounds, size)
-    spilled = _grown({"row_limit": limit}, rounds, size)
-    rows = _rows("kept in memory", kept, size)
-    rows += _rows("spilled", spilled, size, note=f"row limit {limit:,}")
-    rows.append(
-        Row(
-            what="spilled, from an eighth to the end",
-            unit="MB",
-            ours=spilled[-2] - spilled[0],
-            at_most=max(1.0, kept[-2] / LIMIT_SHARE),
-            note="the bar is what the rows of the limit take in memory",
+    rows = _rows("kept in memory", _grown({}, rounds, size)[1:], size)
+    for what, options in (
+        ("spilled", {"row_limit": limit}),
+        ("aggregates", {"keep": "aggregates"}),
+    ):
+        before, *grown = _grown(options, rounds, size)
+        rows += _rows(what, grown, size)
+        rows.append(
+            Row(
+                what=f"{what}, the process after {size:,} events",
+                unit="MB",
+                ours=before + grown[-2],
+                theirs=before + grown[0],
+                beside="after an eighth",
+                at_least=1 / GROWTH_BAR,
+                note=f"row limit {limit:,}" if "row_limit" in options else "",
+            )
         )
-    )
-    counted = _grown({"keep": "aggregates"}, rounds, size)
-    rows += _rows("aggregates", counted, size, bar=AGGREGATES_BAR)
-    rows.append(
-        Row(
-            what="aggregates, from an eighth to the end",
-            unit="MB",
-            ours=counted[-2] - counted[0],
-            at_most=1.0,
-            note="they must take the same at any length",
-        )
-    )
     return rows
 
 
 def growth(options: dict[str, Any], events: int) -> list[float]:
-    """Return by how many megabytes this process grows: at each share, and at most."""
+    """Return the megabytes of this process, and its growth at each share and at most."""
     import_module("polars")  # its own size is not growth
     _record(Simulation(SEED, **options), min(6_000, events // LIMIT_SHARE))
     before = resident()
@@ -73,7 +67,7 @@ def growth(options: dict[str, Any], events: int) -> list[float]:
         _record(sim, events // share - done)
         done = events // share
         grown.append((resident() - before) / MEGABYTE)
-    return [*grown, max(*grown, (peak() - before) / MEGABYTE)]
+    return [before / MEGABYTE, *grown, max(*grown, (peak() - before) / MEGABYTE)]
 
 
 def _record(sim: Simulation, events: int) -> None:
@@ -86,16 +80,14 @@ def _grown(options: dict[str, Any], rounds: int, events: int) -> list[float]:
     return [statistics.median(each) for each in zip(*found, strict=True)]
 
 
-def _rows(
-    what: str, grown: list[float], events: int, *, bar: float | None = None, note: str = ""
-) -> list[Row]:
+def _rows(what: str, grown: list[float], events: int) -> list[Row]:
     lengths = [f"{events // share:,} events" for share in SHARES]
     return [
         *(
-            Row(what=f"{what}, {length}", unit="MB", ours=value, note=note)
+            Row(what=f"{what}, {length}", unit="MB", ours=value)
             for length, value in zip(lengths, grown[:-1], strict=True)
         ),
-        Row(what=f"{what}, most at any time", unit="MB", ours=grown[-1], at_most=bar, note=note),
+        Row(what=f"{what}, most at any time", unit="MB", ours=grown[-1]),
     ]
 
 

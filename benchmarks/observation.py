@@ -21,7 +21,9 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 EVERY = 15.0
-COST_BAR = 1.0
+COST_BAR = 1.6
+"""How many times as long as the run alone it may take with metrics."""
+
 FINISHED, SERVED, POOL = "request.finished", "backend.served", "connection.connection_acquired"
 METRICS: tuple[Metric, ...] = (
     Counter("requests_total", FINISHED, by=["client", "outcome"]),
@@ -43,7 +45,7 @@ def observed(until: float) -> Simulation:
 
 
 def measure(rounds: int, size: int) -> list[Row]:
-    """Return the cost of the metrics for each event."""
+    """Return the time with the metrics beside that without them."""
     events = 0
 
     def agree(facts: dict[str, Simulation]) -> None:
@@ -60,12 +62,13 @@ def measure(rounds: int, size: int) -> list[Row]:
     seconds = compare_times(candidates, rounds=rounds, size=size, agree=agree)
     return [
         Row(
-            what="sample ten metrics, for each event",
-            unit="µs",
-            ours=1e6 * max(0.0, seconds["with metrics"] - seconds["without"]) / events,
-            theirs=None,
-            at_most=COST_BAR,
-            note=f"{events:,} events; the run takes {1e6 * seconds['without'] / events:.2f} µs",
+            what="a run with ten metrics",
+            unit="s",
+            ours=seconds["with metrics"],
+            theirs=seconds["without"],
+            beside="the run alone",
+            at_least=1 / COST_BAR,
+            note=f"{events:,} events",
         )
     ]
 

@@ -35,7 +35,7 @@ SEED = 7
 EVENTS = 6
 """Events a customer."""
 
-BARE_BAR, PANDAS_BAR = 4.0, 3.0
+BARE_BAR, PANDAS_BAR = 3.0, 3.0
 
 
 # -- here, with native waits -------------------------------------------------------------------

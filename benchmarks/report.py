@@ -28,6 +28,7 @@ PROGRAMS = (
     "alerts",
     "day",
     "sleeps",
+    "traces",
     "imports",
     "command",
     "memory",

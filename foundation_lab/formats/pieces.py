@@ -149,7 +149,7 @@ def _items(stream: _Stream, opening: re.Match[bytes]) -> Generator[Item]:
             stream.take(begin)
             begin, has_more = 0, stream.fill()
             continue
-        follower = text[length : length + 1]
+        follower = bytes(text[length : length + 1])
         if follower not in (b",", b"]"):
             break
         number += 1

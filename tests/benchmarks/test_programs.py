@@ -43,7 +43,7 @@ def test_report_shows_results_targets_and_the_python_version(tmp_path: Path) -> 
     assert done.returncode == 0, done.stdout + done.stderr
     text = output.read_text(encoding="utf-8")
     assert "|[day](day.py)|draw an arrival, step|" in text
-    assert "≤ 2 µs" in text
+    assert "≥ 0.667×" in text
     assert "Python 3." in text
 
 

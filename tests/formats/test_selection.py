@@ -106,7 +106,7 @@ def test_wrong_arguments_are_refused(files, arguments, message):
 def test_a_backtest_says_that_it_sees_a_sample(files):
     rules = [alerting.AlertRule("Busy", "sum(rate(request_finished_total[1m])) > 100")]
     whole, sample = (formats.read(files["otlp"], sample_rate=rate) for rate in (1, 0.5))
-    assert "sample" not in str(alerting.backtest(whole, rules).notes)
+    assert "sample" not in str(alerting.backtest(whole, rules).failures)
     assert (
-        "a sample of 1 trace in 2, and were not scaled" in alerting.backtest(sample, rules).notes[0]
+        "a sample of 1 trace in 2, and were not scaled" in alerting.backtest(sample, rules).failures[0]
     )

@@ -50,7 +50,7 @@ def sizes_of(paths: Sequence[Path]) -> list[Size]:
     by_ending = defaultdict(list)
     for path in paths:
         by_ending[path.suffix].append(path)
-    sizes = {}
+    sizes: dict[Path, Size] = {}
     for alike in by_ending.values():
         step = -(-len(alike) // _MEASURED_FILES)
         sizes |= (measured := {path: size_of(path) for path in alike[::step]})
