@@ -21,7 +21,7 @@ def learn(monkeypatch):
         found = Traces(traces(*roots), dict(originals), list(notes))
         monkeypatch.setattr(models, "traces_of", lambda _: found)
         facts = SimpleNamespace(name="my shop", files=files)
-        monkeypatch.setattr(models, "read", lambda _: SimpleNamespace(facts=facts))
+        monkeypatch.setattr(models, "read", lambda _: SimpleNamespace(facts=facts, counts={}))
         return Model("traces.json", form, sample_rate)
 
     return model
