@@ -19,6 +19,7 @@ THE_QUEUE = {
     "simulation/kernel/event_queue.py",
     "simulation/asyncio_loop/loop.py",
     "simulation/asyncio_loop/readings.py",
+    "simulation/asyncio_loop/standalone.py",
     "simulation/kernel/run_loop.py",
     "simulation/environment.py",
 }
@@ -44,7 +45,7 @@ ALLOWED = {
     "services/rate_limiter/limits.py: now + wait >= time": "rounds a wait up",
     "simulation/asyncio_loop/peers.py: waited < DELIVERY": "real time",
     "simulation/asyncio_loop/poller.py: waited < IN_TRANSIT": "real time",
-    "simulation/asyncio_loop/poller.py: waited < LAST_GRACE": "real time",
+    "simulation/asyncio_loop/poller.py: waited < last_grace": "real time",
 }
 
 
