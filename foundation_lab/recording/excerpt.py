@@ -7,12 +7,13 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.storage.parts import stamped
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+
+    from foundation_lab.recording.recording import Recording
 
 _REPLICA: Final = "foundation.replica.started"
 _REQUEST: Final = "foundation.request.finished"
@@ -41,7 +42,7 @@ def excerpt(
         if sequences is not None:
             wanted |= pl.col("sequence").is_in(sequences.implode())
         spine = recording.lazy().filter(wanted).collect(engine="streaming").rechunk()
-    return Recording([_Excerpt(recording, spine)], recording.facts)
+    return type(recording)([_Excerpt(recording, spine)], recording.facts)
 
 
 def is_in_sample(number: pl.Expr, share: float) -> pl.Expr:
@@ -74,7 +75,7 @@ def between(recording: Recording, start: float, end: float, share: float = 1) ->
         notes=(*recording.facts.doubts, f"only {recording.clock.period(start, end, date=True)}"),
         sample_rate=rate if rate < 1 else None,
     )
-    return Recording([_Excerpt(recording, spine)] if len(spine) else [], facts)
+    return type(recording)([_Excerpt(recording, spine)] if len(spine) else [], facts)
 
 
 class _Excerpt:

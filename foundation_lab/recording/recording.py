@@ -15,6 +15,7 @@ from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.recording import overview
 from foundation_lab.recording.calls import calls_of, lazy_calls_of, open_requests
 from foundation_lab.recording.dates import dated
+from foundation_lab.recording.excerpt import between
 from foundation_lab.recording.schema import KINDS, SPINE, STAMPS, Facts, TableFacts
 from foundation_lab.recording.storage.batches import batches_of
 from foundation_lab.recording.storage.columns import kind_of
@@ -306,8 +307,6 @@ class Recording:
             >>> lab.run("first_run", until=3).between(1, 2).calls["start"].min() >= 1
             True
         """
-        from foundation_lab.recording.excerpt import between  # noqa: PLC0415  (it imports this)
-
         begin, last = self.horizon
         after_last = math.nextafter(last, math.inf)
         first = begin if start is None else max(self.clock.seconds(start, "start"), begin)
