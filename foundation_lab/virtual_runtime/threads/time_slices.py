@@ -7,6 +7,7 @@ time, so the load of the machine does not matter, and code that waits is never i
 
 from __future__ import annotations
 
+import atexit
 import signal
 import threading
 from contextlib import ExitStack
@@ -63,8 +64,10 @@ class TimeSlices(ExitStack):
         signal.siginterrupt(signal.SIGVTALRM, False)  # noqa: FBT003  (positional only)
         _set_timer(signal.ITIMER_VIRTUAL, SLICE, SLICE)
         self.enter_context(undone_by(self._stop))
+        atexit.register(self._stop)  # after Ctrl-C, pytest does not end the test's block
 
     def _stop(self) -> None:
+        atexit.unregister(self._stop)
         _set_timer(signal.ITIMER_VIRTUAL, 0)
         signal.signal(signal.SIGVTALRM, signal.SIG_IGN)  # a last signal would end the process
 
