@@ -80,6 +80,10 @@ class Streams:
                 for names, generator in before:
                     names["random"] = generator
 
+    def seed_random(self) -> None:
+        """Make the functions of `random` begin the sequence of `shared` anew."""
+        random.setstate(self.new("random").getstate())
+
     @contextmanager
     def shared_random(self) -> Iterator[None]:
         """Seed the functions of `random`; see `shared`."""

@@ -23,6 +23,9 @@ if TYPE_CHECKING:
     from foundation_lab.testing.trial import Trial
 
 
+SESSION = "foundation_lab_everything"
+"""The name of the plugin that runs unchanged tests; see `virtual_session`."""
+
 _BEGAN = pytest.StashKey[int]()
 """The time of day at virtual time 0, which is the same in all rounds of a test."""
 
@@ -97,14 +100,12 @@ def _can_have_own_clock(item: Any, trial: Trial, plan: Plan) -> bool:
     The first round runs on the clock that all tests share, and sets up the fixtures of wider scopes
     there. Later rounds stay on it if they need a loop or a thread that lives on it.
     """
-    from foundation_lab.testing.plugin.virtual_session import session_of  # noqa: PLC0415
-
     if _FIRST not in item.stash:
         if not trial.explores:
             return False
         _run_on(Bench(trial, plan, is_a_round=True), item, item.parent)
     if _OWN_CLOCK not in item.stash:
-        session = session_of(item.config)
+        session = item.config.pluginmanager.get_plugin(SESSION)
         has_lasting_loop = any(not loop.is_closed() for loop in item.stash[_FIRST].loops)
         is_free = not (has_lasting_loop or session.has_lasting_threads)
         if is_free and session.has_idle_threads:  # only a round shows whether the test needs them
