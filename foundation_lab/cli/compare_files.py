@@ -69,6 +69,8 @@ def compare_files(context: typer.Context, before: Path, after: Path, output: Out
     if count := len(result.regressions):
         say(f"regressions of latency or errors: {count}")
         raise typer.Exit(MISSED)
+    if result.undecided:
+        refuse("cannot tell whether the bursts are a regression; compare longer periods")
 
 
 def require_scenario(path: Path, by: list[str] | None) -> None:
@@ -106,7 +108,11 @@ def _plain(result: Changes) -> dict[str, Any]:
         for row, each in zip(result.table.to_dicts(), result.findings, strict=True)
     ]
     basis = {name: getattr(result, name) for name in ("requests", "measures", "columns", "notes")}
-    return {"findings": findings, **basis}
+    undecided = [
+        {name: getattr(each, name) for name in ("measure", "slice", "before", "after")}
+        for each in result.undecided
+    ]
+    return {"findings": findings, "undecided": undecided, **basis}
 
 
 def _page(result: Changes, subject: str) -> str:

@@ -13,12 +13,12 @@ from __future__ import annotations
 
 import re
 from fnmatch import fnmatchcase
-from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 import polars as pl
 
+from foundation_lab.recording.texts.field_names import OF_SERVER, is_private, words_of
 from foundation_lab.recording.texts.secrets import (
     column_without_secrets,
     may_have_secrets,
@@ -37,27 +37,7 @@ _LISTED: Final = 20
 _SEARCHED: Final = 200
 """The number of values, evenly spread, that show whether a column holds addresses."""
 
-# The patterns match names in lower case, with a space between their words.
-_CREDENTIAL: Final = re.compile(
-    r"cookie|passw(or)?d|secret|credential|authori[sz]ation|(api|access|private|license) ?key"
-    r"|\b(pwd|pass|passphrase|jwt|bearer|csrf\w*|xsrf\w*|otp|cvv|ssn|iban|(credit )?card number)\b"
-    r"|(?<!first )(?<!per )token$|\b(auth|signature|sig|sid|session( key)?)$|sess(ion)? ?id$"
-    r"|\b(remote user|auth user|cs username|connection string|dsn)$"
-    r"|\b(ur[il] query|query ?(string|params|parameters))\b|^args$"
-    r"|\b(req|request) (query|params|body)\b"
-)
-_ADDRESS: Final = re.compile(
-    r"\b(client|remote|peer|source|src|real|user|caller)?ip(v[46])?s?( ?addr(ess)?)?$"
-    r"|\b(client|remote|peer|source|src|sock|socket) ?addr(ess)?$|^addr(ess)?$"
-    r"|\b(remote|client) ?host$|forwarded( ?for)?$|\bxff$|e ?mail|\bphone|\bstreet\b"
-    r"|\b(billing|shipping|postal|home|mac) address"
-)
-_OF_SERVER: Final = re.compile(
-    r"upstream|backend|server|target|destination|\b(pod|node|instance|local|dst|s)\b"
-    r"|(?<!remote )(?<!client )\bhost\b"
-)
-"""The address of a server says which replica served a request, and is not personal."""
-
+# The patterns match `words_of` a name.
 _DETAIL: Final = re.compile(
     r"bytes|\b(size|length|len|port|threads|pid|connect|ms|us|ns|msec|seconds|ts|date|at)$"
     r"|time(stamp)?( (local|iso8601|utc|taken))?$|latenc|duration|elapsed|\breferr?er$"
@@ -88,29 +68,11 @@ _CONTENT: Final = re.compile(
 )
 """The keys under which tracers of agents keep prompts, answers and the data of tools."""
 
-_CONVERSATIONS: Final = ("session.id", "langfuse.session.id")
-"""These keys of tracing conventions name a conversation, and give no access to it."""
-
 _ADDRESS_VALUE: Final = (
     r"^(?:(?:\d{1,3}\.){3}\d{1,3}(?::\d+)?"  # IPv4
     r"|\[?(?:[[:xdigit:]:]*::[[:xdigit:]:.]*|(?:[[:xdigit:]]{1,4}:){7}[[:xdigit:]]{1,4})(?:\]:\d+)?"
     r"|[^\s@/]+@[^\s@/]+\.[A-Za-z]{2,})(?:,|$)"  # e-mail
 )
-
-
-@lru_cache(maxsize=10_000)
-def is_private(key: str) -> bool:
-    """Return whether a field's name says that it holds a client's address, cookies or credentials.
-
-    >>> [is_private(key) for key in ("client.address", "http_cookie", "X-Api-Key", "accessToken")]
-    [True, True, True, True]
-    >>> [is_private(key) for key in ("server.address", "k8s.pod.ip", "gen_ai.usage.input_tokens")]
-    [False, False, False]
-    """
-    words = _words(key)
-    if _CREDENTIAL.search(words):
-        return key not in _CONVERSATIONS
-    return bool(_ADDRESS.search(words)) and not _OF_SERVER.search(words)
 
 
 class AttributeFilter:
@@ -138,7 +100,7 @@ class AttributeFilter:
     def wants_field(self, name: str) -> bool:
         """Return whether a field of a log or a table may be kept, as far as its name decides."""
         verdict = self._verdict(name)
-        if verdict == "kept" and not _matches(name, self._keep) and _DETAIL.search(_words(name)):
+        if verdict == "kept" and not _matches(name, self._keep) and _DETAIL.search(words_of(name)):
             verdict = "detail"
         if verdict != "kept":
             self._verdicts.setdefault(name, verdict)
@@ -239,23 +201,17 @@ def json_without_secrets(texts: pl.Series) -> pl.Series:
 # -- Private ---------------------------------------------------------------------------------------
 
 
-def _words(key: str) -> str:
-    """Return a name such as ``http.clientIP`` as ``http client ip``."""
-    separated = re.sub(r"(?<=[a-z0-9])(?=[A-Z])", " ", key)
-    return " ".join(re.findall(r"[a-z0-9]+", separated.lower()))
-
-
 def _matches(key: str, patterns: Iterable[str]) -> bool:
     return any(key == each or fnmatchcase(key.lower(), each.lower()) for each in patterns)
 
 
 def _verdict_on_values(values: pl.Series) -> str:
     """Return whether some values of a column are private, details, or labels that are kept."""
-    words = _words(values.name)
+    words = words_of(values.name)
     if _VERSION.search(words):  # 1.2.0.4 looks like an address, and 2.125 like a measurement
         return "kept"
     texts = values.cast(pl.String) if values.dtype != pl.Duration else pl.Series(["0.000"])
-    if not _OF_SERVER.search(words) and texts.str.contains(_ADDRESS_VALUE).any():
+    if not OF_SERVER.search(words) and texts.str.contains(_ADDRESS_VALUE).any():
         return "private"
     has_fractions = values.dtype.is_float() and (values.fill_nan(0) % 1 != 0).any()
     is_detail = 2 * texts.str.contains(_DETAIL_VALUE).sum() > len(texts)

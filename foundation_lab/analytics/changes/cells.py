@@ -12,6 +12,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.changes.sides import AFTER, BEFORE, Sides
+from foundation_lab.recording.texts.secrets import column_without_secrets
 
 Measure: TypeAlias = Literal["latency", "tail", "errors", "traffic"]
 
@@ -44,7 +45,7 @@ class Column(NamedTuple):
     """A column by which cells are sliced.
 
     Attributes:
-        values: Its frequent values.
+        values: Its frequent values, without secrets.
         codes: For each cell, the position of its value; `len(values)` for a rare value.
         is_new: For each value, whether it was too rare before to be compared with itself.
         is_renamed: Whether most later requests have new values.
@@ -114,7 +115,8 @@ def _column(labels: pl.Series, side: np.ndarray) -> Column | None:
         return None
     is_new = by_side[:-1, BEFORE] < FEWEST
     later = by_side[:-1, AFTER]
-    return Column(values.to_list(), codes, is_new, later[is_new].sum() > later.sum() / 2)
+    shown = column_without_secrets(values).to_list()
+    return Column(shown, codes, is_new, later[is_new].sum() > later.sum() / 2)
 
 
 def _numbered(codes: list[np.ndarray]) -> tuple[np.ndarray, np.ndarray]:

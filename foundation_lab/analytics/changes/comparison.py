@@ -52,20 +52,24 @@ def what_changed(
     | `errors` | the share whose outcome is not ``ok`` | ×1.5 |
     | `traffic` | the share of all requests, and their rate | ×1.5 and 5 points |
 
-    `tail` covers only the requests in which `latency` finds no change.
+    `tail` covers only the requests in which `latency` finds no change. A few bursts of failures or
+    of slow requests may be chance; if the earlier side has none like them, they are `undecided`.
 
     Each request is held against its own route, so another mix of routes is not a regression. A
     value that is new, such as a version, is compared with the earlier requests that meet the other
     conditions. A doubled latency is usually found in a slice of 700 requests, and often missed in
-    one of 100. Traffic changes with the time of day, so gate a deployment on `regressions` alone.
+    one of 100. Traffic changes with the time of day, so gate a deployment on `regressions` and
+    `undecided`.
 
     Args:
         before: A recording, or a frame of polars or pandas with a row for each request: `duration`
-            (s) or `outcome`, and `time`, without which the order of the rows counts. Filters of
-            `Recording.with_attributes` are such frames.
+            (s) or `outcome`, and `time`, without which the order of the rows counts. Routes come
+            from `route`, or else from a column such as `operation`, `endpoint` or `path`. Filters
+            of `Recording.with_attributes` are such frames.
         after: The same for the later period, the canary, or the slow requests.
         by: The columns whose values make slices. By default they are the route and all columns of
-            labels, but not those with numbers, unique ids or results such as a status.
+            labels, but not those with numbers, unique ids or results such as a status, nor those
+            named as clients' addresses, cookies or credentials.
         measures: Some of the measures above.
         confidence: The least chance that nothing is reported if nothing changed.
 
@@ -104,6 +108,7 @@ class _Comparison:
         self._everything = np.ones(len(cells.block), dtype=bool)
         self._steady_latency = self._everything
         self._findings: list[Change] = []
+        self._undecided: list[Change] = []
         self._overall: list[Change] = []
         self._measures: list[str] = []
         self._notes: list[str] = []
@@ -135,8 +140,8 @@ class _Comparison:
         if rest is not None and rest.is_change:
             self._findings.append(self._described(measure, rest))
             left = ~self._everything
-        elif rest is not None and rest.is_unsteady and rest.ratio > 1 and measure == "errors":
-            self._note_bursts(self._described(measure, rest))
+        elif rest is not None and rest.is_unsteady:
+            self._add_bursts(measure, rest)
         if measure == "latency":
             self._steady_latency = left
             self._note_new_routes()
@@ -146,6 +151,7 @@ class _Comparison:
         counts = np.bincount(self._sides.side).tolist()
         return Changes(
             findings=tuple(sorted(self._findings, key=lambda each: not each.is_regression)),
+            undecided=tuple(self._undecided),
             overall=tuple(self._overall),
             requests=(counts[BEFORE], counts[AFTER]),
             measures=tuple(self._measures),
@@ -153,11 +159,12 @@ class _Comparison:
             notes=tuple(self._notes),
         )
 
-    def _note_bursts(self, failures: Change) -> None:
-        self._notes.append(
-            f"Undecided: {share_text(failures.after)} of {failures.slice} failed instead of "
-            f"{share_text(failures.before)}, but in bursts, which may be chance."
-        )
+    def _add_bursts(self, measure: Measure, estimate: Estimate) -> None:
+        """Leave a share undecided if it is far above that of even the worst earlier block."""
+        change = self._described(measure, estimate)
+        worst = np.nanmax(change.blocks["slice"].to_numpy()[:BLOCKS])
+        if change.after > LEAST_RATIO[measure] * worst:
+            self._undecided.append(change)
 
     def _note_new_routes(self) -> None:
         is_timed = np.isfinite(self._sides.duration) & (self._sides.side == AFTER)

@@ -94,14 +94,16 @@ class Changes:
 
     Attributes:
         findings: The changes, regressions first.
+        undecided: Failures or slow outliers that rose far, but in too few bursts to exclude chance.
         overall: Latency and errors of all requests, whether they changed or not.
         requests: The number of requests before and after.
         measures: The measures that had enough requests to be compared.
         columns: The columns whose values were tried as slices.
-        notes: What could not be compared or decided.
+        notes: What could not be compared.
     """
 
     findings: tuple[Change, ...]
+    undecided: tuple[Change, ...]
     overall: tuple[Change, ...]
     requests: tuple[int, int]
     measures: tuple[str, ...]
@@ -126,6 +128,7 @@ class Changes:
         if not self.measures:
             return list(self.notes)
         lines = [str(each) for each in self.findings]
+        lines += [_undecided_text(each) for each in self.undecided]
         if not lines:
             lines = ["No slice changed by more than it varies over time."]
             lines += [
@@ -148,6 +151,14 @@ class Changes:
         lines = [html.escape(line) for line in self.sentences]
         count = len(self.regressions)
         return "<br>".join([*(f"<b>{line}</b>" for line in lines[:count]), *lines[count:]])
+
+
+def _undecided_text(change: Change) -> str:
+    verb = "failed" if change.measure == "errors" else "were slow outliers"
+    return (
+        f"Undecided: {share_text(change.after)} of {change.slice} {verb} instead of "
+        f"{share_text(change.before)}, but in bursts, which may be chance."
+    )
 
 
 def _number(value: float) -> str:

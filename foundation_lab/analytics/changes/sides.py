@@ -12,6 +12,7 @@ import polars as pl
 from foundation_lab.analytics.arguments import group_columns, require_numbers
 from foundation_lab.analytics.frames import as_polars, has_time, time_column
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.texts.field_names import is_private
 from foundation_lab.recording.traces import routes
 from foundation_lab.recording.traces.attributes import requests_of, with_attribute_columns
 
@@ -23,6 +24,9 @@ NAMES: Final = ("before", "after")
 
 _OUTCOMES: Final = ("ok", "error", "timeout", "rejected", "cancelled")
 _OF_CALLS: Final = {"start", "outcome", "operation", "correlation_id", "parent", "sequence"}
+_OPERATIONS: Final = ("operation", "http.route", "endpoint", "path", "url", "uri")
+"""The first of these columns gives the routes of a frame that has none."""
+
 _RESULT: Final = re.compile(
     r"(?i)status|error|exception|fail|success|result|reason|flags|level|severity|message|msg"
     r"|response_?code|bytes|size|length|duration|latency|elapsed|time(stamp)?$"
@@ -71,7 +75,7 @@ def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
     first, second = _rows(before, "before"), _rows(after, "after")
     side = np.repeat([BEFORE, AFTER], [len(first), len(second)])
     rows = _with_routes(pl.concat([first, second], how="diagonal_relaxed"), side)
-    has_outcomes = all("outcome" in each.columns for each in (first, second))
+    has_outcomes = all("outcome" in each and each["outcome"].count() for each in (first, second))
     failed = (rows["outcome"] != "ok").fill_null(value=False).to_numpy() if has_outcomes else None
     duration = rows["duration"].fill_null(np.nan).to_numpy()
     names = _usual_labels(rows) if by is None else group_columns(rows, by)
@@ -106,6 +110,7 @@ def _rows(source: Any, name: str) -> pl.DataFrame:
             rows = rows.with_columns(pl.col("time") + source.clock.start.timestamp())
     else:
         rows, _ = as_polars(source)
+        rows = pl.DataFrame([each for each in rows.iter_columns() if not each.dtype.is_nested()])
     if rows.is_empty():
         raise ValueError(f"{name} has no requests")
     if not {"duration", "outcome"} & set(rows.columns):
@@ -140,7 +145,8 @@ def _durations(rows: pl.DataFrame) -> pl.Series:
         return pl.Series(dtype=pl.Float64).clear(len(rows))
     if rows["duration"].dtype != pl.Duration:
         require_numbers(rows, "duration", "duration")
-    return _seconds(rows["duration"])
+    seconds = _seconds(rows["duration"])
+    return seconds.set(seconds < 0, None)  # proxies log -1 for a request without an answer
 
 
 def _seconds(values: pl.Series) -> pl.Series:
@@ -155,13 +161,16 @@ def _with_routes(rows: pl.DataFrame, side: np.ndarray) -> pl.DataFrame:
         earlier = int(np.searchsorted(side, AFTER))
         if rows["service"][:earlier].n_unique() == rows["service"][earlier:].n_unique() == 1:
             rows = rows.with_columns(service=pl.lit(""))  # each is named after its file
-    if "operation" not in rows.columns or (
-        "route" in rows.columns and not rows["route"].has_nulls()
-    ):
+    source = _source_of_routes(rows)
+    if source is None or ("route" in rows.columns and not rows["route"].has_nulls()):
         return rows
     named = rows if "service" in rows.columns else rows.with_columns(service=pl.lit(""))
-    found = routes.routes_of(named.with_columns(pl.col("operation").cast(pl.String)))
+    found = routes.routes_of(named.with_columns(operation=pl.col(source).cast(pl.String)))
     return rows.with_columns(rows["route"].fill_null(found) if "route" in rows.columns else found)
+
+
+def _source_of_routes(rows: pl.DataFrame) -> str | None:
+    return next((name for name in _OPERATIONS if name in rows.columns), None)
 
 
 def _is_renamed(column: pl.Series, side: np.ndarray) -> bool:
@@ -173,13 +182,13 @@ def _is_renamed(column: pl.Series, side: np.ndarray) -> bool:
 
 def _usual_labels(rows: pl.DataFrame) -> list[str]:
     """Return the columns that say where a request went or came from; service and route first."""
-    excluded = _OF_CALLS | set(routes.ATTRIBUTES)
+    excluded = {*_OF_CALLS, *routes.ATTRIBUTES, _source_of_routes(rows)}
     names = [name for name in rows.columns if name not in excluded and _is_label(rows[name])]
     return sorted(names, key=lambda name: (name != "service", name != "route"))
 
 
 def _is_label(column: pl.Series) -> bool:
-    if column.dtype != pl.String and not column.dtype.is_numeric():
+    if is_private(column.name) or (column.dtype != pl.String and not column.dtype.is_numeric()):
         return False
     values = column.drop_nulls()
     searched = values.gather_every(len(values) // _SEARCHED + 1)

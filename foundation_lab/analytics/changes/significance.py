@@ -19,9 +19,6 @@ import numpy as np
 from foundation_lab.analytics.changes.cells import FEWEST
 from foundation_lab.analytics.changes.sides import AFTER, BEFORE
 
-_LEAST_FREEDOM: Final = 10
-"""A slice in few blocks still has the dispersion of its single requests, which is well known."""
-
 _LARGEST_RATIO: Final = 1e6
 """An interval that reaches this ratio, or its inverse, is open at that end."""
 
@@ -150,6 +147,18 @@ def _freedom(counts: np.ndarray) -> np.ndarray:
     return freedom
 
 
+def _joint_freedom(counts: np.ndarray) -> np.ndarray:
+    """Return the degrees of freedom of both sides together, at least 1 (Welch, 1947).
+
+    Unequal blocks count as fewer equal ones (Kish, "Survey Sampling", 1965). A slice that consists
+    of a few visits thus has little evidence, however many requests each visit has.
+    """
+    blocks = counts.sum(axis=-1) ** 2 / np.maximum((counts**2).sum(axis=-1), _TINY)
+    of_sides = np.maximum(blocks - 1, _TINY)
+    freedom: np.ndarray = np.maximum(4 / (1 / of_sides).sum(axis=1), 1)
+    return freedom
+
+
 def _test(
     effect: np.ndarray,
     own_effect: np.ndarray,
@@ -163,6 +172,6 @@ def _test(
         own_effect=np.nan_to_num(own_effect),
         deviance=np.nan_to_num(deviance),
         dispersion=dispersion,
-        freedom=np.maximum(_freedom(counts).sum(axis=1), _LEAST_FREEDOM),
+        freedom=_joint_freedom(counts),
         is_valid=has_enough & np.isfinite(deviance),
     )

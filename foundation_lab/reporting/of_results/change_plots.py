@@ -25,7 +25,8 @@ _SHARES: Final = {"tail": "slow outliers", "errors": "failed", "traffic": "share
 
 def changes(result: Changes) -> Chart:
     """Return a panel for each finding; without findings, for latency and errors of all requests."""
-    shown = (result.findings or result.overall)[:MAX_PANELS]
+    changed = (*result.findings, *result.undecided)
+    shown = (changed or result.overall)[:MAX_PANELS]
     if not shown:
         return empty_chart(_TITLE, result.sentences[0])
     blocks = len(shown[0].blocks)
@@ -37,17 +38,21 @@ def changes(result: Changes) -> Chart:
         grid=None,
     )
     canvas = Canvas(_TITLE, time, headings=[""] * len(shown), panel_height=150, gap=55)
-    if not result.findings:
+    if not changed:
         canvas.notes.append("no slice changed by more than it varies")
     canvas.notes.append(f"each side in {half:g} blocks of time")
-    if len(result.findings) > MAX_PANELS:
-        canvas.notes.append(f"the first {MAX_PANELS} of {len(result.findings)} findings")
+    if len(changed) > MAX_PANELS:
+        canvas.notes.append(f"the first {MAX_PANELS} of {len(changed)} findings")
     for panel, change in enumerate(shown):
         canvas.annotate(period(half, blocks, translucent(PURPLE, 0.1), panel=panel))
         _draw(canvas, panel, change, is_regression=change in result.regressions)
     chart = canvas.finish()
     # A sentence is longer than the headings of a canvas may be.
-    headings = [shortened(f"{each.slice}: {each.summary}", _LONGEST_HEADING) for each in shown]
+    texts = [
+        f"{'undecided: ' if each in result.undecided else ''}{each.slice}: {each.summary}"
+        for each in shown
+    ]
+    headings = [shortened(text, _LONGEST_HEADING) for text in texts]
     panels = [
         replace(panel, heading=text) for panel, text in zip(chart.panels, headings, strict=True)
     ]

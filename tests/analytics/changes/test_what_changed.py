@@ -122,7 +122,52 @@ def test_columns_that_describe_the_answer_are_not_slices():
 def test_failures_in_one_burst_are_called_undecided():
     result = what_changed(BEFORE, failing(AFTER, 1, pl.col("time").is_between(810, 840)))
     assert not result.findings
-    assert result.notes[0].startswith("Undecided: 5")
+    assert result.sentences[0].startswith("Undecided: 5")
+
+
+def test_a_very_slow_spell_is_called_undecided():
+    result = what_changed(BEFORE, slower(AFTER, 20, pl.col("time").is_between(800, 900)))
+    assert [(each.measure, each.slice) for each in result.undecided] == [("tail", "all requests")]
+    assert "No slice changed" not in str(result)
+
+
+def test_a_burst_like_an_earlier_one_is_not_undecided():
+    before = failing(BEFORE, 1, pl.col("time").is_between(210, 220))
+    result = what_changed(before, failing(AFTER, 1, pl.col("time").is_between(810, 840)))
+    assert (result.findings, result.undecided) == ((), ())
+
+
+def test_one_slow_visit_of_a_customer_is_not_a_change():
+    customer = pl.when(pl.int_range(pl.len()).is_between(100, 140)).then(pl.lit("x"))
+    before, after = (each.with_columns(customer=customer) for each in (BEFORE, AFTER))
+    assert named(what_changed(before, slower(after, 3, customer="x"))) == []
+
+
+def test_addresses_and_credentials_of_frames_are_not_printed():
+    private = {"client_ip": "10.0.0." + pl.col("pod"), "cookie": "sid" + pl.col("pod")}
+    link = "https://" + pl.col("pod") + ".test/?token=s3cret"
+    sides = (
+        each.with_columns(**private, link=link) for each in (BEFORE, slower(AFTER, 2, pod="b"))
+    )
+    (change,) = what_changed(*sides).findings
+    assert change.same_as == ("link = https://b.test/",)
+
+
+def test_a_column_of_paths_gives_the_routes():
+    more = [requests(seed, 600).filter(route="/pay") for seed in range(3, 8)]
+    path = pl.format("{}/{}", "route", pl.int_range(pl.len()) % 3)
+    sides = (
+        each.with_columns(path=path).drop("route") for each in (BEFORE, pl.concat([AFTER, *more]))
+    )
+    assert named(what_changed(*sides)) == [("traffic", "route = /pay/{id}")]
+
+
+def test_missing_outcomes_negative_durations_and_lists_are_not_changes():
+    unanswered = pl.when(pod="a").then(-1.0).otherwise("duration")
+    after = AFTER.with_columns(outcome=None, duration=unanswered, tags=pl.concat_list("pod"))
+    result = what_changed(BEFORE.with_columns(tags="pod"), after)
+    assert named(result) == []
+    assert result.notes[0].startswith("Not compared: errors")
 
 
 def test_recordings_named_after_their_files_are_compared_by_route(tmp_path):
