@@ -50,8 +50,8 @@ from foundation_lab.formats.tabular.dialects import TABLE, dialect_of
 from foundation_lab.formats.traces.chrome import read_chrome
 from foundation_lab.formats.traces.elastic import read_elastic
 from foundation_lab.formats.traces.jaeger import read_jaeger, read_jaeger_spans
-from foundation_lab.formats.traces.otlp import read_otlp, read_otlp_protobuf
-from foundation_lab.formats.traces.otlp_protobuf import is_protobuf
+from foundation_lab.formats.traces.otlp import read_otlp
+from foundation_lab.formats.traces.otlp_protobuf import is_protobuf, read_otlp_protobuf
 from foundation_lab.formats.traces.xray import read_xray, read_xray_summaries
 from foundation_lab.formats.traces.zipkin import read_zipkin
 from foundation_lab.tables.encodings import unicode_encoding

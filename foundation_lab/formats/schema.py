@@ -7,6 +7,7 @@
 | ``log.record`` | a log record |
 | ``model.call`` | a call to a language model, in addition to its span |
 | ``metric.sample`` | one value of a metric |
+| any other name | an event of the application; its fields are in `attributes` |
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ Start with `event`, then `bus`. `events` has the classes, and `metrics` derives 
 """
 
 from foundation_lab.telemetry import events
-from foundation_lab.telemetry.application import LogEvents, SpanEvents, emit
+from foundation_lab.telemetry.application import LogEvents, SpanEvents, emit, forward_events
 from foundation_lab.telemetry.bus import Telemetry
 from foundation_lab.telemetry.call_parts import CallKind
 from foundation_lab.telemetry.context import Context, Span
@@ -60,6 +60,7 @@ __all__ = [
     "emit",
     "events",
     "fields_of",
+    "forward_events",
     "matcher",
     "resolve",
 ]

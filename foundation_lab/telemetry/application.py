@@ -1,27 +1,35 @@
 """Emit events from application code, which has no reference to a simulation.
 
-The running simulation receives the event. Without one, `emit` returns at once.
+The running simulation receives the event. Without one, `emit` returns at once, unless
+`forward_events` has asked for OpenTelemetry.
 """
 
 from __future__ import annotations
 
 import logging
 from contextlib import contextmanager
+from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.errors import MissingExtra
 from foundation_lab.quantities import plain
+from foundation_lab.telemetry.event import Event, field_values
+from foundation_lab.telemetry.pattern import dotted
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from foundation_lab.telemetry.bus import Telemetry
-    from foundation_lab.telemetry.event import Event
     from foundation_lab.telemetry.pattern import EventName
 
 NO_SIMULATION: Final = -1
 """The return value of `emit` when no simulation is running."""
 
+SCOPE: Final = "foundation_lab"
+"""The name of the logger of OpenTelemetry that forwarded events come from."""
+
 _receivers: list[Telemetry] = []
+_loggers: list[Any] = []  # OpenTelemetry's logger, while events are forwarded
 
 
 def emit(
@@ -31,7 +39,7 @@ def emit(
     /,
     **fields: Any,
 ) -> int:
-    """Emit an event to the running simulation, if there is one.
+    """Emit an event to the running simulation, if there is one; see also `forward_events`.
 
     Args:
         event: An event, or the name of an event of your own, such as ``shop.order.paid``.
@@ -55,6 +63,8 @@ def emit(
         [(9.5, 'ann')]
     """
     if not _receivers:
+        for logger in _loggers:
+            _forward(logger, event, {**(measurements or {}), **(metadata or {}), **fields})
         return NO_SIMULATION
     numbers, labels = dict(measurements or {}), dict(metadata or {})
     for name, given in fields.items():
@@ -62,6 +72,56 @@ def emit(
         is_number = isinstance(value, int | float) and not isinstance(value, bool)
         (numbers if is_number else labels)[name] = value
     return _receivers[-1].emit(event, numbers or None, labels or None)
+
+
+def forward_events(*, enabled: bool = True, logger_provider: Any = None) -> None:
+    """From now on, let `emit` pass events to OpenTelemetry whenever no simulation is running.
+
+    Each event becomes a log record with its name as `event_name` and its fields as attributes, so
+    the fields leave the process. `formats.read` and `lab.collect` turn such records into events of
+    the same name again. Names and fields are not checked, so that a typo cannot fail a request.
+
+    Args:
+        enabled: ``False`` ends the forwarding.
+        logger_provider: OpenTelemetry's `LoggerProvider`; by default the global one, which drops
+            the records unless the SDK is set up, as ``opentelemetry-instrument`` does.
+
+    Raises:
+        MissingExtra: OpenTelemetry's API is not installed.
+    """
+    _loggers.clear()
+    if enabled:
+        _loggers.append(_logs_api().get_logger(SCOPE, logger_provider=logger_provider))
+
+
+def _logs_api() -> Any:
+    for name in ("opentelemetry.logs", "opentelemetry._logs"):  # the second before version 1.46
+        try:
+            return import_module(name)
+        except ImportError:
+            continue
+    raise MissingExtra.of("opentelemetry-api", "opentelemetry")
+
+
+def _forward(logger: Any, event: Event | EventName, fields: dict[str, Any]) -> None:
+    if isinstance(event, Event):
+        name, fields = event.event_name, field_values(event)
+    else:
+        name = dotted(event)
+    attributes = {key: _attribute(value) for key, value in fields.items() if value is not None}
+    logger.emit(event_name=name, attributes=attributes)
+
+
+def _attribute(given: Any) -> Any:
+    """Return a value of a type that OpenTelemetry can encode."""
+    value = plain(given) if hasattr(given, "dtype") else given
+    if isinstance(value, dict):
+        return {str(key): _attribute(each) for key, each in value.items()}
+    if isinstance(value, list | tuple):
+        return [_attribute(each) for each in value]
+    if isinstance(value, int) and value.bit_length() >= 64:
+        return float(value)
+    return value if value is None or isinstance(value, str | int | float) else str(value)
 
 
 @contextmanager

@@ -108,5 +108,6 @@ def test_a_backtest_says_that_it_sees_a_sample(files):
     whole, sample = (formats.read(files["otlp"], sample_rate=rate) for rate in (1, 0.5))
     assert "sample" not in str(alerting.backtest(whole, rules).failures)
     assert (
-        "a sample of 1 trace in 2, and were not scaled" in alerting.backtest(sample, rules).failures[0]
+        "a sample of 1 trace in 2, and were not scaled"
+        in alerting.backtest(sample, rules).failures[0]
     )

@@ -4,8 +4,11 @@
 
 import asyncio
 import logging
+import sys
+from pathlib import Path
 
 import pytest
+from opentelemetry.sdk.logs import LoggerProvider
 
 from foundation_lab import Simulation, telemetry
 from foundation_lab.errors import UnknownName
@@ -109,3 +112,41 @@ def test_opentelemetry_spans_become_events(virtual_time, assert_event):
     ):
         check_out()
     assert ended.event.metadata["attributes"]["order"] == 7
+
+
+@pytest.fixture
+def exported():
+    """The log records that OpenTelemetry's SDK gets while events are forwarded."""
+    records = []
+
+    class Processor:
+        def enabled(self, **_):
+            return True
+
+        def on_emit(self, record):
+            records.append(record)
+
+    provider = LoggerProvider(shutdown_on_exit=False)
+    provider.add_log_record_processor(Processor())
+    telemetry.forward_events(logger_provider=provider)
+    yield records
+    telemetry.forward_events(enabled=False)
+
+
+def test_events_are_forwarded_only_on_request_and_outside_simulations(exported):
+    sim = Simulation(seed=1)
+    sim.call_at(3, lambda: pay(1))
+    sim.run()
+    assert pay(2, customer=Path("ann")) == -1
+    telemetry.forward_events(enabled=False)
+    pay(3)
+    (record,) = (each.log_record for each in exported)
+    assert record.event_name == "shop.order.paid"
+    assert dict(record.attributes) == {"amount": 2, "customer": "ann", "first": True}
+
+
+def test_forwarding_without_the_api_names_the_extra(monkeypatch):
+    for name in ("opentelemetry.logs", "opentelemetry._logs"):
+        monkeypatch.setitem(sys.modules, name, None)
+    with pytest.raises(ImportError, match=r"foundation-lab\[opentelemetry\]"):
+        telemetry.forward_events()

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.formats.agents.description import agent_totals
-from foundation_lab.formats.schema import CALL, LOG, REQUEST, SAMPLE
+from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -35,9 +35,12 @@ def totals(recording: Recording) -> Iterator[str]:
         if "alias" in recording.schema(SAMPLE):
             name = pl.col("alias").replace("value", None).fill_null(name)
         metrics = _counts([recording.lazy_table(SAMPLE)], name)
+    known = (REQUEST, CALL, LOG, MODEL_CALL, SAMPLE)
+    events = {name: count for name, count in counts.items() if name not in known}
     parts = (
         services and f"{_count(called, 'call')} of {_count(len(services), 'service')}",
         records and _count(records, "log record"),
+        events and _count(sum(events.values()), "named event"),
         metrics and f"{_count(counts[SAMPLE], 'sample')} of {_count(len(metrics), 'metric')}",
         _period(recording.facts.start, recording.facts.until),
     )
@@ -55,6 +58,8 @@ def totals(recording: Recording) -> Iterator[str]:
         if median is not None:
             yield f"durations: median {duration_text(median)}, longest {duration_text(longest)}"
         yield from agent_totals(recording, pl.concat(calls))
+    if events:
+        yield f"events: {_listed(events)}"
     if metrics:
         yield f"metrics: {_listed(metrics)}"
 

@@ -13,6 +13,7 @@ from foundation_lab.formats.assembly import ordering
 from foundation_lab.formats.assembly.consistency import check_nesting, check_times
 from foundation_lab.formats.assembly.description import totals
 from foundation_lab.formats.assembly.linking import linked
+from foundation_lab.formats.assembly.named_events import table_of_event
 from foundation_lab.formats.contents import name_of
 from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE, iso
 from foundation_lab.formats.traces.sampling import sample_rate, stated_rates
@@ -160,18 +161,13 @@ class ImportedPart:
 
     def __init__(self, rows: pl.DataFrame) -> None:
         self._spine = rows.select(*SPINE)
-        self._tables = {
-            name: _table(rows.select("sequence", *_FIELDS[name]).filter(rows["event"] == name))
-            for name in rows["event"].unique().sort()
-        }
-        self.tables = {
-            name: TableFacts(
-                rows=table.height,
-                units={"duration": "s", "start": "s"} if "duration" in table.columns else {},
-                json=tuple(each for each in ("attributes", "labels") if each in table.columns),
-            )
-            for name, table in self._tables.items()
-        }
+        self._tables: dict[str, pl.DataFrame] = {}
+        self.tables: dict[str, TableFacts] = {}
+        for name in rows["event"].unique().sort():
+            fields = _FIELDS.get(name, ("attributes",))
+            own = rows.select("sequence", *fields).filter(rows["event"] == name)
+            build = _table if name in _FIELDS else table_of_event
+            self._tables[name], self.tables[name] = build(own)
 
     def spine(self) -> pl.LazyFrame:
         """Return the spine."""
@@ -193,6 +189,12 @@ class ImportedPart:
         return stamped(self.table(name), self.spine(), columns)
 
 
-def _table(rows: pl.DataFrame) -> pl.DataFrame:
-    """Return the fields of an event without the optional ones that are empty."""
-    return rows.drop(name for name in _OPTIONAL if name in rows and not rows[name].count())
+def _table(rows: pl.DataFrame) -> tuple[pl.DataFrame, TableFacts]:
+    """Return the fields of an event without the optional ones that are empty, and their facts."""
+    table = rows.drop(name for name in _OPTIONAL if name in rows and not rows[name].count())
+    facts = TableFacts(
+        rows=table.height,
+        units={"duration": "s", "start": "s"} if "duration" in table.columns else {},
+        json=tuple(each for each in ("attributes", "labels") if each in table.columns),
+    )
+    return table, facts

@@ -9,6 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
+import polars as pl
 
 from foundation_lab.formats.otlp_values import SPAN_KINDS
 from foundation_lab.formats.schema import LATEST, nanoseconds
@@ -18,6 +19,7 @@ from foundation_lab.formats.traces.spans import ORIGIN, OWN
 from foundation_lab.output.ownership import Kind
 from foundation_lab.output.reservation import reserved
 from foundation_lab.quantities import seconds
+from foundation_lab.recording.traces.attributes import attribute_texts
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -41,7 +43,8 @@ def write_otlp(
 
     The collector's receiver ``otlpjsonfile`` reads them, and so does `read`. Times are rounded to
     nanoseconds. The ids depend on the events and on the start, so a tracing server keeps two runs
-    apart; imported traces keep their trace ids unless `start` moves them.
+    apart; imported traces keep their trace ids unless `start` moves them. Spans have the attributes
+    of their calls; those of a process, such as ``service.version``, go to its resource.
 
     Args:
         recording: The recording.
@@ -130,6 +133,10 @@ KINDS: Final = {name: number for number, name in enumerate(SPAN_KINDS, start=1)}
 """OpenTelemetry's numbers of kinds; the kinds of simulated services are ``internal``."""
 
 
+_OF_PROCESS: Final = re.compile(r"(service|deployment|k8s|cloud)\.").match
+"""Matches the attributes that OpenTelemetry's conventions give to a resource."""
+
+
 def origin_of(start: datetime | str) -> int:
     """Return the argument `start` of `write_otlp` as nanoseconds since 1970.
 
@@ -158,12 +165,24 @@ def otlp_lines(recording: Recording, origin: int | None = None) -> Iterator[byte
     origin = origin or nanoseconds(facts.start or WITHOUT_START)
     ids = _Ids(f"{recording.digest} {origin}", keeps_traces=keeps_traces)
     state = {} if facts.sample_rate is None else {"traceState": trace_state_of(facts.sample_rate)}
-    for calls in recording.calls.iter_slices(AT_ONCE):
-        spans: dict[str, list[dict[str, Any]]] = {}
+    for calls in _with_attributes(recording).iter_slices(AT_ONCE):
+        spans: dict[bytes, list[dict[str, Any]]] = {}  # by the attributes of their process
         for call in calls.iter_rows(named=True):
-            spans.setdefault(call["service"], []).append(_span(call, origin, ids) | state)
-        resources = [_resource(service, own, origin) for service, own in spans.items()]
+            attributes = msgspec.json.decode(call["attributes"] or "{}")
+            shared = {key: attributes.pop(key) for key in sorted(attributes) if _OF_PROCESS(key)}
+            named = {"service.name": call["service"], "host.name": call["host"]}
+            process = msgspec.json.encode(_attributes({ORIGIN: str(origin), **shared, **named}))
+            spans.setdefault(process, []).append(_span(call, attributes, origin, ids) | state)
+        resources = [_resource(process, own) for process, own in spans.items()]
         yield msgspec.json.encode({"resourceSpans": resources})
+
+
+def _with_attributes(recording: Recording) -> pl.DataFrame:
+    """Return the calls with their `attributes` as JSON and, if they were imported, their `host`."""
+    host = pl.col("node") if recording.facts.files else pl.lit(None, pl.String)
+    hosts = recording.lazy().select("sequence", host=host).drop_nulls().collect()
+    calls = recording.calls.join(hosts, on="sequence", how="left", maintain_order="left")
+    return calls.join(attribute_texts(recording), on="sequence", how="left", maintain_order="left")
 
 
 class _Ids:
@@ -192,14 +211,14 @@ class _Ids:
         return hashlib.sha256(f"{self._salt} {text}".encode()).hexdigest()[:32]
 
 
-def _resource(service: str, spans: list[dict[str, Any]], origin: int) -> dict[str, Any]:
+def _resource(attributes: bytes, spans: list[dict[str, Any]]) -> dict[str, Any]:
     return {
-        "resource": {"attributes": _attributes({ORIGIN: str(origin), "service.name": service})},
+        "resource": {"attributes": msgspec.Raw(attributes)},
         "scopeSpans": [{"scope": {"name": "foundation_lab"}, "spans": spans}],
     }
 
 
-def _span(call: dict[str, Any], origin: int, ids: _Ids) -> dict[str, Any]:
+def _span(call: dict[str, Any], own: dict[str, Any], origin: int, ids: _Ids) -> dict[str, Any]:
     trace = ids.trace(call)
     is_own = trace == call["correlation_id"]
     attributes = {
@@ -209,6 +228,7 @@ def _span(call: dict[str, Any], origin: int, ids: _Ids) -> dict[str, Any]:
         f"{OWN}attempt": call["attempt"],
         f"{OWN}operation": call["operation"] or "",
         f"{OWN}correlation_id": None if is_own else call["correlation_id"] or "",
+        **own,
         "error.type": call["error"],
     }
     span = {
@@ -227,11 +247,20 @@ def _span(call: dict[str, Any], origin: int, ids: _Ids) -> dict[str, Any]:
 
 
 def _attributes(values: dict[str, Any]) -> list[dict[str, Any]]:
-    return [
-        {
-            "key": name,
-            "value": {"intValue": str(value)} if isinstance(value, int) else {"stringValue": value},
-        }
-        for name, value in values.items()
-        if value is not None
-    ]
+    known = {name: value for name, value in values.items() if value is not None}
+    return [{"key": name, "value": _value(value)} for name, value in known.items()]
+
+
+def _value(value: Any) -> dict[str, Any]:
+    """Return a value of JSON as OpenTelemetry's `AnyValue`."""
+    if isinstance(value, bool):
+        return {"boolValue": value}
+    if isinstance(value, int) and value.bit_length() < 64:
+        return {"intValue": str(value)}
+    if isinstance(value, float):
+        return {"doubleValue": value}
+    if isinstance(value, list):
+        return {"arrayValue": {"values": list(map(_value, value))}}
+    if isinstance(value, dict):
+        return {"kvlistValue": {"values": _attributes(value)}}
+    return {} if value is None else {"stringValue": str(value)}

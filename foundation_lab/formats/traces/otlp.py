@@ -1,4 +1,4 @@
-"""Read OTLP in JSON or protobuf, as the collector writes it and Tempo and Jaeger return it.
+"""Read OTLP in JSON, as the collector writes it and Tempo and Jaeger return it.
 
 Source of the format: "OpenTelemetry Protocol File Exporter" and the JSON encoding of OTLP 1.
 """
@@ -10,9 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
-import polars as pl
 
-from foundation_lab.formats.attributes import json_without_secrets
 from foundation_lab.formats.documents import streamed_documents
 from foundation_lab.formats.metrics.otlp_metrics import read_metric
 from foundation_lab.formats.otlp_values import (
@@ -23,11 +21,9 @@ from foundation_lab.formats.otlp_values import (
     plain,
     value_of,
 )
-from foundation_lab.formats.schema import LOG, ROWS
-from foundation_lab.formats.traces.otlp_protobuf import resources
+from foundation_lab.formats.traces.otlp_logs import LogRecord, LogRecords
 from foundation_lab.formats.traces.sampling import rate_of_span
 from foundation_lab.formats.traces.spans import (
-    LATEST,
     ORIGIN,
     UNREADABLE,
     BlockDecoder,
@@ -136,30 +132,8 @@ class _Line(msgspec.Struct, rename="camel"):
 
 def read_otlp(path: Path, parts: Iterable[bytes], contents: Contents) -> None:
     """Add spans, log records and metrics to the contents; see `streamed_documents`."""
-    _read_lines(path, streamed_documents(path, parts, _Line, contents), contents)
-
-
-def read_otlp_protobuf(path: Path, content: bytes, contents: Contents) -> None:
-    """Add the spans, log records and metrics in a file of protobuf to the contents."""
-    _read_lines(path, _lines_in_protobuf(path, content, contents), contents)
-
-
-def _lines_in_protobuf(
-    path: Path, content: bytes, contents: Contents
-) -> Iterator[tuple[str, _Line]]:
-    number = 1
-    try:
-        for document in resources(content):
-            encoded = msgspec.json.encode(document)
-            yield f"resource {number}", msgspec.json.decode(encoded, type=_Line, strict=False)
-            number += 1
-    except (ValueError, RecursionError) as error:
-        contents.skip(path, f"resource {number} and all after it", error)
-
-
-def _read_lines(path: Path, lines: Iterator[tuple[str, _Line]], contents: Contents) -> None:
     reader = _Reader(path, contents)
-    for position, line in lines:
+    for position, line in streamed_documents(path, parts, _Line, contents):
         parts = [line.resource_spans, line.resource_metrics, line.resource_logs, line.batches]
         if all(part is None for part in parts):
             contents.skip(path, position, "no resourceSpans, resourceMetrics or resourceLogs")
@@ -168,14 +142,15 @@ def _read_lines(path: Path, lines: Iterator[tuple[str, _Line]], contents: Conten
     reader.finish()
 
 
+def emitter_of(resource: dict[str, Any], contents: Contents) -> tuple[str, Process]:
+    """Return the service and the process with these attributes; note an export's origin."""
+    if str(resource.get(ORIGIN)).isdecimal():
+        contents.origins.add(int(resource[ORIGIN]))
+    return str(resource.get("service.name") or "unknown_service"), Process.of(resource)
+
+
 _SPANS: Final = BlockDecoder(_Span, "traceId")
 _LOG_RECORDS: Final = msgspec.json.Decoder(_LogRecord, strict=False)
-_OF_LOGS: Final = (
-    "end", "service", "correlation_id", "logger", "level", "message", "error", "attributes",
-)  # fmt: skip
-
-_LOGS_IN_FRAME: Final = 50_000
-"""The number of log records that are kept as Python objects."""
 
 
 class _Reader:
@@ -184,7 +159,7 @@ class _Reader:
     def __init__(self, path: Path, contents: Contents) -> None:
         self._path, self._contents = path, contents
         self._spans = Spans(contents)
-        self._logs: list[tuple[Any, ...]] = []
+        self._logs = LogRecords(path, contents)
         self._position = ""
         self._seen: Counter[str] = Counter()  # the items of each kind at that position so far
 
@@ -192,10 +167,7 @@ class _Reader:
         if position != self._position:
             self._position, self._seen = position, Counter()
         resource = plain(part.resource.attributes if part.resource else None)
-        if str(resource.get(ORIGIN)).isdecimal():
-            self._contents.origins.add(int(resource[ORIGIN]))
-        service = str(resource.get("service.name") or "unknown_service")
-        process = Process.of(resource)
+        service, process = emitter_of(resource, self._contents)
         for scoped in part.scopes():
             logger = (scoped.scope and scoped.scope.name) or ""
             if scoped.spans:
@@ -208,12 +180,10 @@ class _Reader:
             if scoped.metrics:
                 read = partial(read_metric, self._path, resource, logger, self._contents)
                 self._report("metric", scoped.metrics, _each(read, scoped.metrics))
-        if len(self._logs) >= _LOGS_IN_FRAME:
-            self._pack_logs()
 
     def finish(self) -> None:
         self._spans.finish()
-        self._pack_logs()
+        self._logs.finish()
 
     def _report(
         self, what: str, items: list[msgspec.Raw], damaged: Iterator[tuple[int, Exception]]
@@ -225,35 +195,16 @@ class _Reader:
 
     def _read_log(self, service: str, process: Process, logger: str, raw: msgspec.Raw) -> None:
         record = _LOG_RECORDS.decode(raw)
-        time = record.time_unix_nano or record.observed_time_unix_nano
-        if not 0 < time <= LATEST:
-            raise ValueError("a log record without a time")
-        attributes = plain(record.attributes)
-        error = attributes.get("exception.type") or attributes.get("error.type")
-        if record.event_name:
-            attributes["event.name"] = record.event_name  # where older versions have it
-        body = value_of(record.body)
-        if body is None:
-            body = attributes.get("event.name")
-        kept = self._contents.attributes.of_mapping({**process.attributes, **attributes})
-        self._logs.append(
-            (
-                time,
-                service,
-                identifier(record.trace_id) or None,
-                logger or None,
-                record.severity_text or _level(record.severity_number),
-                body if body is None or isinstance(body, str) else _json(body),
-                None if error is None else str(error),
-                _json(kept) if kept else None,
-            )
+        decoded = LogRecord(
+            record.time_unix_nano or record.observed_time_unix_nano,
+            identifier(record.trace_id),
+            record.severity_text,
+            record.severity_number,
+            record.event_name,
+            value_of(record.body),
+            plain(record.attributes),
         )
-
-    def _pack_logs(self) -> None:
-        rows = pl.DataFrame(self._logs, {name: ROWS[name] for name in _OF_LOGS}, orient="row")
-        rows = rows.with_columns(json_without_secrets(rows["attributes"]), event=pl.lit(LOG))
-        self._contents.add(rows, dated=True, nested=True)
-        self._logs = []
+        self._logs.add(decoded, service, process, logger)
 
 
 def _each(
@@ -265,10 +216,6 @@ def _each(
             read(raw)
         except UNREADABLE as error:
             yield index, error
-
-
-def _json(value: object) -> str:
-    return msgspec.json.encode(value).decode()
 
 
 def _span(service: str, process: Process, span: _Span) -> Span:
@@ -295,12 +242,3 @@ def _span(service: str, process: Process, span: _Span) -> Span:
         attributes=attributes,
         process=process,
     )
-
-
-def _level(severity: int | str | None) -> str | None:
-    """Return the name of a severity: four numbers each, from TRACE on."""
-    text = str(severity or 0)
-    if not text.isdecimal():
-        return text.removeprefix("SEVERITY_NUMBER_")
-    names = ("TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL")
-    return names[(int(text) - 1) // 4] if 0 < int(text) <= 24 else None

@@ -163,6 +163,19 @@ class Spans:
         _check([span])
         self._extend([span])
 
+    def add_all(self, spans: list[Span]) -> Iterator[tuple[int, Exception]]:
+        """Add spans, and yield the index and the error of each damaged one."""
+        try:
+            _check(spans)
+        except ValueError:
+            for index, span in enumerate(spans):
+                try:
+                    self.add(span)
+                except ValueError as error:
+                    yield index, error
+        else:
+            self._extend(spans)
+
     def add_encoded(
         self,
         texts: Sequence[msgspec.Raw],

@@ -88,7 +88,7 @@ def route_sources(recording: Recording) -> pl.DataFrame:
     """Return, for each of `Recording.calls`, `sequence` and the columns that `routes_of` reads."""
     calls = recording.calls
     sources = calls.select("sequence", "service", operation=_operations(calls))
-    texts = _joined(sources.select("sequence"), _texts(recording))["attributes"]
+    texts = _joined(sources.select("sequence"), attribute_texts(recording))["attributes"]
     if not _names_routes(texts):
         return sources
     return sources.with_columns(_decoded(texts, routes.ATTRIBUTES).get_columns())
@@ -96,10 +96,27 @@ def route_sources(recording: Recording) -> pl.DataFrame:
 
 def attribute_values(recording: Recording, keys: Collection[str]) -> pl.DataFrame:
     """Return `sequence` and some attributes, as text, of the calls that have any attributes."""
-    texts = _texts(recording)
+    texts = attribute_texts(recording)
     if texts.is_empty():
         return pl.DataFrame(schema={"sequence": pl.Int64, **dict.fromkeys(keys, pl.String)})
     return texts.select("sequence").with_columns(_decoded(texts["attributes"], keys).get_columns())
+
+
+def attribute_texts(recording: Recording) -> pl.DataFrame:
+    """Return `sequence` and `attributes`, as JSON text, of the calls that have attributes."""
+    frames = [
+        recording.lazy_table(name).select("sequence", pl.col("attributes").cast(pl.String))
+        for name in _IMPORTED
+        if name in recording.counts and "attributes" in recording.schema(name)
+    ]
+    if _DESCRIBED in recording.counts:  # all calls of a simulated request have its attributes
+        described = recording.lazy_frame(_DESCRIBED, ["correlation_id", "attributes"])
+        calls = recording.calls.lazy().select("sequence", "correlation_id")
+        own = described.unique("correlation_id", keep="last")
+        frames.append(calls.join(own, on="correlation_id").drop("correlation_id"))
+    if not frames:
+        return pl.DataFrame(schema={"sequence": pl.Int64, "attributes": pl.String})
+    return pl.concat(frames).collect()
 
 
 def columns_of(texts: pl.Series) -> pl.DataFrame:
@@ -130,27 +147,12 @@ def columns_of(texts: pl.Series) -> pl.DataFrame:
 def _with_columns(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     nodes = recording.lazy().select("sequence", "node").collect()
     rows = _joined(calls.drop("node", strict=False), nodes)
-    attributes = columns_of(_joined(rows.select("sequence"), _texts(recording))["attributes"])
+    attributes = columns_of(
+        _joined(rows.select("sequence"), attribute_texts(recording))["attributes"]
+    )
     taken = {*SCHEMA, "route", "node"}
     names = {key: f"attributes.{key}" for key in attributes.columns if key in taken}
     return rows.with_columns(attributes.rename(names).get_columns())
-
-
-def _texts(recording: Recording) -> pl.DataFrame:
-    """Return `sequence` and `attributes`, as JSON text, of the calls that have attributes."""
-    frames = [
-        recording.lazy_table(name).select("sequence", pl.col("attributes").cast(pl.String))
-        for name in _IMPORTED
-        if name in recording.counts and "attributes" in recording.schema(name)
-    ]
-    if _DESCRIBED in recording.counts:  # all calls of a simulated request have its attributes
-        described = recording.lazy_frame(_DESCRIBED, ["correlation_id", "attributes"])
-        calls = recording.calls.lazy().select("sequence", "correlation_id")
-        own = described.unique("correlation_id", keep="last")
-        frames.append(calls.join(own, on="correlation_id").drop("correlation_id"))
-    if not frames:
-        return pl.DataFrame(schema={"sequence": pl.Int64, "attributes": pl.String})
-    return pl.concat(frames).collect()
 
 
 def _operations(calls: pl.DataFrame) -> pl.Series:

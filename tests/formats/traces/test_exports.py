@@ -23,7 +23,15 @@ from foundation_lab import (
     poisson,
 )
 from foundation_lab.reporting import export
-from tests.formats.samples import TRACE, of_service, parent, shop_trace, span, write_lines
+from tests.formats.samples import (
+    TRACE,
+    attributes,
+    of_service,
+    parent,
+    shop_trace,
+    span,
+    write_lines,
+)
 
 
 @pytest.fixture(scope="module")
@@ -224,3 +232,33 @@ def test_line_has_at_most_a_thousand_spans(tmp_path):
     lines = formats.write_otlp(calls, tmp_path / "out").read_bytes().splitlines()
     assert [line.count(b'"spanId"') for line in lines] == [1000, 1]
     assert len(ids(tmp_path / "out")) == 2 * 1001
+
+
+def test_attributes_survive_an_export_and_those_of_processes_go_to_resources(tmp_path):
+    own = attributes({"http.route": "/cart/{id}", "items": 3, "share": 0.5, "cached": False})
+    own.append({"key": "tags", "value": {"arrayValue": {"values": [{"stringValue": "a"}]}}})
+    line = of_service("shop", spans=[span(1, 0, 9, attributes=own)])
+    line["resource"]["attributes"] += attributes({"service.version": "2.4", "host.name": "web-1"})
+    first = formats.read(write_lines(tmp_path / "in.json", {"resourceSpans": [line]}))
+    path = formats.write_otlp(first, tmp_path / "out.json", start="now")
+    columns = ["route", "node", "service.version", "items", "share", "cached", "tags"]
+    assert_frame_equal(
+        formats.read(path).with_attributes().select(columns),
+        first.with_attributes().select(columns),
+    )
+    (resource,) = json.loads(path.read_text())["resourceSpans"]
+    assert attributes({"service.version": "2.4"})[0] in resource["resource"]["attributes"]
+    assert own[3] in resource["scopeSpans"][0]["spans"][0]["attributes"]
+
+
+def test_agents_and_their_tokens_survive_an_export(tmp_path):
+    agent = attributes({"gen_ai.operation.name": "invoke_agent", "gen_ai.agent.name": "planner"})
+    chat = {"gen_ai.operation.name": "chat", "gen_ai.request.model": "small"}
+    model = attributes(chat | {"gen_ai.usage.input_tokens": 70, "gen_ai.usage.output_tokens": 5})
+    spans = [span(1, 0, 9, attributes=agent), span(2, 1, 8, attributes=model, **parent(1))]
+    line = {"resourceSpans": [of_service("bot", spans=spans)]}
+    first = formats.read(write_lines(tmp_path / "in.json", line))
+    again = formats.read(formats.write_otlp(first, tmp_path / "out.json"))
+    columns = ["agent_id", "model", "prompt_tokens", "completion_tokens"]
+    assert again.frame("model.call", columns).rows() == [("planner", "small", 70, 5)]
+    assert_frame_equal(again.calls, first.calls)

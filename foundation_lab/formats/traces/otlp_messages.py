@@ -1,0 +1,191 @@
+"""Read resources in protobuf with OpenTelemetry's own classes; `otlp_protobuf` finds them in files.
+
+Spans and log records are converted directly. Metrics are few, and take the way through their JSON.
+"""
+
+from __future__ import annotations
+
+import base64
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
+
+import msgspec
+from google.protobuf.json_format import MessageToDict
+from google.protobuf.message import DecodeError
+from opentelemetry.proto.logs.v1.logs_pb2 import LogsData, ResourceLogs
+from opentelemetry.proto.metrics.v1.metrics_pb2 import MetricsData, ResourceMetrics
+from opentelemetry.proto.trace.v1.trace_pb2 import ResourceSpans, Status, TracesData
+
+from foundation_lab.formats.metrics.otlp_metrics import read_metric
+from foundation_lab.formats.traces.otlp import KINDS, emitter_of
+from foundation_lab.formats.traces.otlp_logs import LogRecord, LogRecords
+from foundation_lab.formats.traces.sampling import rate_of_span
+from foundation_lab.formats.traces.spans import AT_ONCE, UNREADABLE, Process, Span, Spans
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+    from foundation_lab.formats.contents import Contents
+
+Signal: TypeAlias = Literal["traces", "metrics", "logs"]
+
+_REQUESTS: Final[dict[Signal, Any]] = {
+    "traces": TracesData,
+    "metrics": MetricsData,
+    "logs": LogsData,
+}
+_RESOURCES: Final[dict[Signal, Any]] = {
+    "traces": ResourceSpans,
+    "metrics": ResourceMetrics,
+    "logs": ResourceLogs,
+}
+_FIELDS: Final = {
+    "traces": ("resource_spans", "scope_spans", "spans"),
+    "metrics": ("resource_metrics", "scope_metrics", "metrics"),
+    "logs": ("resource_logs", "scope_logs", "log_records"),
+}
+"""For each signal, the fields with resources, with their scopes, and with the items of these."""
+
+_ITEMS: Final = {"traces": "span", "metrics": "metric", "logs": "log record"}
+
+_ERROR: Final = Status.STATUS_CODE_ERROR
+
+_DAMAGED: Final = "the protobuf is damaged, or has a text that is not UTF-8"
+
+
+def checked_request(signal: Signal, body: bytes) -> bytes:
+    """Return the body of a request without its empty resources, so that a file may begin with it.
+
+    Raises:
+        ValueError: It is not a request of this signal.
+    """
+    try:
+        request = _REQUESTS[signal].FromString(body)
+    except DecodeError:
+        raise ValueError(_DAMAGED) from None
+    of_request, of_resource, of_scope = map(attrgetter, _FIELDS[signal])
+    resources = of_request(request)
+    for index in reversed(range(len(resources))):
+        if not any(map(of_scope, of_resource(resources[index]))):
+            del resources[index]
+    checked: bytes = request.SerializeToString() if resources else b""
+    return checked
+
+
+class Reader:
+    """Adds the telemetry of one resource after the other to the contents; `finish` ends it."""
+
+    def __init__(self, path: Path, contents: Contents) -> None:
+        self._path, self._contents = path, contents
+        self._spans, self._logs = Spans(contents), LogRecords(path, contents)
+
+    def read(self, position: str, signal: Signal, encoded: bytes) -> None:
+        """Add a resource; what is damaged is listed as not read."""
+        try:
+            part = _RESOURCES[signal].FromString(encoded)
+        except DecodeError:
+            self._contents.skip(self._path, position, _DAMAGED)
+            return
+        resource = _plain(part.resource.attributes)
+        _, of_resource, of_scope = _FIELDS[signal]
+        before = 0
+        for scoped in getattr(part, of_resource):
+            items = getattr(scoped, of_scope)
+            if signal == "traces":
+                damaged = self._add_spans(items, resource)
+            else:
+                damaged = self._add_others(items, signal, resource, scoped.scope.name)
+            for index, error in damaged:
+                item = f"{_ITEMS[signal]} {before + index + 1}"
+                self._contents.skip(self._path, f"{position}, {item}", error)
+            before += len(items)
+
+    def finish(self) -> None:
+        """Pass the remaining rows to the contents."""
+        self._spans.finish()
+        self._logs.finish()
+
+    def _add_spans(self, spans: Any, resource: dict[str, Any]) -> Iterator[tuple[int, Exception]]:
+        service, process = emitter_of(resource, self._contents)
+        for first in range(0, len(spans), AT_ONCE):
+            block = [_span(service, process, each) for each in spans[first : first + AT_ONCE]]
+            for index, error in self._spans.add_all(block):
+                yield first + index, error
+
+    def _add_others(
+        self, items: Any, signal: Signal, resource: dict[str, Any], scope: str
+    ) -> Iterator[tuple[int, Exception]]:
+        service, process = emitter_of(resource, self._contents)
+        for index, item in enumerate(items):
+            try:
+                if signal == "logs":
+                    self._logs.add(_log_record(item), service, process, scope)
+                else:
+                    as_json = msgspec.Raw(msgspec.json.encode(MessageToDict(item)))
+                    read_metric(self._path, resource, scope, self._contents, as_json)
+            except UNREADABLE as error:
+                yield index, error
+
+
+def _span(service: str, process: Process, span: Any) -> Span:
+    attributes = _plain(span.attributes)
+    for event in span.events[:]:
+        if event.name == "exception" and "error.type" not in attributes:
+            kind = _plain(event.attributes).get("exception.type")
+            if kind is not None:
+                attributes["error.type"] = kind
+    status, links, state = span.status, span.links, span.trace_state
+    return Span(
+        _identifier(span.trace_id),
+        _identifier(span.span_id),
+        span.start_time_unix_nano,
+        span.end_time_unix_nano,
+        service,
+        span.name,
+        KINDS.get(span.kind, "internal"),
+        _identifier(span.parent_span_id),
+        link=_identifier(links[0].span_id) if links else None,
+        failed=status.code == _ERROR,
+        message=status.message,
+        sample_rate=rate_of_span(state, attributes) if state else None,
+        attributes=attributes,
+        process=process,
+    )
+
+
+def _log_record(record: Any) -> LogRecord:
+    return LogRecord(
+        record.time_unix_nano or record.observed_time_unix_nano,
+        _identifier(record.trace_id),
+        record.severity_text,
+        record.severity_number,
+        record.event_name,
+        _value(record.body),
+        _plain(record.attributes),
+    )
+
+
+def _identifier(raw: bytes) -> str:
+    """Return an id in hex; one of zeros is not set."""
+    return raw.hex() if any(raw) else ""
+
+
+def _plain(attributes: Any) -> dict[str, Any]:
+    # Iterating a slice is faster than iterating the field, which ends with an exception. Most
+    # values are texts or whole numbers, and need no call.
+    return {
+        each.key: (value := each.value).string_value or value.int_value or _value(value)
+        for each in attributes[:]
+    }
+
+
+def _value(value: Any) -> Any:
+    kind = value.WhichOneof("value")
+    if kind == "array_value":
+        return [_value(each) for each in value.array_value.values]
+    if kind == "kvlist_value":
+        return _plain(value.kvlist_value.values)
+    if kind == "bytes_value":
+        return base64.b64encode(value.bytes_value).decode()
+    return None if kind is None else getattr(value, kind)
