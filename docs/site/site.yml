@@ -10,6 +10,7 @@ nav:
       - start/test_without_sleep.md
       - start/find_a_race.md
       - start/alert_rule.md
+      - start/running_application.md
       - start/installation.md
       - glossary.md
   - Recipes:

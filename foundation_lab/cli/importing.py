@@ -111,10 +111,10 @@ def import_files(
             say(text)
         show(write_folder(recording, output))
         if with_report:
-            _report_and_answer(recording, output.path / REPORT_NAME)
+            report_and_answer(recording, output.path / REPORT_NAME)
 
 
-def _report_and_answer(recording: Recording, path: Path) -> None:
+def report_and_answer(recording: Recording, path: Path) -> None:
     """Write the report of imported telemetry; if it shows a change, print that with its clues."""
     from foundation_lab.reporting import write_report
     from foundation_lab.reporting.evidence import Evidence

@@ -1,6 +1,6 @@
 """The whole line of use, from telemetry to a tested cure.
 
-1. `read` telemetry as a `Recording`.
+1. `read` telemetry as a `Recording`, or `collect` it from a running application.
 2. `investigate` what broke, and which service explains it.
 3. `learn` a `Model` of the system, and `check` it against another period.
 4. `run` the model or a scenario; `sweep`, `find` and `sensitivity` try many settings and seeds.

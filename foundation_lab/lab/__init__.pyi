@@ -2,6 +2,7 @@
 
 from foundation_lab.alerting import AlertHistory as AlertHistory, backtest as backtest
 from foundation_lab.analytics import Investigation as Investigation, investigate as investigate
+from foundation_lab.collecting import Collected as Collected, collect as collect
 from foundation_lab.experiments.forecasts.checked import Checked as Checked
 from foundation_lab.experiments.results import Results as Results
 from foundation_lab.experiments.search import Found as Found, find as find

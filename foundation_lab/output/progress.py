@@ -54,7 +54,7 @@ class Progress:
 
     def __enter__(self) -> Self:
         workers = sys.modules.get("multiprocessing")
-        has_place = _in_notebook() or (sys.stderr is not None and sys.stderr.isatty())
+        has_place = in_notebook() or (sys.stderr is not None and sys.stderr.isatty())
         if has_place and not (workers and workers.parent_process()):
             self.is_visible = _screen.acquire(blocking=False)
             self._due = perf_counter() + DELAY
@@ -65,7 +65,7 @@ class Progress:
             return
         _screen.release()
         figure = self.figure if kind is None else None
-        if _in_notebook():
+        if in_notebook():
             if figure is not None or self._display is not None:
                 self._publish("" if figure is None else figure.html())
             return
@@ -89,6 +89,11 @@ class Progress:
         self._history.append((now, done))
         self._due = now + max(_PAUSE, 0 if is_first else _PAUSE_FACTOR * (perf_counter() - now))
 
+    def show(self, text: str) -> None:
+        """Show a text in place of the bar, for work whose end is not known."""
+        if self.is_visible:
+            self._draw(None, text)
+
     def _remaining(self, now: float, done: float, total: float) -> str:
         """Extrapolate the last two thirds of the time; the start is often slower."""
         since = now - (now - self._history[0][0]) * 2 / 3
@@ -98,9 +103,10 @@ class Progress:
         seconds = (total - done) * (now - then) / (done - before)
         return f", {seconds:.0f} s left" if seconds < 120 else f", {seconds / 60:,.0f} min left"
 
-    def _draw(self, share: float, text: str) -> None:
-        if _in_notebook():
-            bar = f'{html.escape(self._name)} <progress value="{share:.3f}"></progress> {text}'
+    def _draw(self, share: float | None, text: str) -> None:
+        if in_notebook():
+            meter = "" if share is None else f'<progress value="{share:.3f}"></progress> '
+            bar = f"{html.escape(self._name)} {meter}{html.escape(text)}"
             self._publish(f"<p>{bar}</p>{'' if self.figure is None else self.figure.html()}")
             return
         from rich.console import Console  # noqa: PLC0415  (only long runs need them)
@@ -117,7 +123,8 @@ class Progress:
             )
             self._display.start()
             console.show_cursor()  # a killed process could not restore it
-        lines = f"{self._name[:20]} [{'#' * round(12 * share):12}] {text}"
+        meter = "" if share is None else f"[{'#' * round(12 * share):12}] "
+        lines = f"{self._name[:20]} {meter}{text}"
         below = "" if self.figure is None else f"\n{self.figure.text()}"
         self._display.update(Text(lines + below), refresh=True)
 
@@ -131,7 +138,8 @@ class Progress:
             self._display.update(bundle, raw=True)
 
 
-def _in_notebook() -> bool:
+def in_notebook() -> bool:
+    """Return whether this process is the kernel of a notebook."""
     if "IPython.display" not in sys.modules:
         return False
     return hasattr(sys.modules["IPython"].get_ipython(), "kernel")

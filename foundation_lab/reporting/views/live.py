@@ -1,4 +1,7 @@
-"""The requests of a running simulation. It only reads the recorder, so the run stays the same."""
+"""The requests of a running simulation or application.
+
+The figure of a simulation only reads the recorder, so the run stays the same.
+"""
 
 from __future__ import annotations
 
@@ -17,6 +20,7 @@ from foundation_lab.telemetry import events
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.views.drawing import Numbers
     from foundation_lab.simulation.engine import Simulation
 
@@ -31,6 +35,9 @@ _BLOCKS: Final = " ▁▂▃▄▅▆▇█"
 _NAME_COLUMNS: Final = 20
 _COLUMNS: Final = 30
 """The characters of a name and of its line, which leave 28 of 80 columns for the figures."""
+
+_RECENT: Final = 150
+"""The seconds of an application that are shown: five in each column."""
 
 _LEVELS: Final = 50
 """The different heights of an area: about one for each pixel."""
@@ -59,11 +66,15 @@ class Line(NamedTuple):
         return np.asarray(known / largest)
 
     @property
+    def last(self) -> str:
+        """The last value."""
+        return self._text_of(self.values[-1])
+
+    @property
     def figures(self) -> str:
         """The last value and the largest one."""
-        last = self._text_of(self.values[-1])
         largest = self._text_of(np.fmax.reduce(self.values))
-        return f"last {last}, max {largest}"
+        return f"last {self.last}, max {largest}"
 
     def _text_of(self, value: float) -> str:
         return self.text(None if np.isnan(value) else float(value))
@@ -109,35 +120,11 @@ class LiveFigure:
 
     def html(self) -> str:
         """Return the figure for a notebook."""
-        lines = self.lines()
-        rows = ""
-        for line in lines:
-            shape = stretched(area(line.shares, line.style, _LEVELS), self._windows.count)
-            rows += (
-                f"<span>{line.name}</span>"
-                f'<div class="panel" style="height:40px">{shape}</div>'
-                f"<small>{line.figures}</small>"
-            )
-        body = f'<div class="lanes">{rows}<span></span>{self._windows.axis()}</div>'
-        height = _LINE_HEIGHT * len(lines) + _AXIS_HEIGHT
-        return View(f"Requests of {self._sim.name}", body, height).output()
+        return _html(self._sim.name, self.lines(), self._windows)
 
     def text(self) -> str:
         """Return the figure for a terminal of 80 columns."""
-        rows = []
-        for line in self.lines():
-            name = line.name.ljust(_NAME_COLUMNS)
-            blocks = self._blocks(line).ljust(_COLUMNS)
-            rows.append(f"{name} {blocks} {line.figures}")
-        return "\n".join(rows)
-
-    def _blocks(self, line: Line) -> str:
-        """Return a character for each column so far, as high as the peak of its windows."""
-        first_windows = np.arange(_COLUMNS) * self._windows.count // _COLUMNS
-        so_far = first_windows[first_windows < len(line.values)]
-        peaks = np.maximum.reduceat(line.shares, so_far)
-        levels = np.ceil((len(_BLOCKS) - 1) * peaks)
-        return "".join(_BLOCKS[int(level)] for level in levels)
+        return _text(self.lines(), self._windows)
 
     def _elapsed(self) -> Numbers:
         """Return the seconds that have passed of each window so far.
@@ -155,12 +142,9 @@ class LiveFigure:
         started = self._counts[_STARTED][:count]
         finished = self._counts[_FINISHED][:count]
         successes = self._successes[:count]
-        failed = (finished - successes) / np.where(finished, finished, np.nan)
         backlog = self._earlier_backlog + (started - finished).cumsum()
         return [
-            Line("successes per second", "ok", successes / seconds, number_text),
-            Line("failed requests", "bad", failed, share_text),
-            Line("p99 of successes", "busy", self._p99[:count], duration_text),
+            *_of_finished(finished, successes, self._p99[:count], seconds),
             Line("requests in flight", "wait", backlog.clip(0), number_text),
         ]
 
@@ -196,3 +180,82 @@ class LiveFigure:
             self._p99[number] = np.quantile(own, 0.99)
             self._last_window = number
             self._last_latencies = own
+
+
+class RecentRequests:
+    """Rate, failures and latency of an application's requests in the minutes before a time.
+
+    A span is sent when it has ended, so the requests in flight are not known.
+    """
+
+    def __init__(self, recording: Recording, now: float) -> None:
+        self._name = recording.facts.name
+        begin = now - _RECENT
+        self._windows = Windows((begin, now), Clock.of(recording.facts.start, now), _COLUMNS)
+        count = self._windows.count
+        finished, successes, p99 = np.zeros(count), np.zeros(count), np.full(count, np.nan)
+        if _FINISHED in recording.counts:
+            requests = recording.frame(_FINISHED, ["time", "outcome", "duration"])
+            requests = requests.filter(requests["time"].is_between(begin, now))
+            window = self._windows.of(requests["time"])
+            is_ok, latencies = (requests["outcome"] == "ok").to_numpy(), requests["duration"]
+            finished += np.bincount(window, minlength=count)
+            successes += np.bincount(window[is_ok], minlength=count)
+            for number in np.unique(window[is_ok]):
+                p99[number] = np.quantile(latencies.to_numpy()[is_ok & (window == number)], 0.99)
+        self.lines = _of_finished(finished, successes, p99, np.diff(self._windows.edges))
+
+    def html(self) -> str:
+        """Return the figure for a notebook."""
+        return _html(self._name, self.lines, self._windows)
+
+    def text(self) -> str:
+        """Return the figure for a terminal of 80 columns."""
+        return _text(self.lines, self._windows)
+
+    def sentence(self) -> str:
+        """Return the values of the last window in one line."""
+        return ", ".join(f"{line.name} {line.last}" for line in self.lines)
+
+
+def _of_finished(
+    finished: Numbers, successes: Numbers, p99: Numbers, seconds: Numbers
+) -> list[Line]:
+    failed = (finished - successes) / np.where(finished, finished, np.nan)
+    return [
+        Line("successes per second", "ok", successes / seconds, number_text),
+        Line("failed requests", "bad", failed, share_text),
+        Line("p99 of successes", "busy", p99, duration_text),
+    ]
+
+
+def _html(name: str, lines: list[Line], windows: Windows) -> str:
+    rows = ""
+    for line in lines:
+        shape = stretched(area(line.shares, line.style, _LEVELS), windows.count)
+        rows += (
+            f"<span>{line.name}</span>"
+            f'<div class="panel" style="height:40px">{shape}</div>'
+            f"<small>{line.figures}</small>"
+        )
+    body = f'<div class="lanes">{rows}<span></span>{windows.axis()}</div>'
+    height = _LINE_HEIGHT * len(lines) + _AXIS_HEIGHT
+    return View(f"Requests of {name}", body, height).output()
+
+
+def _text(lines: list[Line], windows: Windows) -> str:
+    rows = []
+    for line in lines:
+        name = line.name.ljust(_NAME_COLUMNS)
+        blocks = _blocks(line, windows).ljust(_COLUMNS)
+        rows.append(f"{name} {blocks} {line.figures}")
+    return "\n".join(rows)
+
+
+def _blocks(line: Line, windows: Windows) -> str:
+    """Return a character for each column so far, as high as the peak of its windows."""
+    first_windows = np.arange(_COLUMNS) * windows.count // _COLUMNS
+    so_far = first_windows[first_windows < len(line.values)]
+    peaks = np.maximum.reduceat(line.shares, so_far)
+    levels = np.ceil((len(_BLOCKS) - 1) * peaks)
+    return "".join(_BLOCKS[int(level)] for level in levels)

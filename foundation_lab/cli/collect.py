@@ -1,0 +1,97 @@
+"""The command ``collect``: the telemetry of a running application as a saved recording."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Annotated, Final
+
+import typer
+
+from foundation_lab.cli.app import OK, UNUSABLE, Force, app, examples, refuse, say, show
+from foundation_lab.cli.importing import report_and_answer
+
+_USUAL_PORT: Final = 4318
+"""Where OpenTelemetry's exporters for HTTP send by default."""
+
+
+@app.command(
+    context_settings={"allow_interspersed_args": False},
+    epilog=examples("collect --out runs/app -- python3 app.py"),
+)
+def collect(
+    command: Annotated[
+        list[str] | None,
+        typer.Argument(
+            metavar="[-- COMMAND...]",
+            help="An application with OpenTelemetry's SDK, such as opentelemetry-instrument python "
+            "app.py. Without one, telemetry is received until Ctrl-C.",
+        ),
+    ] = None,
+    out: Annotated[
+        Path | None,
+        typer.Option("--out", metavar="DIR", help="The folder; by default runs/collected."),
+    ] = None,
+    rules: Annotated[
+        list[Path] | None,
+        typer.Option(metavar="FILE", help="Print the alerts of these rules; may be repeated."),
+    ] = None,
+    until: Annotated[
+        str | None, typer.Option(metavar="TIME", help="Stop after this time, such as 15m.")
+    ] = None,
+    port: Annotated[
+        int | None,
+        typer.Option(help=f"On 127.0.0.1; by default {_USUAL_PORT}, or a free one for a command."),
+    ] = None,
+    keep: Annotated[
+        str | None, typer.Option(metavar="TIME", help="Keep only the last period, such as 2h.")
+    ] = None,
+    keep_received: Annotated[
+        bool,
+        typer.Option("--keep-received", help="Keep the requests as they came, in DIR.received."),
+    ] = False,
+    with_report: Annotated[
+        bool, typer.Option("--report/--no-report", help="Write report.html into the folder.")
+    ] = True,
+    force: Force = False,
+) -> None:
+    """Record a running application through OpenTelemetry's protocol (OTLP over HTTP).
+
+    Signals go to the command, and its exit code is passed on. After a kill, import DIR.received.
+    """
+    from foundation_lab import collecting, lab
+    from foundation_lab.output.ownership import RECORDING, REPORT_NAME
+    from foundation_lab.output.reservation import expanded, require_replaceable
+    from foundation_lab.recording.overview import understood
+
+    if out is not None:
+        require_replaceable(expanded(out), RECORDING, force=force, cli=True)
+    if port is None:
+        port = 0 if command else _USUAL_PORT
+    all_rules = [rule for file in rules or () for rule in lab.read_rules(file, _note)]
+    try:
+        recording, folder, exit_code, _ = collecting.collect(
+            command or (),
+            out=out,
+            rules=all_rules,
+            until=until,
+            port=port,
+            keep=keep,
+            keep_received=keep_received,
+            force=force,
+            note=say,
+        )
+    except ValueError as error:
+        refuse(str(error))
+    if recording is not None and folder is not None:
+        for text in understood(recording.facts):
+            say(text)
+        show(folder)
+        if with_report:
+            report_and_answer(recording, folder / REPORT_NAME)
+    if exit_code is None:
+        exit_code = UNUSABLE if recording is None else OK
+    raise typer.Exit(exit_code)
+
+
+def _note(text: str) -> None:
+    say(f"note: {text}")

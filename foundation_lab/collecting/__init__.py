@@ -1,0 +1,10 @@
+"""Record a running application, in any language, through OpenTelemetry's protocol (OTLP).
+
+Start with `collection`. The `receiver` only appends requests to the files of a `spool`; `growing`
+reads these as a recording, and `alarms` evaluates rules on it. `command` runs the application.
+"""
+
+from foundation_lab.collecting.collection import Collected, collect
+from foundation_lab.collecting.receiver import Receiver
+
+__all__ = ["Collected", "Receiver", "collect"]

@@ -1,0 +1,179 @@
+"""Receive the telemetry of an application while it runs, and save it as a recording."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import sys
+import time
+import warnings
+from math import inf
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import msgspec
+
+from foundation_lab import formats
+from foundation_lab.collecting.command import Command
+from foundation_lab.collecting.growing import lasting_until
+from foundation_lab.collecting.monitor import Monitor
+from foundation_lab.collecting.receiver import Receiver
+from foundation_lab.errors import InvalidFile
+from foundation_lab.output.ownership import RECORDING
+from foundation_lab.output.progress import Progress
+from foundation_lab.output.reservation import reserved
+from foundation_lab.output.scratch import unused
+from foundation_lab.quantities import seconds
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.storage.parquet_folder import write_folder
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+    from datetime import timedelta
+
+    from foundation_lab.collecting.alarms import Change
+    from foundation_lab.output.reservation import Output
+
+RECEIVED: Final = ".received"
+"""The ending of the folder with the requests, which lies beside the recording's."""
+
+_DEFAULT_OUT: Final = Path("runs", "collected")
+
+_POLL: Final = 0.05
+"""The seconds within which the end of the command is noticed."""
+
+_NOTHING: Final = (
+    "no telemetry arrived, so nothing was saved. The application needs OpenTelemetry's SDK with "
+    "the exporter for OTLP over HTTP; for Python, start it with opentelemetry-instrument"
+)
+
+
+class Collected(NamedTuple):
+    """The result of `collect`.
+
+    Attributes:
+        recording: What arrived; ``None`` if nothing did.
+        folder: Where the recording is saved.
+        exit_code: That of the command, or 128 and the number of its signal; ``None`` without one.
+        alerts: The changes of alerts that were announced: Unix time, rule, key and state.
+    """
+
+    recording: Recording | None
+    folder: Path | None
+    exit_code: int | None
+    alerts: list[Change]
+
+
+def _print(text: str) -> None:
+    shown = "".join(each if each.isprintable() else repr(each)[1:-1] for each in text)
+    print(shown, file=sys.stderr)  # noqa: T201
+
+
+def collect(
+    command: str | Sequence[str | os.PathLike[str]] = (),
+    *,
+    out: str | Path | None = None,
+    rules: Sequence[Any] = (),
+    until: float | str | timedelta | None = None,
+    port: int = 0,
+    keep: float | str | timedelta | None = None,
+    keep_received: bool = False,
+    force: bool = False,
+    note: Callable[[str], object] = _print,
+) -> Collected:
+    """Run a command, receive its telemetry over OTLP, and save that as a recording.
+
+    The application needs OpenTelemetry's SDK; the variables ``OTEL_EXPORTER_OTLP_*`` point it to a
+    `Receiver`. A notebook or a terminal shows its requests meanwhile. Ctrl-C and other signals go
+    to the command, and the collection ends when the command does.
+
+    Requests are written to the folder ``OUT.received`` before they are acknowledged. It is removed
+    once all of it is in the recording. After a kill it remains, and `formats.read` reads it.
+
+    Args:
+        command: The program and its arguments; a text is split as a shell would, but not expanded.
+            Without a command, telemetry is received until Ctrl-C or `until`.
+        out: The folder of the recording; by default ``runs/collected``, numbered if that exists.
+        rules: Alert rules, as from `read_rules`. They are evaluated as by `backtest` with
+            ``every=5``, three seconds behind the wall clock, from the first telemetry on. Changes
+            are only printed. Each evaluation reads all that is kept, so they become less frequent
+            as it grows; give `keep` for hours of traffic.
+        until: Stop after this time; the command gets ``SIGTERM``, and is killed 10 s later. If the
+            first signal ends it, its exit code counts as 0.
+        port: As for `Receiver`.
+        keep: As for `Receiver`.
+        keep_received: Keep ``OUT.received``, for an import with other options such as
+            `keep_fields`.
+        force: Replace an earlier recording in `out`.
+        note: Called with each line for the user; by default it is printed to standard error.
+
+    Raises:
+        OSError: `out` must not be replaced, the port is in use, or the command cannot be started.
+        InvalidFile: Nothing of what arrived can be read.
+        ValueError: `until`, `port` or `keep` is out of range.
+    """
+    words = shlex.split(command) if isinstance(command, str) else list(map(os.fspath, command))
+    length = inf if until is None else seconds(until, "until")
+    with reserved(unused(_DEFAULT_OUT) if out is None else out, RECORDING, force=force) as output:
+        receiver = Receiver(_folder_beside(output.path, note), port=port, keep=keep)
+        monitor = Monitor(receiver, rules, note)
+        try:
+            with receiver:
+                if not words:
+                    note(f"receiving OTLP over HTTP at {receiver.url}; Ctrl-C saves the recording")
+                exit_code = _run(words, length, receiver, monitor, output.path.name)
+        finally:
+            if not receiver.received:
+                shutil.rmtree(receiver.folder, ignore_errors=True)
+        ended = time.time()
+        if not receiver.received:
+            for text in (*_refusals(receiver), _NOTHING):
+                note(f"warning: {text}")
+            return Collected(None, None, exit_code, [])
+        try:
+            recording = _save(receiver, output, ended)
+        except (OSError, InvalidFile, MemoryError, KeyboardInterrupt):
+            note(f"note: what arrived remains in {receiver.folder}")
+            raise
+    monitor.finish(recording, ended)
+    if keep_received or recording.facts.unread:
+        note(f"note: the requests remain in {receiver.folder}, with any secrets that they have")
+    else:
+        shutil.rmtree(receiver.folder)
+    return Collected(recording, output.path, exit_code, monitor.alerts)
+
+
+def _folder_beside(out: Path, note: Callable[[str], object]) -> Path:
+    """Return a new folder for the requests."""
+    usual = Path(f"{out}{RECEIVED}")
+    if os.path.lexists(usual):
+        note(f"note: {usual} is from an earlier collection; foundation-lab import reads it")
+    return unused(usual)
+
+
+def _run(
+    words: list[str], length: float, receiver: Receiver, monitor: Monitor, name: str
+) -> int | None:
+    """Watch the receiver until the command or the time ends; return the command's exit code."""
+    command, deadline = Command(), time.monotonic() + length
+    with Progress(name, "events") as progress, command.running(words, receiver.environment()):
+        while not command.has_ended and time.monotonic() < deadline:
+            monitor.look_if_due(progress, shares_terminal=bool(words))
+            time.sleep(_POLL)
+    return command.exit_code
+
+
+def _save(receiver: Receiver, output: Output, ended: float) -> Recording:
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore", formats.NotAllRead)  # the facts list them
+        warnings.simplefilter("ignore", formats.DoesNotFit)
+        recording = formats.read(receiver.folder, scratch=output.new.parent)
+    facts = lasting_until(recording, ended).facts
+    notes = (*facts.notes, *_refusals(receiver))
+    recording.facts = msgspec.structs.replace(facts, name=output.path.name, notes=notes)
+    return Recording.load(write_folder(recording, output))
+
+
+def _refusals(receiver: Receiver) -> list[str]:
+    return [f"requests refused: {count:,}: {why}" for why, count in receiver.refused.items()]
