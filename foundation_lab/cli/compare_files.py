@@ -20,7 +20,7 @@ After = Annotated[
     Path | None,
     typer.Argument(
         metavar="[AFTER]",
-        help="A later file of telemetry or a saved recording; SCENARIO is then the earlier one.",
+        help="Later telemetry (a file or folder) or a recording; SCENARIO is then the earlier one.",
     ),
 ]
 By = Annotated[
@@ -80,12 +80,13 @@ def require_scenario(path: Path, by: list[str] | None) -> None:
 
 
 def _recording(path: Path, options: list[str]) -> Recording:
-    """Return a saved recording, or the telemetry in a file."""
+    """Return a saved recording, or the telemetry in a file or a folder."""
     from foundation_lab import formats
     from foundation_lab.cli.importing import read_files
+    from foundation_lab.output.ownership import MANIFEST
     from foundation_lab.output.reservation import expanded
 
-    if expanded(path).is_dir():
+    if (expanded(path) / MANIFEST).exists():
         return load_recording(path)[1]
     if path.suffix in {".yaml", ".yml"}:
         refuse(f"{path} is a scenario; run it, and compare the folder of its recording")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import re
 import warnings
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
@@ -139,6 +140,7 @@ def read_files(
 ) -> Recording:
     """Return the telemetry in files, read with the values of ``--set`` and further arguments."""
     from foundation_lab import formats
+    from foundation_lab.formats.selection import Selection
 
     reader: Callable[..., Recording] = formats.read_series if series else formats.read_calls
     settings = _settings(options, inspect.signature(reader).parameters.keys() - _OWN_OPTIONS)
@@ -148,6 +150,12 @@ def read_files(
             refuse("--series reads whole tables in one process; give no period, sample or workers")
         return reader(*files, **settings)
     start, end = map(_moment, period)
+    try:
+        Selection.of(start, end, arguments.get("sample_rate"), time_zone=None)
+    except ValueError as error:
+        refuse(
+            re.sub(r"\b(start|end|sample_rate)=", r"--\1 ", str(error)).replace("_rate", "-rate")
+        )
     # To `read`, start is a time and not a column.
     if settings.keys() <= inspect.signature(formats.read).parameters.keys() - {"start"}:
         return formats.read(*files, start=start, end=end, **(settings | arguments))

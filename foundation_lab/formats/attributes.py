@@ -68,8 +68,10 @@ _CONTENT: Final = re.compile(
 )
 """The keys under which tracers of agents keep prompts, answers and the data of tools."""
 
+_INNER_OBJECT: Final = r'":\[?\{"'
+
 _ADDRESS_VALUE: Final = (
-    r"^(?:(?:\d{1,3}\.){3}\d{1,3}(?::\d+)?"  # IPv4
+    r"^(?:for=)?(?:(?:\d{1,3}\.){3}\d{1,3}(?::\d+)?"  # IPv4
     r"|\[?(?:[[:xdigit:]:]*::[[:xdigit:]:.]*|(?:[[:xdigit:]]{1,4}:){7}[[:xdigit:]]{1,4})(?:\]:\d+)?"
     r"|[^\s@/]+@[^\s@/]+\.[A-Za-z]{2,})(?:,|$)"  # e-mail
 )
@@ -112,7 +114,7 @@ class AttributeFilter:
         if values.is_empty() or not self.wants_field(name):
             return False
         is_scalar = not (values.dtype.is_nested() or values.dtype in (pl.Object, pl.Binary))
-        searched = values.gather_every(len(values) // _SEARCHED + 1)
+        searched = _searched(values)
         if is_scalar and _matches(name, self._keep):
             verdict = "kept"
         else:
@@ -120,6 +122,12 @@ class AttributeFilter:
         if verdict != "kept":
             self._verdicts.setdefault(name, verdict)
         return verdict == "kept"
+
+    def rejects_as_private(self, column: pl.Series) -> bool:
+        """Return whether a column holds addresses, and the user did not ask to keep it."""
+        if column.dtype not in (pl.String, pl.Categorical) or _matches(column.name, self._keep):
+            return False
+        return _verdict_on_values(_searched(column.drop_nulls())) == "private"
 
     def wants_surplus(self, name: str) -> bool:
         """Return whether a field is kept although there are already enough."""
@@ -182,14 +190,19 @@ class AttributeFilter:
 def json_without_secrets(texts: pl.Series) -> pl.Series:
     """Return JSON objects whose texts, at any depth, have passed through `secrets`.
 
+    Inner objects also lose the values of their private fields.
+
     >>> json_without_secrets(pl.Series(['{"url":"/pay?key=4711","size":2}', None])).to_list()
     ['{"url":"/pay","size":2}', None]
     """
-    affected = texts.filter(may_have_secrets(texts)).unique()
+    affected = texts.filter(may_have_secrets(texts) | texts.str.contains(_INNER_OBJECT)).unique()
     if affected.is_empty():
         return texts
     # Each text is cleaned by itself, since a pattern could otherwise remove a quotation mark.
-    objects = [msgspec.json.decode(text) for text in affected]
+    objects = [
+        {key: _masked(value) for key, value in msgspec.json.decode(text).items()}
+        for text in affected
+    ]
     values = pl.Series(
         list({text for each in objects for text in _texts_in(each)}), dtype=pl.String
     )
@@ -203,6 +216,10 @@ def json_without_secrets(texts: pl.Series) -> pl.Series:
 
 def _matches(key: str, patterns: Iterable[str]) -> bool:
     return any(key == each or fnmatchcase(key.lower(), each.lower()) for each in patterns)
+
+
+def _searched(values: pl.Series) -> pl.Series:
+    return values.gather_every(len(values) // _SEARCHED + 1)
 
 
 def _verdict_on_values(values: pl.Series) -> str:
@@ -240,6 +257,12 @@ def _cleaned(column: pl.Series) -> pl.Series:
         return column
     texts = column.dt.to_string() if column.dtype.is_temporal() else column.cast(pl.String)
     return column_without_secrets(texts.str.strip_chars().replace(["", "-"], None))
+
+
+def _masked(value: object) -> object:
+    if isinstance(value, dict):
+        return {key: "***" if is_private(key) else _masked(each) for key, each in value.items()}
+    return [_masked(each) for each in value] if isinstance(value, list) else value
 
 
 def _texts_in(value: object) -> Iterable[str]:

@@ -53,3 +53,15 @@ def test_the_gate_does_not_pass_on_too_few_requests_or_wrong_options(tmp_path):
     assert "--seeds applies to a scenario" in refused(compare(tmp_path, "--seeds", "3"))
     assert "--by 'rout' is not a column" in refused(compare(tmp_path, "--by", "rout"))
     assert "BEFORE AFTER" in refused(command_line("compare", "a.log", folder=tmp_path))
+
+
+def test_the_gate_does_not_pass_an_outage_in_a_folder_of_logs(tmp_path):
+    for name, minute in {"old": 0, "new": 5}.items():
+        (tmp_path / name).mkdir()
+        write_log(tmp_path / name / "access.log", minute=minute)
+    lines = (tmp_path / "new/access.log").read_text().splitlines(keepends=True)
+    lines[100:140] = [line.replace(" 200 ", " 503 ") for line in lines[100:140]]
+    (tmp_path / "new/access.log").write_text("".join(lines))
+    done = command_line("compare", "old", "new", "--set", "unit=us", folder=tmp_path)
+    assert done.returncode == 2
+    assert done.stdout.startswith("Undecided: 16.7 % of all requests failed instead of 0 %")

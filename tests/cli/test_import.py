@@ -2,6 +2,8 @@
 
 import io
 
+import pytest
+
 from foundation_lab import formats
 from foundation_lab.errors import InvalidFile
 from foundation_lab.recording.recording import Recording
@@ -75,3 +77,12 @@ def test_a_folder_is_imported_by_period_and_sample(tmp_path, monkeypatch):
     assert result.returncode == 0, result.stderr
     expected = formats.read("monday", sample_rate=0.5, **period)
     assert Recording.load("runs/monday").digest == expected.digest != formats.read("monday").digest
+
+
+@pytest.mark.parametrize(
+    ("option", "message"),
+    [("--start=11:05", "--start '11:05' is not a date"), ("--sample-rate=10", "--sample-rate 10")],
+)
+def test_a_wrong_period_or_sample_is_refused_without_a_traceback(tmp_path, option, message):
+    (tmp_path / "calls.csv").write_text("start,duration_s\n1,0.2\n")
+    assert message in refused(command_line("import", "calls.csv", option, folder=tmp_path))

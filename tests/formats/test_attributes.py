@@ -11,7 +11,8 @@ from foundation_lab.formats.attributes import AttributeFilter, is_private, json_
 PRIVATE = """client.address http.client_ip net.peer.ip network.peer.address net.sock.peer.addr
 remote_addr remoteIp ClientAddr ClientHost c-ip clientip ip x_forwarded_for X-Real-IP user.email
 http.request.header.cookie cs(Cookie) Authorization api_key x-api-key access_token password
-JSESSIONID session_id remote_user db.connection_string client_secret"""
+JSESSIONID session_id remote_user db.connection_string client_secret authHeader db_pw token_value
+http.request.header.x-envoy-external-address"""
 
 ORDINARY = """service.version k8s.pod.name k8s.pod.ip cloud.region server.address net.peer.name
 upstream_addr net.host.ip user_agent customer zip ship membership gen_ai.usage.input_tokens
@@ -139,3 +140,21 @@ def test_lines_that_a_collector_wrapped_keep_its_labels(tmp_path):
     (row,), recording = attributes_of(tmp_path, "pods.jsonl", lines)
     assert (row["kubernetes.pod_name"], row["zone"]) == ("web-1", "b")
     assert json.loads(recording.frame("log.record")["attributes"][0])["zone"] == "b"
+
+
+def test_private_fields_of_inner_objects_are_masked():
+    given = {"login": {"password": "abc", "plan": "free"}, "hops": [{"ip": "198.51.100.7"}]}
+    assert json.loads(json_without_secrets(pl.Series([json.dumps(given, separators=",:")]))[0]) == {
+        "login": {"password": "***", "plan": "free"},
+        "hops": [{"ip": "***"}],
+    }
+
+
+def test_addresses_in_a_column_of_clients_are_left_out_unless_it_is_named(tmp_path):
+    lines = ["start,duration_s,client,via", "1,0.2,198.51.100.7,for=198.51.100.7"]
+    rows, recording = attributes_of(tmp_path, "shop.csv", lines)
+    assert (rows, recording.calls["client"].to_list()) == ([{}], ["shop"])
+    assert "(keep_fields keeps them): client, via" in str(recording)
+    for options in ({"client": "client"}, {"keep_fields": "client"}):
+        named = formats.read_calls(tmp_path / "shop.csv", **options)
+        assert named.calls["client"].to_list() == ["198.51.100.7"]

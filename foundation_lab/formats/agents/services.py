@@ -18,6 +18,9 @@ from foundation_lab.formats.agents.trees import Node, trees_of
 from foundation_lab.formats.schema import CALL
 from foundation_lab.recording.traces.agents import AGENT, KINDS, MODEL
 
+_ANY_MARK: Final = "|".join(map(pl.escape_regex, MARKS))
+"""A pattern of texts is several times as fast as `contains_any`."""
+
 _NEEDED: Final = ("span", "parent_span", "correlation_id", "operation", "kind", "error")
 
 
@@ -47,7 +50,7 @@ def may_have_agents(rows: pl.DataFrame) -> pl.Series:
     """Return which rows are spans with attributes of agents; the search takes little time."""
     if "attributes" not in rows:
         return pl.repeat(value=False, n=len(rows), eager=True)
-    is_marked = rows["attributes"].str.contains_any(list(MARKS)).fill_null(value=False)
+    is_marked = rows["attributes"].str.contains(_ANY_MARK).fill_null(value=False)
     return is_marked & (rows["event"] == CALL)
 
 

@@ -65,6 +65,7 @@ def read_call_table(table: Table, dialect: Dialect, options: Options, contents: 
     found = choose(table.headings, dialect, options.headings)
     if "outcome" not in options.headings:
         found |= _outcome_by_value(table, found)
+    found = _without_private_clients(found, table, options, contents)
     # Servers log some requests, or all, without a duration; those still count.
     timed = dialect is TABLE and options.headings.get("duration") != NO_COLUMN
     _require_times(table, found, timed=timed)
@@ -162,6 +163,18 @@ def _nested_text(value: object) -> str | None:
     if isinstance(value, list) and all(isinstance(v, dict) and len(v) == 2 for v in value):
         value = {str(key): each for key, each in map(dict.values, value)}
     return None if value is None else str(value)
+
+
+def _without_private_clients(
+    found: dict[str, str], table: Table, options: Options, contents: Contents
+) -> dict[str, str]:
+    """Return the headings by role, without a `client` that holds addresses and was not named."""
+    if "client" not in found or "client" in options.headings:
+        return found
+    clients = table.column(found["client"], "client").alias(found["client"])
+    if not contents.attributes.rejects_as_private(clients):
+        return found
+    return {role: heading for role, heading in found.items() if role != "client"}
 
 
 def _outcome_by_value(table: Table, found: Mapping[str, str]) -> dict[str, str]:

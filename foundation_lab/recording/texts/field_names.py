@@ -9,15 +9,16 @@ from typing import Final
 # The patterns match names in lower case, with a space between their words.
 _CREDENTIAL: Final = re.compile(
     r"cookie|passw(or)?d|secret|credential|authori[sz]ation|(api|access|private|license) ?key"
-    r"|\b(pwd|pass|passphrase|jwt|bearer|csrf\w*|xsrf\w*|otp|cvv|ssn|iban|(credit )?card number)\b"
+    r"|\b(pwd?|pass|passphrase|jwt|bearer|csrf\w*|xsrf\w*|otp|cvv|ssn|iban|(credit )?card number)\b"
     r"|(?<!first )(?<!per )token$|\b(auth|signature|sig|sid|session( key)?)$|sess(ion)? ?id$"
+    r"|\b(auth|token) (header|code|value|key|hash)$"
     r"|\b(remote user|auth user|cs username|connection string|dsn)$"
     r"|\b(ur[il] query|query ?(string|params|parameters))\b|^args$"
     r"|\b(req|request) (query|params|body)\b"
 )
 _ADDRESS: Final = re.compile(
     r"\b(client|remote|peer|source|src|real|user|caller)?ip(v[46])?s?( ?addr(ess)?)?$"
-    r"|\b(client|remote|peer|source|src|sock|socket) ?addr(ess)?$|^addr(ess)?$"
+    r"|\b(client|remote|peer|source|src|sock|socket|external) ?addr(ess)?$|^addr(ess)?$"
     r"|\b(remote|client) ?host$|forwarded( ?for)?$|\bxff$|e ?mail|\bphone|\bstreet\b"
     r"|\b(billing|shipping|postal|home|mac) address"
 )
