@@ -18,6 +18,7 @@ nav:
       - alerting.md
       - agents.md
       - telemetry_files.md
+      - servers.md
       - learning.md
       - experiments.md
       - replay.md

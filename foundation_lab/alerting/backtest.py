@@ -34,6 +34,7 @@ from foundation_lab.telemetry.metrics.series import source_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
+    from datetime import datetime
 
     import polars as pl
 
@@ -52,20 +53,22 @@ _MILLISECOND: Final = 0.001
 
 
 def backtest(
-    recording: Recording,
+    recording: Recording | str,
     rules: Sequence[ThresholdRule | PatternRule | AlertRule | RecordingRule | RuleGroup],
     *,
     routes: Sequence[Route] = (),
     notifiers: Sequence[str] = (),
-    start: float = 0.0,
+    start: float | str | datetime = 0.0,
+    end: str | datetime | None = None,
+    last: float | str | None = None,
     first: int = 0,
     every: float = EVERY,
     inhibit: Sequence[Inhibit] = (),
     silences: Sequence[Silence] = (),
     recipients: Recipients | None = None,
-    prometheus: int = PROMETHEUS,
+    prometheus: int | None = None,
 ) -> AlertHistory:
-    """Return the alerts that rules would have raised during a recorded run.
+    """Return the alerts that rules would have raised during a recorded run, or on a server.
 
     The history equals that of a `Watch` with the same arguments on the same run. Alerts that were
     acknowledged there are acknowledged here at the same time. No notifications are sent. Only the
@@ -79,13 +82,24 @@ def backtest(
     condition, too. An imported series with a regular step above five minutes keeps each value until
     its next sample or stale marker.
 
+    **On a server,** such as ``backtest("http://localhost:9090", rules, last="7d")``, Prometheus
+    evaluates the expressions, and no raw samples are fetched. Series of the given recording rules
+    and ``ALERTS`` are calculated here, so the rules need not be deployed. A group with the name and
+    interval of a deployed one is evaluated at the same ticks. Other groups are evaluated at the
+    multiples of their interval and halfway between them; alerts that differ are in
+    `AlertHistory.borderline`. Times count from the start of the period, and `AlertHistory.failures`
+    has the server's warnings. ``query`` in templates finds only the rules' own series.
+    `formats.read` describes headers and the cache.
+
     Args:
-        recording: The recorded run.
+        recording: The recorded run, or the URL of a server with the API of Prometheus.
         rules: The rules; their names must differ.
         routes: Routes for the alerts of rules without `notifiers`.
         notifiers: The names of all notifiers, for rules without `notifiers` and without routes.
         start: The virtual time at which the evaluation starts; `Watch.start` for the history of a
-            watch.
+            watch. For a server, a date such as ``"2026-03-02T12:00"``, instead of `last`.
+        end: For a server, the date at which the period ends; by default the present.
+        last: For a server, the length of the period, such as ``"7d"``.
         first: The sequence number of the first event to evaluate; `Watch.first` for the history of
             a watch.
         every: For rules over series: the seconds between two samples, and between two evaluations
@@ -95,10 +109,12 @@ def backtest(
         silences: Which alerts are muted for a time.
         recipients: Notifiers, routes, inhibitions and silences as one object, instead of the
             arguments with these names.
-        prometheus: The major version of Prometheus that rules over series follow: 3 or 2.
+        prometheus: The major version of Prometheus that rules over series follow: 3 or 2. By
+            default 3, or that of the server.
 
     Raises:
-        ValueError: Two rules have the same name.
+        ValueError: Two rules have the same name, or the period is invalid.
+        OSError: A request to the server failed.
         UnknownName: A rule or route names a notifier that is not in `notifiers`; not checked if
             `notifiers` is empty.
 
@@ -112,7 +128,13 @@ def backtest(
         >>> history.episodes.select("rule", "firing_at").rows()
         [('Disk', 30.0)]
     """
+    if isinstance(recording, str):
+        to = recipients_of(recipients, notifiers, routes, inhibit, silences)
+        return _on_server(recording, rules, (last, start or None, end), to, prometheus)
+    if last is not None or end is not None:
+        raise ValueError("last and end apply to a server; for a recording, use Recording.between")
     start, every = seconds(start, "start"), seconds(every, "every")
+    prometheus = PROMETHEUS if prometheus is None else prometheus
     to = recipients_of(
         recipients, notifiers, routes, inhibit, silences, start=recording.facts.start
     )
@@ -215,6 +237,19 @@ def backtest_series(
     steps += pager.advance(until)
     notes = evaluator.notes(Clock.of(to.start, until))
     return _history(steps, alerts, (start, until), notes, to=to, prometheus=prometheus)
+
+
+def _on_server(
+    url: str,
+    rules: Sequence[Any],
+    period: tuple[Any, Any, Any],
+    to: Recipients,
+    prometheus: int | None,
+) -> AlertHistory:
+    from foundation_lab.alerting.on_servers.backtest import backtest_on_server  # noqa: PLC0415  (numpy)
+    from foundation_lab.formats.servers.period import Period  # noqa: PLC0415
+
+    return backtest_on_server(url, Period.of(*period), {"": rules}, to, prometheus)[""]
 
 
 def _history(

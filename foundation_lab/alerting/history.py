@@ -42,6 +42,9 @@ class AlertHistory:
         prometheus: The major version of Prometheus that rules over series followed.
         notifiers: The notifiers, or their names.
         clock: Converts its seconds to dates and back, if the run or recording has a date.
+        server: For a backtest on a server, its name and URL.
+        borderline: The ids of the alerts that depend on the second at which their rule is
+            evaluated; known only for a server.
     """
 
     def __init__(
@@ -56,7 +59,11 @@ class AlertHistory:
         prometheus: int = PROMETHEUS,
         notifiers: Sequence[Notifier | str] = (),
         clock: Clock | None = None,
+        server: str | None = None,
+        borderline: frozenset[str] = frozenset(),
     ) -> None:
+        self.server = server
+        self.borderline = borderline
         self.clock = Clock(length=until) if clock is None else clock
         self.start = start
         self.prometheus = prometheus
@@ -132,7 +139,8 @@ class AlertHistory:
         fired = sum(step.state == "firing" for step in self._transitions)
         text = f"{len(self.rules)} rules: {fired} firings until {self.until:g} s"
         over_series = any(not rule.patterns for rule in self.rules)
-        return f"<AlertHistory of {text}{f', Prometheus {self.prometheus}' if over_series else ''}>"
+        basis = self.server or f"Prometheus {self.prometheus}"
+        return f"<AlertHistory of {text}{f', {basis}' if over_series else ''}>"
 
     @property
     def _transitions(self) -> list[Transition]:

@@ -1,18 +1,18 @@
-"""The command ``alerts``: rules and routes evaluated on a recording. It never sends anything."""
+"""The command ``alerts``: rules and routes on a recording or a server; no alert is sent."""
 
 from __future__ import annotations
 
 import warnings
 from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any, NamedTuple
 
 import typer
 
 from foundation_lab.cli.app import (
     AsJson,
-    Folder,
     app,
     examples,
     print_json,
@@ -20,14 +20,17 @@ from foundation_lab.cli.app import (
     refuse,
     say,
 )
+from foundation_lab.cli.importing import Last
 from foundation_lab.cli.output_files import load_recording
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
-    from foundation_lab.alerting import Assessment, Incident, Recipients, Route
+    from foundation_lab.alerting import AlertHistory, Assessment, Incident, Recipients, Route
     from foundation_lab.clock import Clock
     from foundation_lab.recording.recording import Recording
+
+    _Sets = Mapping[str, list[Any]]
 
 
 @app.command(
@@ -35,10 +38,18 @@ if TYPE_CHECKING:
         "alerts failing_database rules.yaml --incidents faults",
         "alerts failing_database rules.yaml --alertmanager alertmanager.yml",
         "alerts failing_database rules.yaml --vary for=0s,1m",
+        "alerts http://localhost:9090 rules.yaml --last 7d",
     )
 )
 def alerts(
-    folder: Folder,
+    folder: Annotated[
+        Path,
+        typer.Argument(
+            metavar="DIR|URL",
+            help="The folder of a saved recording, the name of a scenario for its newest recording "
+            "in runs/, or the URL of Prometheus.",
+        ),
+    ],
     rules: Annotated[
         list[Path] | None,
         typer.Argument(
@@ -67,9 +78,14 @@ def alerts(
         typer.Option(
             metavar="DATE",
             help="When the recording began, such as 2026-01-31T12:00:00Z: for the dates of alerts "
-            "and incidents, and the time intervals of --alertmanager.",
+            "and incidents, and the time intervals of --alertmanager. For a URL, the start of the "
+            "period.",
         ),
     ] = None,
+    end: Annotated[
+        str | None, typer.Option(metavar="DATE", help="For a URL: the end; by default now.")
+    ] = None,
+    last: Last = None,
     vary: Annotated[
         list[str] | None,
         typer.Option(
@@ -93,33 +109,28 @@ def alerts(
             min=2,
             max=3,
             metavar="2|3",
-            help="The version of Prometheus; by default 3, or that of the recorded scenario.",
+            help="The version of Prometheus; by default 3, or that of the scenario or server.",
         ),
     ] = None,
     as_json: AsJson = False,
 ) -> None:
-    """Evaluate alert rules on a recording: when would they have fired, and who is notified?"""
-    from foundation_lab import lab
+    """Evaluate alert rules on a recording or a server: when do they fire, and who is notified?"""
     from foundation_lab.alerting import assess
     from foundation_lab.cli.printing import alert_tables
 
-    folder, recording = load_recording(folder)
-    clock = _clock(recording, start)
+    folder, clock, recording, evaluate = _source(folder, start, end, last)
     to = None if alertmanager is None else _recipients(alertmanager, clock)
     sets = _sets(recording, folder, rules or [], together=to is not None)
     named = len(sets) > 1 and not vary
     if vary:
         sets = _varied(sets, vary)
-    if incidents is None and (vary or figure):
+    if incidents is None and (figure or (vary and recording is not None)):
         incidents = "faults"
     known = None if incidents is None else _incidents(recording, incidents, clock)
     try:
         with warnings.catch_warnings(record=True) as warned:
             warnings.simplefilter("always", UserWarning)
-            histories = {
-                name: lab.replay(recording, rules=own, recipients=to, prometheus=prometheus).alerts
-                for name, own in sets.items()
-            }
+            histories = evaluate(sets, to, prometheus)
     except ValueError as error:  # such as two files with rules on events of the same name
         refuse(str(error))
     for warning in dict.fromkeys(str(each.message) for each in warned):
@@ -134,8 +145,46 @@ def alerts(
         print_json(alert_tables.as_data(histories, found, clock))
     else:
         print_table(alert_tables.rendered(histories, found, to, clock, details=not vary))
-        if vary and figure is None:
+        if vary and figure is None and found is not None:
             _note("--figure FILE draws these settings")
+
+
+class _Source(NamedTuple):
+    """A recording in a folder, or a period of a server.
+
+    `evaluate` takes sets of rules by name, the recipients and the version of Prometheus.
+    """
+
+    path: Path
+    clock: Clock
+    recording: Recording | None
+    evaluate: Callable[[_Sets, Recipients | None, int | None], dict[str, AlertHistory]]
+
+
+def _source(given: Path, start: str | None, end: str | None, last: str | None) -> _Source:
+    from foundation_lab.formats.servers.connection import address_of, is_url
+
+    if is_url(given):
+        from foundation_lab.alerting.on_servers.backtest import backtest_on_server, clock_of
+        from foundation_lab.formats.servers.period import Period
+
+        url, period = address_of(given), Period.of(last, start, end)
+        return _Source(given, clock_of(period), None, partial(backtest_on_server, url, period))
+    if last is not None or end is not None:
+        refuse("--last and --end apply to the URL of a server, such as http://localhost:9090")
+    folder, recording = load_recording(given)
+    return _Source(folder, _clock(recording, start), recording, partial(_replayed, recording))
+
+
+def _replayed(
+    recording: Recording, sets: _Sets, to: Recipients | None, prometheus: int | None
+) -> dict[str, AlertHistory]:
+    from foundation_lab import lab
+
+    return {
+        name: lab.replay(recording, rules=own, recipients=to, prometheus=prometheus).alerts
+        for name, own in sets.items()
+    }
 
 
 def _note(text: str) -> None:
@@ -143,13 +192,15 @@ def _note(text: str) -> None:
 
 
 def _sets(
-    recording: Recording, folder: Path, paths: list[Path], *, together: bool
+    recording: Recording | None, folder: Path, paths: list[Path], *, together: bool
 ) -> dict[str, list[Any]]:
     """Return the sets of rules to evaluate, by name."""
     from foundation_lab.errors import InvalidFile
     from foundation_lab.scenario.alerts.alert_rules import recorded_rules
 
     if not paths:
+        if recording is None:
+            refuse("give a file of rules after the URL")
         if recorded := recorded_rules(recording.facts.scenario):
             return {"recorded rules": recorded}
         message = f"{folder}: the recorded scenario has no alert rules; give a file of rules"
@@ -242,7 +293,7 @@ def _draw(found: Assessment, file: Path) -> None:
     say(f"figure   {output.path}")
 
 
-def _incidents(recording: Recording, given: str, clock: Clock) -> list[Incident]:
+def _incidents(recording: Recording | None, given: str, clock: Clock) -> list[Incident]:
     """Return the injected faults, or the incidents in a table."""
     from foundation_lab.alerting import known_faults
     from foundation_lab.errors import InvalidFile
@@ -250,6 +301,8 @@ def _incidents(recording: Recording, given: str, clock: Clock) -> list[Incident]
 
     if given != "faults":
         return incidents_in(Path(given), clock, _note)
+    if recording is None:
+        refuse("a server has no injected faults; give a table of incidents: --incidents FILE")
     found = known_faults(recording)
     if not found:
         message = (

@@ -38,6 +38,14 @@ Start = Annotated[
 End = Annotated[
     str | None, typer.Option(metavar="TIME", help="Only traces that begin before this time.")
 ]
+Last = Annotated[
+    str | None,
+    typer.Option(
+        metavar="LENGTH",
+        help="For a URL: the period until --end or now, such as 1h or 7d. Headers for the server "
+        "come from FOUNDATION_LAB_HEADERS.",
+    ),
+]
 SampleRate = Annotated[
     float | None,
     typer.Option(metavar="SHARE", help="Only this share of the traces, each whole, such as 0.01."),
@@ -49,7 +57,10 @@ _OWN_OPTIONS = {"path", "more", "period", "workers", "executor", "scratch"}
 
 @app.command(
     "import",
-    epilog=examples("import access.csv --set time=timestamp --set duration=ms"),
+    epilog=examples(
+        "import access.csv --set time=timestamp --set duration=ms",
+        "import http://localhost:16686 --last 1h",
+    ),
 )
 def import_files(
     context: typer.Context,
@@ -59,7 +70,8 @@ def import_files(
             metavar="FILE...",
             help="Files of the same period: access logs, JSON lines, traces (OpenTelemetry, Tempo, "
             "Jaeger, Zipkin), results of load tests, answers of Prometheus, or tables of calls or "
-            "metrics. Also folders and patterns; - is standard input.",
+            "metrics. Also folders and patterns; - is standard input. Or the URL of Jaeger or "
+            "Prometheus.",
         ),
     ],
     options: ReadingOptions = None,
@@ -75,6 +87,14 @@ def import_files(
     ] = True,
     start: Start = None,
     end: End = None,
+    last: Last = None,
+    metric: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="SELECTOR",
+            help="For the URL of Prometheus: series, such as 'up{job=\"shop\"}'; may be repeated.",
+        ),
+    ] = None,
     sample_rate: SampleRate = None,
     workers: Workers = None,
     scheduler: Scheduler = None,
@@ -87,13 +107,17 @@ def import_files(
     from foundation_lab import formats
     from foundation_lab.formats.contents import name_of
     from foundation_lab.formats.pipes import shown_path
+    from foundation_lab.formats.servers.connection import is_url
+    from foundation_lab.formats.servers.importing import name_of_server
     from foundation_lab.formats.sources import named_by
     from foundation_lab.output.ownership import RECORDING, REPORT_NAME
     from foundation_lab.output.reservation import reserved
     from foundation_lab.recording.overview import understood
     from foundation_lab.recording.storage.parquet_folder import write_folder
 
-    target = out or Path("runs", name_of(named_by(shown_path(files[0]))))
+    first = files[0]
+    name = name_of_server(first) if is_url(first) else name_of(named_by(shown_path(first)))
+    target = out or Path("runs", name)
     with reserved(target, RECORDING, force=force, cli=True) as output:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore", formats.NotAllRead)  # printed below
@@ -103,6 +127,8 @@ def import_files(
                 options or [],
                 series=series,
                 period=(start, end),
+                last=last,
+                metric=metric or None,
                 sample_rate=sample_rate,
                 workers=workers,
                 executor=scheduler and context.with_resource(dask_client(scheduler)),
@@ -141,12 +167,15 @@ def read_files(
     """Return the telemetry in files, read with the values of ``--set`` and further arguments."""
     from foundation_lab import formats
     from foundation_lab.formats.selection import Selection
+    from foundation_lab.formats.servers.connection import is_url
 
     reader: Callable[..., Recording] = formats.read_series if series else formats.read_calls
-    settings = _settings(options, inspect.signature(reader).parameters.keys() - _OWN_OPTIONS)
+    keys = inspect.signature(reader).parameters.keys() - _OWN_OPTIONS
+    # Commands without --last, such as compare, take the period of a server in this way.
+    settings = _settings(options, keys | {"last"} if any(map(is_url, files)) else keys)
     arguments = {name: value for name, value in arguments.items() if value is not None}
     if series:
-        if any(period) or arguments.keys() - {"scratch"}:
+        if any(period) or "last" in settings or arguments.keys() - {"scratch"}:
             refuse("--series reads whole tables in one process; give no period, sample or workers")
         return reader(*files, **settings)
     start, end = map(_moment, period)
@@ -159,6 +188,8 @@ def read_files(
     # To `read`, start is a time and not a column.
     if settings.keys() <= inspect.signature(formats.read).parameters.keys() - {"start"}:
         return formats.read(*files, start=start, end=end, **(settings | arguments))
+    if (settings | arguments).keys() & {"last", "metric"}:
+        refuse("--last and --metric apply to the URL of a server, which has no columns to set")
     return reader(*files, period=(start, end), **(settings | arguments))
 
 

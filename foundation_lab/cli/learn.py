@@ -94,11 +94,12 @@ def require_sample_rate(sample_rate: float | None) -> None:
 def read_traces(traces: list[Path], options: list[str]) -> Recording:
     """Return files of traces as a recording, or the one recording that is named."""
     from foundation_lab.formats.pipes import is_pipe
+    from foundation_lab.formats.servers.connection import is_url
     from foundation_lab.output.ownership import MANIFEST
     from foundation_lab.output.reservation import expanded
 
     first = expanded(traces[0])
-    is_name = not (first.exists() or first.suffix or is_pipe(first))
+    is_name = not (first.exists() or first.suffix or is_pipe(first) or is_url(first))
     is_saved = len(traces) == 1 and (is_name or (first / MANIFEST).exists())
     if is_saved and options:
         refuse(f"--set applies when files are read, but {first} is a recording; import them again")

@@ -9,6 +9,8 @@ from functools import lru_cache
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+import numpy as np
+
 from foundation_lab.errors import too_deep
 from foundation_lab.formats.attributes import AttributeFilter
 from foundation_lab.formats.samples.joining import rows_of
@@ -21,8 +23,9 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     import polars as pl
+    from numpy.typing import NDArray
 
-    from foundation_lab.formats.samples.parts import Source
+    from foundation_lab.formats.samples.parts import Source, Times
     from foundation_lab.tables.table import Table
 
 
@@ -180,8 +183,8 @@ class Contents:
         self,
         metric: str,
         labels: Mapping[str, Any],
-        times: Sequence[int],
-        values: Sequence[float | None],
+        times: Sequence[int] | Times,
+        values: Sequence[float | None] | NDArray[np.float64],
         *,
         source: Source,
         dated: bool = True,
@@ -198,9 +201,12 @@ class Contents:
             dated: Whether the times count from 1970.
             details: Further fields of `Key`.
         """
-        if times:
+        if len(times):
             self.dated.add(dated)
             part = self._parts[Key(metric, pairs_of(labels), source, **details)]
+            if isinstance(times, np.ndarray) and isinstance(values, np.ndarray):
+                part.add_all(times, values)
+                return
             for time, value in zip(times, values, strict=True):
                 part.add(time, value)
 

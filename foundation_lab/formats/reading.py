@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import warnings
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeAlias
@@ -22,6 +23,8 @@ from foundation_lab.formats.options import ClientErrors, Options, UnknownOutcome
 from foundation_lab.formats.pipes import Pipes
 from foundation_lab.formats.recognition import read_any_table
 from foundation_lab.formats.selection import Moment, Selection
+from foundation_lab.formats.servers.connection import address_of, is_url
+from foundation_lab.formats.servers.period import Period
 from foundation_lab.formats.sources import File, files_of, named_by
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import whole
@@ -30,7 +33,7 @@ from foundation_lab.tables.parse_options import DateOrder, Decimal, ParseOptions
 from foundation_lab.tables.table import Table
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
     from concurrent.futures import Executor
 
     import pandas as pd
@@ -53,6 +56,8 @@ def read(
     *more: Source,
     start: Moment | None = None,
     end: Moment | None = None,
+    last: float | str | None = None,
+    metric: str | Sequence[str] = (),
     sample_rate: float | None = None,
     unit: str | None = None,
     unknown_outcome: UnknownOutcome | None = None,
@@ -68,7 +73,7 @@ def read(
     executor: Executor | None = None,
     scratch: str | Path | None = None,
 ) -> Recording:
-    r"""Return the telemetry in one or more files of the same period as one recording.
+    r"""Return the telemetry in files of the same period, or on a server, as one recording.
 
     The format is recognised by the content. A file may be compressed, and may have several JSON
     documents with text above them. The path ``"-"`` is standard input, and a named pipe works like
@@ -86,6 +91,17 @@ def read(
     share of the traces, chosen by a hash of their ids, so that all files and runs agree. Calls and
     log records without an id are chosen singly, and metrics are all kept. `facts.sample_rate` is
     the product of this rate and the one that the spans state.
+
+    **A server.** `path` may be the URL of Jaeger, or of a server with the API of Prometheus. The
+    period begins at `start` or has the length `last`, such as ``"1h"``; it ends at `end` or now,
+    and the recording covers all of it. Jaeger gives all traces that begin in it; those of the last
+    seconds may still lack spans. Prometheus gives the raw samples of `metric`: one or more
+    selectors such as ``'up{job="shop"}'``. Headers come from the variable
+    ``FOUNDATION_LAB_HEADERS``, as ``Authorization=Bearer TOKEN,X-Scope-OrgID=TENANT``. They are not
+    stored or shown, and no redirect is followed. Answers about times over ten minutes ago are kept
+    for a week, up to 1 GB, in ``~/.cache/foundation_lab/servers``; ``FOUNDATION_LAB_CACHE`` names
+    another folder, or is ``off``. A request is tried five times, and one whose answer passes
+    128 MB or a limit of the server is divided.
 
     **Large files.** If the rows would need more than 1.5 GB, or half of the free memory, they are
     read in parts, with the same result. The parts lie in the folder `scratch`, by default the
@@ -128,7 +144,7 @@ def read(
         InvalidFile: A file has another format or nothing that can be read, or a value of a table is
             ambiguous.
         TooLarge: The memory or the disk would not suffice; it is raised before the files are read.
-        OSError: A file cannot be opened.
+        OSError: A file cannot be opened, or a request to a server failed.
 
     Examples:
         >>> from pathlib import Path
@@ -160,8 +176,20 @@ def read(
         keep_fields=field_names(keep_fields),
         drop_fields=field_names(drop_fields),
     )
+    execution = _execution(workers, executor, scratch)
+    if is_url(path) and not more:
+        address_of(path)
+        period = Period.of(last, start, end, time_zone)
+        sample = Selection.of(None, None, sample_rate, None)
+        selection = replace(sample, start=period.start * 10**6, end=period.end * 10**6)
+        metrics = [metric] if isinstance(metric, str) else list(metric)
+        return _read_server(
+            path, period, metrics, options=options, selection=selection, execution=execution
+        )
+    if (last is not None or metric) and not any(map(is_url, (path, *more))):
+        raise InvalidFile("last and metric apply to the URL of a server; for files, give start")
     selection = Selection.of(start, end, sample_rate, time_zone)
-    return _read([path, *more], options, selection, _execution(workers, executor, scratch))
+    return _read([path, *more], options, selection, execution)
 
 
 def read_calls(
@@ -360,10 +388,13 @@ def read_series(
 def _read(
     sources: list[Source], options: Options, selection: Selection, execution: Execution
 ) -> Recording:
+    if any(map(is_url, sources)):
+        raise InvalidFile("give the URL of a server alone, and without options for tables")
     with Pipes() as pipes:
         try:
             inputs = [each for source in sources for each in _inputs(source, pipes)]
-            recording, contents = _recording_of(inputs, options, selection, execution)
+            new = partial(_new_contents, options, selection)
+            recording, contents = _recording_of(inputs, new, options, execution)
         except InvalidFile as error:  # it may quote a line
             problems = (without_secrets(pipes.renamed(str(each))) for each in error.problems)
             error.args = error.problems = tuple(problems)
@@ -386,6 +417,34 @@ def _read(
     return recording
 
 
+def _read_server(
+    url: object,
+    period: Period,
+    metrics: list[str],
+    *,
+    options: Options,
+    selection: Selection,
+    execution: Execution,
+) -> Recording:
+    from foundation_lab.formats.servers.importing import read_server  # noqa: PLC0415  (rarely needed)
+
+    new = partial(_new_contents, options, selection, origin=selection.start)
+    recording = read_server(
+        url,
+        period,
+        metrics,
+        contents=new(),
+        read_file=lambda path: _recording_of([File(path)], new, options, execution)[0],
+        scratch=execution.scratch,
+    )
+    if unread := recording.facts.unread:
+        message = f"parts were not read; recording.facts.unread lists them. The first: {unread[0]}"
+        warnings.warn(message, NotAllRead, stacklevel=3)
+    for doubt in recording.facts.doubts:
+        warnings.warn(doubt, DoesNotFit, stacklevel=3)
+    return recording
+
+
 def _inputs(source: Source, pipes: Pipes) -> Sequence[File | pl.DataFrame]:
     if isinstance(source, (str, os.PathLike)):
         return files_of(pipes.as_file(expanded(source)))
@@ -393,10 +452,12 @@ def _inputs(source: Source, pipes: Pipes) -> Sequence[File | pl.DataFrame]:
 
 
 def _recording_of(
-    inputs: list[File | pl.DataFrame], options: Options, selection: Selection, execution: Execution
+    inputs: list[File | pl.DataFrame],
+    new: Callable[[], Contents],
+    options: Options,
+    execution: Execution,
 ) -> tuple[Recording, Contents]:
     """Read the inputs in memory or, if they are large, in parts."""
-    new = partial(_new_contents, options, selection)
     files = [each for each in inputs if isinstance(each, File)]
     if len(files) == len(inputs):
         sizes = sizes_of([file.path for file in files])
@@ -418,8 +479,11 @@ def _recording_of(
     return recording_of(paths, contents), contents
 
 
-def _new_contents(options: Options, selection: Selection) -> Contents:
-    return Contents(AttributeFilter(options.keep_fields, options.drop_fields), selection)
+def _new_contents(options: Options, selection: Selection, origin: int | None = None) -> Contents:
+    contents = Contents(AttributeFilter(options.keep_fields, options.drop_fields), selection)
+    if origin is not None:
+        contents.origins.add(origin)
+    return contents
 
 
 def _execution(

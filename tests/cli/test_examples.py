@@ -27,6 +27,7 @@ EXAMPLES = sorted(
         example.strip()
         for text in (*TEXTS, *README)
         for example in re.findall(r"foundation-lab ([^\n#>&]+)", text)
+        if "://" not in example  # the tests of servers start their own
     }
 )
 BEFORE_OPTIONS = {

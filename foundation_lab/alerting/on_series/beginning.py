@@ -205,7 +205,7 @@ class _Analysis:
     def _series(self, selector: Selector) -> Doubt:
         if writers := self._writers.get(selector.name):
             # A recorded value stays in use until the next evaluation of its rule.
-            return _joined(self.of_rule(each).later(each.interval) for each in writers)
+            return _joined(self.of_rule(each).later(each.schedule.interval) for each in writers)
         first, second = first_samples(self._store.blocks(selector), self._begins)
         return Doubt(missing=first - self._begins, scraping=second - self._begins)
 

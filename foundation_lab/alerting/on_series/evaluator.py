@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from dataclasses import dataclass
-from itertools import chain
+from itertools import chain, repeat
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
@@ -18,7 +18,7 @@ import numpy as np
 from foundation_lab.alerting.on_series.beginning import beginnings
 from foundation_lab.alerting.on_series.estimates import ConfirmingEvaluation, confirmed
 from foundation_lab.alerting.on_series.notes import notes_on, time_text
-from foundation_lab.alerting.on_series.plan import ALERTS, SINCE, Step, planned
+from foundation_lab.alerting.on_series.plan import ALERTS, SINCE, Schedule, Step, planned
 from foundation_lab.alerting.on_series.rules import (
     EVERY,
     AlertRule,
@@ -100,6 +100,7 @@ class SeriesEvaluator:
         epoch: The Unix time of time 0.
         begins: For imported data, the time of their first sample; see `beginning` and `spacing`.
         confirmations: The result of `confirmations` after an earlier evaluation of these rules.
+        phases: For each group, the seconds from the multiples of its interval to its ticks.
 
     Attributes:
         rules: All alert rules.
@@ -119,15 +120,21 @@ class SeriesEvaluator:
         epoch: float = 0.0,
         begins: float | None = None,
         confirmations: Confirmations | None = None,
+        phases: Sequence[float] = (),
     ) -> None:
-        given = [(rule, group) for group in series_rules(groups, every) for rule in group.rules]
         usual = default_interval(every, prometheus) if interval is None else interval
-        self._steps = steps = [
-            Step(number, rule, group, float(usual if group.interval is None else group.interval))
-            for number, (rule, group) in enumerate(given)
-        ]
+        steps: list[Step] = []
+        for group, phase in zip(
+            series_rules(groups, every), chain(phases, repeat(0.0)), strict=False
+        ):
+            length = float(usual if group.interval is None else group.interval)
+            schedule = Schedule(round(1000 * length), round(1000 * phase))
+            steps += [
+                Step(n, rule, group, schedule) for n, rule in enumerate(group.rules, len(steps))
+            ]
+        self._steps = steps
         _tell_apart([step.alerts for step in steps if step.alerts is not None])
-        self._next = {s.interval: -(-round(start * 1000) // s.interval) * s.interval for s in steps}
+        self._next = {s.schedule: s.schedule.first_from(round(start * 1000)) for s in steps}
         self.rules = tuple(step.rule for step in steps if isinstance(step.rule, AlertRule))
         self.failures: list[RuleFailure] = []
         # A selector without a name may read what rules write.
@@ -170,8 +177,8 @@ class SeriesEvaluator:
         Ticks ascend. Samples up to and including the tick are read from the source.
         """
         now = round(tick * 1000)
-        due = {interval: np.array([now]) for interval, at in self._next.items() if at <= now}
-        self._next |= {interval: (now // interval + 1) * interval for interval in due}
+        due = {schedule: np.array([now]) for schedule, at in self._next.items() if at <= now}
+        self._next |= {schedule: schedule.first_from(now + 1) for schedule in due}
         self._store.read(now, now, latest=True)
         transitions = self._block(due)
         self._store.forget(now)
@@ -188,9 +195,9 @@ class SeriesEvaluator:
         transitions: list[Transition] = []
         ticks = min(max(_CELLS // max(self._store.series, 1), 256), 4096)
         while begin <= end:
-            stop = min(end + 1, begin + min(self._next) * ticks)
-            due = {step: np.arange(at, stop, step) for step, at in self._next.items() if at < stop}
-            self._next |= {interval: int(own[-1]) + interval for interval, own in due.items()}
+            stop = min(end + 1, begin + min(self._next).interval * ticks)
+            due = {s: np.arange(at, stop, s.interval) for s, at in self._next.items() if at < stop}
+            self._next |= {schedule: schedule.first_from(stop) for schedule in due}
             transitions += self._block(due)
             begin = min(self._next.values())
         return transitions
@@ -214,22 +221,22 @@ class SeriesEvaluator:
         end, self._late = round(until * 1000), self._every
         if self._store.version == 2 or end < self._every:
             return []
-        due = [step for step, at in self._next.items() if at == end and step > self._every]
+        due = [s for s, at in self._next.items() if at == end and s.interval > self._every]
         return self._block(dict.fromkeys(due, np.array([end - self._every])))
 
-    def _block(self, due: Mapping[int, Integers]) -> list[Transition]:
-        """Evaluate all rules at the ticks that are given for their intervals."""
+    def _block(self, due: Mapping[Schedule, Integers]) -> list[Transition]:
+        """Evaluate all rules at the ticks that are given for their schedules."""
         found: dict[int, list[Transition]] = {}
-        evaluations: dict[tuple[int, int], Evaluation] = {}
+        evaluations: dict[tuple[Schedule, int], Evaluation] = {}
         with np.errstate(all="ignore"):
             for steps, tick_by_tick in self._stages:
                 if not tick_by_tick:
                     self._run(steps, due, evaluations, found)
                     continue
-                ticks: dict[int, dict[int, Integers]] = {}
-                for interval in due.keys() & {step.interval for step in steps}:
-                    for tick in due[interval].tolist():
-                        ticks.setdefault(tick, {})[interval] = np.array([tick])
+                ticks: dict[int, dict[Schedule, Integers]] = {}
+                for schedule in due.keys() & {step.schedule for step in steps}:
+                    for tick in due[schedule].tolist():
+                        ticks.setdefault(tick, {})[schedule] = np.array([tick])
                 for tick in sorted(ticks):
                     self._run(steps, ticks[tick], {}, found)
             for alerts in self._querying:
@@ -242,16 +249,16 @@ class SeriesEvaluator:
     def _run(
         self,
         steps: Iterable[Step],
-        due: Mapping[int, Integers],
-        evaluations: dict[tuple[int, int], Evaluation],
+        due: Mapping[Schedule, Integers],
+        evaluations: dict[tuple[Schedule, int], Evaluation],
         found: dict[int, list[Transition]],
     ) -> None:
         """Add the changes of rules to `found`; rules with the same ticks share an evaluation."""
         for step in steps:
-            if step.interval in due:
-                key = (step.interval, step.offset)
+            if step.schedule in due:
+                key = (step.schedule, step.offset)
                 if key not in evaluations:
-                    evaluations[key] = self._evaluation(due[step.interval] - step.offset)
+                    evaluations[key] = self._evaluation(due[step.schedule] - step.offset)
                 if changes := self._step(step, evaluations[key]):
                     found.setdefault(step.number, []).extend(changes)
 

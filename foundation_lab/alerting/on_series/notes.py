@@ -39,7 +39,7 @@ def notes_on(steps: Sequence[Step], store: Store, clock: Clock) -> list[str]:
     for step in steps:
         for note in (*_notes(step.expression, store, names), *_on_beginning(step, clock)):
             found.setdefault(note, {})[repr(step.rule.name)] = None
-    return [f"{note} (in {_some(list(rules))})" for note, rules in found.items()]
+    return [f"{note} (in {some(list(rules))})" for note, rules in found.items()]
 
 
 def _on_beginning(step: Step, clock: Clock) -> Iterator[str]:
@@ -170,7 +170,7 @@ def _on_selector(selector: Selector, store: Store, names: Sequence[str]) -> Iter
         yield f"{selector} matches no series"
     elif blocks := store.blocks(Selector(selector.name)):
         values = sorted(_values(blocks).items())
-        labels = [f"{n} ({_some(sorted(map(quoted, own)))})" for n, own in values if n != NAME]
+        labels = [f"{n} ({some(sorted(map(quoted, own)))})" for n, own in values if n != NAME]
         existing = f"the labels {', '.join(labels)}" if labels else "no labels"
         yield f"{selector} matches no series; the metric has {existing}"
     elif selector.name in names:
@@ -195,6 +195,7 @@ def _values(blocks: Iterable[Block]) -> dict[str, set[str]]:
     return found
 
 
-def _some(texts: Sequence[str]) -> str:
+def some(texts: Sequence[str]) -> str:
+    """Return the first few texts, and the number of the others."""
     more = f" and {len(texts) - _SHOWN} more" if len(texts) > _SHOWN else ""
     return ", ".join(texts[:_SHOWN]) + more

@@ -35,6 +35,17 @@ SINCE: Final = "ALERTS_FOR_STATE"
 """The metric with the time at which each alert began to be pending."""
 
 
+class Schedule(NamedTuple):
+    """The ticks of a group: `phase` milliseconds after each multiple of `interval`."""
+
+    interval: int
+    phase: int = 0
+
+    def first_from(self, time: int) -> int:
+        """Return the first tick at or after a time."""
+        return time + (self.phase - time) % self.interval
+
+
 class Step:
     """A rule in its group, with what it has written so far; times are in milliseconds.
 
@@ -48,11 +59,11 @@ class Step:
     """
 
     def __init__(
-        self, number: int, rule: AlertRule | RecordingRule, group: RuleGroup, interval: float
+        self, number: int, rule: AlertRule | RecordingRule, group: RuleGroup, schedule: Schedule
     ) -> None:
         self.number = number
         self.rule = rule
-        self.interval = round(1000 * interval)
+        self.schedule = schedule
         self.offset = round(1000 * float(group.query_offset))
         self.limit = group.limit
         self.expression: Expression = rule.expr  # type: ignore[assignment]  # a text has been parsed

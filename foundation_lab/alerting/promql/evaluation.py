@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeAlias, cast
 
 import numpy as np
@@ -25,10 +26,12 @@ from foundation_lab.alerting.promql.windows import Frame, Windows
 from foundation_lab.telemetry.metrics.expression import (
     Aggregation,
     Call,
+    Expression,
     Negation,
     Number,
     Operation,
     Text,
+    operand_text,
 )
 from foundation_lab.telemetry.metrics.selector import Selector, Subquery, Window
 
@@ -38,10 +41,24 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.promql.blocks import Flags, Floats, Integers
     from foundation_lab.alerting.promql.labels import Labels
     from foundation_lab.alerting.promql.store import Store
-    from foundation_lab.telemetry.metrics.expression import Expression
+    from foundation_lab.alerting.promql.vectors import Fail
 
 Result: TypeAlias = "Vector | Floats"
 """A vector, or one number for each tick."""
+
+Supplier: TypeAlias = "Callable[[Integers, Fail], Vector]"
+"""Returns series at ticks, and marks those at which it has no result."""
+
+
+@dataclass(frozen=True)
+class Supplied(Expression):
+    """An expression that is evaluated elsewhere, such as on a server; `walk` does not enter it."""
+
+    expression: Expression
+    supplier: Supplier
+
+    def __str__(self) -> str:
+        return operand_text(self.expression, 7)
 
 
 class Evaluation:
@@ -106,6 +123,8 @@ class Evaluation:
                 return self._aggregation(expression)
             case Operation():
                 return self._operation(expression)
+            case Supplied():
+                return expression.supplier(self.ticks, self._fail)
             case Negation():
                 result = self.result(expression.value)
                 if isinstance(result, Vector):

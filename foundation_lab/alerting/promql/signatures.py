@@ -62,7 +62,7 @@ def check(node: Expression) -> None:
     Raises:
         ValueError: They have the wrong type or number, or a text among them is invalid.
     """
-    given = "".join(map(_type_of, node.parts))
+    given = "".join(map(type_of, node.parts))
     if isinstance(node, Call):
         _check_call(node.function, CALLS[node.function], given, node.parts)
     elif isinstance(node, Aggregation):
@@ -105,7 +105,8 @@ def _problem(node: Expression, given: str) -> str:
     return next((text for found, text in problems if found), "")
 
 
-def _type_of(node: Expression) -> str:
+def type_of(node: Expression) -> str:
+    """Return the letter for the type of an expression."""
     match node:
         case Number() | Call(function="pi" | "time" | "scalar"):
             return "s"
@@ -113,7 +114,7 @@ def _type_of(node: Expression) -> str:
             return "t"
         case Window() | Subquery():
             return "r"
-        case Operation() | Negation() if "v" not in map(_type_of, reversed(node.parts)):
+        case Operation() | Negation() if "v" not in map(type_of, reversed(node.parts)):
             return "s"
     return "v"
 

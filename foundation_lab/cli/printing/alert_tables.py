@@ -17,7 +17,6 @@ from foundation_lab.reporting.units import duration_text, moment_text, number_te
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    import polars as pl
     from rich.console import RenderableType
 
     from foundation_lab.alerting import AlertHistory, Assessment, Recipients
@@ -40,14 +39,17 @@ def as_data(
     for name, history in histories.items():
         messages = _messages(history, name, found)
         shown[name] = {
-            "episodes": _dated(history.episodes.to_dicts(), _EPISODE_TIMES, clock),
+            "episodes": _dated(_episodes(history), _EPISODE_TIMES, clock),
             "counts": history.counts.to_dicts(),
             "notifications": _dated(messages, ("time",), clock),
             "receivers": _receivers(history, messages, assessed=found is not None),
             "notes": list(history.failures),
         }
     document: dict[str, Any] = {"rules": shown} if len(shown) > 1 else next(iter(shown.values()))
-    document["prometheus"] = next(iter(histories.values())).prometheus
+    first = next(iter(histories.values()))
+    document["prometheus"] = first.prometheus
+    if first.server is not None:
+        document["server"] = first.server
     if found is not None:
         document["assessment"] = found.summary.to_dicts()
         document["by_rule"] = found.by_rule.to_dicts()
@@ -55,6 +57,13 @@ def as_data(
     if clock.start is not None:
         document["start"] = clock.start.isoformat()
     return document
+
+
+def _episodes(history: AlertHistory) -> list[dict[str, Any]]:
+    rows = history.episodes.to_dicts()
+    if history.server is None:
+        return rows
+    return [{**row, "borderline": row["alert_id"] in history.borderline} for row in rows]
 
 
 def _dated(rows: list[dict[str, Any]], times: Sequence[str], clock: Clock) -> list[dict[str, Any]]:
@@ -79,7 +88,7 @@ def rendered(
     for name, history in histories.items():
         suffix = f" ({name})" if len(histories) > 1 else ""
         if details:
-            tables.append(_episode_table(history.episodes, suffix, clock))
+            tables.append(_episode_table(history, suffix, clock))
         if to is not None:
             messages = _messages(history, name, found)
             if details:
@@ -88,6 +97,10 @@ def rendered(
             tables.append(_receiver_table(receivers, suffix))
     if found is not None:
         tables.append(_assessment_table(found))
+    elif not details:
+        tables.append(_count_table(histories))
+    if server := next(iter(histories.values())).server:
+        return Group(*tables, Text(f"Evaluated on {server}."))
     used = {h.prometheus for h in histories.values() for r in h.rules if isinstance(r, AlertRule)}
     return Group(*tables, *(Text(f"Evaluated as by Prometheus {each}.") for each in used))
 
@@ -136,15 +149,33 @@ def _receivers(
     return rows
 
 
-def _episode_table(episodes: pl.DataFrame, suffix: str, clock: Clock) -> RenderableType:
-    table = plain_table("", ("rule", "key", "severity"), ("pending at", "fired at", "resolved at"))
+def _episode_table(history: AlertHistory, suffix: str, clock: Clock) -> RenderableType:
+    episodes, remark = history.episodes, ("remark",) if history.borderline else ()
+    headings = ("pending at", "fired at", "resolved at", *remark)
+    table = plain_table("", ("rule", "key", "severity"), headings)
     table.title = Text(f"Alerts: {episodes.height}{suffix}")
     if clock.start is not None:
-        table.caption = f"recording: {clock.period(0, clock.length, date=True)}"
+        source = "recording" if history.server is None else "period"
+        table.caption = f"{source}: {clock.period(0, clock.length, date=True)}"
     for row in episodes.iter_rows(named=True):
         names = map(Text, (row["rule"], row["key"], row["severity"]))
         times = (_time_text(row[name], clock) for name in _EPISODE_TIMES)
-        table.add_row(*names, *times)
+        mark = ["borderline"] if row["alert_id"] in history.borderline else []
+        table.add_row(*names, *times, *mark)
+    return table
+
+
+def _count_table(histories: Mapping[str, AlertHistory]) -> RenderableType:
+    """Return a line for each set of rules and rule, for settings without incidents to find."""
+    table = plain_table("Alerts by setting", ("rules", "rule"), ("alerts", "borderline", "firing"))
+    table.caption = "--incidents FILE shows which are useful"
+    for name, history in histories.items():
+        for rule in history.rules:
+            fired = history.episodes.drop_nulls("firing_at").filter(rule=rule.name)
+            borderline = len(history.borderline.intersection(fired["alert_id"]))
+            numbers = number_text(fired.height), number_text(borderline)
+            total = duration_text(float(fired["duration"].sum()))
+            table.add_row(Text(name), Text(rule.name), *numbers, total)
     return table
 
 

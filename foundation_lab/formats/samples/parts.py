@@ -89,6 +89,12 @@ class GrowingPart:
         self._values.append(np.nan if value is None else value)
         self._stale.append(value is None)
 
+    def add_all(self, times: Times, values: NDArray[np.float64]) -> None:
+        """Add samples that are not stale markers."""
+        self._times.frombytes(times.tobytes())
+        self._values.frombytes(values.tobytes())
+        self._stale.frombytes(bytes(len(times)))
+
     def extend(self, other: GrowingPart) -> None:
         """Add the samples of another part."""
         self._times += other._times

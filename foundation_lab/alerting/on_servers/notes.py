@@ -1,0 +1,111 @@
+"""What a backtest on a server rests on: where its data begin, the phase, and missing series."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import defaultdict
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.alerting.on_series.notes import some
+from foundation_lab.alerting.promql.blocks import LOOKBACK_MS
+from foundation_lab.alerting.promql.evaluation import Supplied
+from foundation_lab.errors import UnknownName
+from foundation_lab.formats.servers.connection import Refused
+from foundation_lab.telemetry.metrics.expression import as_expression, walk
+from foundation_lab.telemetry.metrics.selector import Selector
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from foundation_lab.alerting.on_events.alert import Transition
+    from foundation_lab.alerting.on_series.rules import RuleGroup
+    from foundation_lab.formats.servers.period import Period
+    from foundation_lab.formats.servers.prometheus import Prometheus
+    from foundation_lab.telemetry.metrics.expression import Expression
+
+_PROBED: Final = 20
+"""The number of metrics, besides ``up``, by which the beginning of the data is found."""
+
+_SECOND: Final = 1000
+
+
+def selectors_of(expression: Expression) -> list[Selector]:
+    """Return the selectors in an expression, without their modifiers of time."""
+    found = (each for each in walk(expression) if isinstance(each, Selector))
+    return list(dict.fromkeys(Selector(each.name, each.matchers) for each in found))
+
+
+def first_data(server: Prometheus, expressions: Iterable[Expression], period: Period) -> int | None:
+    """Return the first millisecond of a period at which the server has data, to the second.
+
+    Before that, its retention has removed them or it did not run, and ``absent`` would be true.
+    """
+    selectors = (each for expression in expressions for each in selectors_of(expression))
+    metrics = dict.fromkeys(Selector(each.name) if each.name else each for each in selectors)
+    probe = " or ".join(f"count({each})" for each in ("up", *list(metrics)[:_PROBED]))
+
+    def first_step(first: int, last: int, step: int) -> int | None:
+        for chunk in server.steps(probe, first, last, step):
+            if chunk.failure:  # too many series; the rules will show if more is wrong
+                return chunk.first
+            if chunk.series:
+                return min(int(each.times[0]) for each in chunk.series)
+        return None
+
+    if first_step(period.start, period.start, _SECOND) is not None:
+        return period.start
+    found = first_step(period.start, period.end, LOOKBACK_MS)
+    near = period.end if found is None else found
+    return first_step(max(near - LOOKBACK_MS, period.start), near, _SECOND) or found
+
+
+def on_missing_series(
+    server: Prometheus, groups: Sequence[RuleGroup], period: Period
+) -> Iterator[str]:
+    """Yield notes on the selectors that match nothing in the server's parts of rules."""
+    rules: dict[Selector, dict[str, None]] = defaultdict(dict)
+    for rule in (rule for group in groups for rule in group.rules):
+        for part in walk(as_expression(rule.expr)):
+            if isinstance(part, Supplied):
+                for selector in selectors_of(part.expression):
+                    rules[selector][repr(rule.name)] = None
+    try:
+        missing = [each for each in rules if not server.names(period, str(each))]
+        names = server.names(period) if missing else []
+    except Refused:  # not every server lists its metrics
+        return
+    for selector in missing:
+        note = f"{selector} matches no series"
+        if selector.name and selector.name not in names:
+            note = str(UnknownName.among("metric", selector.name, names))
+        yield f"{note} (in {some(list(rules[selector]))})"
+
+
+def unmatched(
+    changes: Sequence[Transition], others: Sequence[Transition], until: float, tolerance: float
+) -> list[Transition]:
+    """Return the alerts that fired, but not at about the same times in another phase."""
+    theirs: dict[str, list[tuple[float, float]]] = defaultdict(list)
+    for alert, times in _fired(others, until):
+        theirs[alert.alert_id.rpartition("#")[0]].append(times)
+    alone = []
+    for alert, (start, end) in _fired(changes, until):
+        same = theirs[alert.alert_id.rpartition("#")[0]]
+        place = bisect_left(same, (start - tolerance,))
+        if (
+            place < len(same)
+            and max(same[place][0] - start, abs(same[place][1] - end)) <= tolerance
+        ):
+            del same[place]
+        elif end > tolerance and start < until - tolerance:  # else it may be outside the period
+            alone.append(alert)
+    return alone
+
+
+def _fired(
+    changes: Sequence[Transition], until: float
+) -> Iterator[tuple[Transition, tuple[float, float]]]:
+    """Yield the last change of each alert that fired, with the times of its firing."""
+    for last in {each.alert_id: each for each in changes}.values():
+        if last.firing_at is not None:
+            yield last, (last.firing_at, last.time if last.state == "resolved" else until)

@@ -1,0 +1,69 @@
+"""The period that the user asks a server for."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from time import time  # noqa: TID251  (a server's data end at the present)
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from foundation_lab.errors import InvalidFile
+from foundation_lab.formats.selection import Selection
+from foundation_lab.quantities import seconds
+
+if TYPE_CHECKING:
+    from foundation_lab.formats.selection import Moment
+    from foundation_lab.telemetry.metrics.notation import Duration
+
+_LONGEST: Final = 5 * 365 * 86_400
+"""The seconds of the longest period; a longer one is a mistake in a unit or a year."""
+
+
+def now() -> float:
+    """Return the Unix time."""
+    return time()
+
+
+class Period(NamedTuple):
+    """A start and an end in milliseconds since 1970, the resolution of Prometheus."""
+
+    start: int
+    end: int
+
+    @classmethod
+    def of(
+        cls,
+        last: Duration | None,
+        start: Moment | None,
+        end: Moment | None,
+        time_zone: str | None = None,
+    ) -> Period:
+        """Return the period from `start`, or of the length `last`, until `end` or the present.
+
+        Raises:
+            InvalidFile: The arguments do not describe one period in the past.
+        """
+        if (last is None) == (start is None):
+            raise InvalidFile(
+                "a server needs a period: give either last, such as --last 1h, or start, such as "
+                "--start 2026-03-02T12:00"
+            )
+        if not all(isinstance(each, str | datetime | None) for each in (start, end)):
+            raise InvalidFile("for a server, start and end are dates, such as 2026-03-02T12:00")
+        try:
+            given = Selection.of(start, end, None, time_zone)
+            length = 0.0 if last is None else seconds(last, "last")
+        except ValueError as error:
+            raise InvalidFile(str(error)) from None
+        present = int(now() * 1000)
+        until = present if given.end is None else min(given.end // 10**6, present)
+        if given.start is not None:
+            length = (until - given.start // 10**6) / 1000
+        if not 0.001 <= length <= _LONGEST:
+            argument = f"start={start!r}" if last is None else f"last={last!r}"
+            raise InvalidFile(f"{argument}: give a period in the past, of at most five years")
+        return cls(until - round(length * 1000), until)
+
+    @property
+    def length(self) -> float:
+        """The seconds from the start to the end."""
+        return (self.end - self.start) / 1000
