@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     import polars as pl
     from numpy.typing import NDArray
 
-    from foundation_lab.formats.samples.parts import Source, Times
+    from foundation_lab.formats.samples.parts import Part, Source, Times
     from foundation_lab.tables.table import Table
 
 
@@ -247,8 +247,11 @@ class Contents:
 
     def take_samples(self) -> pl.DataFrame:
         """Remove the values of all series, and return them as rows."""
-        parts = [self._parts.pop(key).finished(key) for key in list(self._parts)]
-        return rows_of(parts, self)
+        return rows_of(self.take_parts(), self)
+
+    def take_parts(self) -> list[Part]:
+        """Remove the values of all series, and return them as they were added."""
+        return [self._parts.pop(key).finished(key) for key in list(self._parts)]
 
 
 _shown = lru_cache(maxsize=100)(without_secrets)  # readers count one by one

@@ -14,6 +14,7 @@ import polars as pl
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.assembly.recordings import recording_of
+from foundation_lab.formats.assembly.samples import recording_of_samples
 from foundation_lab.formats.attributes import AttributeFilter
 from foundation_lab.formats.contents import Contents, name_of
 from foundation_lab.formats.large.estimate import sizes_of
@@ -476,7 +477,10 @@ def _recording_of(
             paths.append(each.path)
     if not paths:
         raise problems[0]
-    return recording_of(paths, contents), contents
+    assemble = (
+        recording_of_samples if contents.has_samples and not contents.frames else recording_of
+    )
+    return assemble(paths, contents), contents
 
 
 def _new_contents(options: Options, selection: Selection, origin: int | None = None) -> Contents:

@@ -34,10 +34,42 @@ _CUT_OFF: Final = (
 _CLASHES: Final = "values with the same metric, labels and time as another"
 
 
-def rows_of(parts: Sequence[Part], contents: Contents) -> pl.DataFrame:
-    """Return the samples of all parts as rows, series by series; `contents` gets the notes."""
+def rows_of(parts: list[Part], contents: Contents) -> pl.DataFrame:
+    """Return the result of `joined` as rows of `schema`."""
     if not parts:
         return pl.DataFrame()
+    names, rows = joined(parts, contents)
+    return names[rows["series"]].hstack(rows.drop("series")).with_columns(event=pl.lit(SAMPLE))
+
+
+def joined(parts: list[Part], contents: Contents) -> tuple[pl.DataFrame, pl.DataFrame]:
+    """Return the names of all series, and their samples, series by series.
+
+    The column ``series`` of a sample is a row of the names. `contents` gets the notes. To save
+    memory, `parts` is emptied.
+    """
+    series = _series(parts, contents)
+    parts.clear()
+    names, count = _names([each for each, _ in series]), sum(len(each.times) for each, _ in series)
+    numbers, times = np.empty(count, np.uint32), np.empty(count, np.int64)
+    values, stale, ends = np.empty(count), np.empty(count, np.bool_), np.zeros(count)
+    while series:
+        each, own_ends = series.pop()
+        own = slice(count - len(each.times), count)
+        numbers[own], times[own], values[own] = len(series), each.times, each.values
+        stale[own], count = each.stale, own.start
+        if own_ends.any():
+            ends[own] = own_ends / 1e9
+    columns = {"series": numbers, "end": times, "value": values, "stale": stale}
+    return names, pl.DataFrame({**columns, "stale_after": ends}).with_columns(
+        value=pl.col("value").fill_nan(None),
+        stale=pl.when("stale").then("stale"),
+        stale_after=pl.when(pl.col("stale_after") > 0).then("stale_after"),
+    )
+
+
+def _series(parts: Sequence[Part], contents: Contents) -> list[tuple[Part, Times]]:
+    """Return the result of `_joined` for each series."""
     parts = kept_apart(parts, contents)
     of_series = by_series(parts)
     _check_overlaps(of_series, contents)
@@ -47,20 +79,7 @@ def rows_of(parts: Sequence[Part], contents: Contents) -> pl.DataFrame:
         for source, own in grouped(parts, lambda part: part.key.source).items()
         if source.kind != "export"
     }
-    series, ends = zip(*(_joined(own, schedules, contents) for own in of_series), strict=True)
-    numbers = np.repeat(np.arange(len(series), dtype=np.uint32), [len(s.times) for s in series])
-    rows = _names(series)[numbers].with_columns(
-        end=np.concatenate([each.times for each in series]),
-        value=np.concatenate([each.values for each in series]),
-        stale=np.concatenate([each.stale for each in series]),
-        stale_after=np.concatenate(ends) / 1e9,
-    )
-    return rows.with_columns(
-        event=pl.lit(SAMPLE),
-        value=pl.col("value").fill_nan(None),
-        stale=pl.when("stale").then("stale"),
-        stale_after=pl.when(pl.col("stale_after") > 0).then("stale_after"),
-    )
+    return [_joined(own, schedules, contents) for own in of_series]
 
 
 def _check_overlaps(series: Sequence[Sequence[Part]], contents: Contents) -> None:
@@ -83,7 +102,10 @@ def _check_overlaps(series: Sequence[Sequence[Part]], contents: Contents) -> Non
 def _joined(
     parts: Sequence[Part], schedules: Mapping[Source, Schedule], contents: Contents
 ) -> tuple[Part, Times]:
-    """Return the parts of a series as one, and how long after each sample it is stale, or 0."""
+    """Return the parts of a series as one, and how long after each sample it is stale, or 0.
+
+    If the series never is, the second result may be empty.
+    """
     series, kept = _merged(parts, contents)
     if series.key.are_changes:
         totals = np.where(series.stale, np.nan, np.nancumsum(series.values))
@@ -91,7 +113,7 @@ def _joined(
     own = [schedules.get(part.key.source) for part in parts]
     known = [schedule for schedule in own if schedule is not None]
     if len(known) < len(own) or all(schedule.is_instant for schedule in known):
-        return series, np.zeros(len(series.times), np.int64)
+        return series, series.times[:0]
     intervals = np.concatenate(
         [each.intervals(part) for each, part in zip(known, parts, strict=True)]
     )
@@ -125,14 +147,14 @@ def _ended(
     path, is_answer = series.key.source.path, series.key.source.kind == "answer"
     if not intervals.any():
         contents.count(path, _IRREGULAR, is_answer)
-        return series, intervals
+        return series, intervals[:0]
     ends, stale = schedule.ends(series.times, intervals), series.stale
     if schedule.step and is_answer:
         contents.count(path, _OWN_INTERVAL, bool(intervals[-1] > schedule.step))
     if is_answer and not ends[-1] and not stale[-1]:
         contents.count(path, _CUT_OFF, schedule.may_be_cut_off(int(intervals[-1])))
     if not ends.any():
-        return series, ends
+        return series, ends[:0]
     if is_answer and UNNAMED not in {series.key.metric, series.key.alias}:
         # VictoriaMetrics writes a marker as NaN: one NaN, and then nothing.
         is_nan = np.isnan(series.values)

@@ -154,8 +154,9 @@ def _step(parts: Sequence[Part], times: Times) -> int:
     if all(part.key.metric == UNNAMED for part in parts) and step in np.diff(times):
         return step  # however seldom an expression has a value
     # Irregular times in whole seconds have a common divisor, too, but it is not the usual distance.
-    distances = np.concatenate([part.times[1:] - part.times[:-1] for part in parts])
-    return step if 2 * np.count_nonzero(distances == step) >= max(len(distances), 1) else 0
+    usual = sum(np.count_nonzero(np.diff(part.times) == step) for part in parts)
+    distances = sum(len(part.times) - 1 for part in parts)
+    return step if 2 * usual >= max(distances, 1) else 0
 
 
 def _own_intervals(times: Times) -> Times:

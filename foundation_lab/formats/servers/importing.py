@@ -13,7 +13,7 @@ import msgspec
 
 from foundation_lab.errors import InvalidFile, TooLarge, UnknownName
 from foundation_lab.formats.assembly.description import LISTED, totals
-from foundation_lab.formats.assembly.recordings import recording_of
+from foundation_lab.formats.assembly.samples import recording_of_samples
 from foundation_lab.formats.samples.parts import UNNAMED, Source, pairs_of
 from foundation_lab.formats.schema import iso
 from foundation_lab.formats.servers.connection import (
@@ -83,7 +83,7 @@ def read_server(
         server, file = _server_at(connection), Path(folder, name)
         if isinstance(server, Prometheus):
             _add_samples(server, period, metrics, Source(file, "answer"), contents)
-            recording, problems = recording_of([file], contents), []
+            recording, problems = recording_of_samples([file], contents), []
         elif metrics:
             raise InvalidFile(f"{connection.url} is Jaeger, which has no metrics; give none")
         else:
