@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from foundation_lab.alerting import backtest
+from foundation_lab.alerting.backtest import backtest
 from foundation_lab.collecting.growing import seconds_at
 
 if TYPE_CHECKING:

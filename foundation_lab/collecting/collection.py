@@ -71,7 +71,7 @@ def _print(text: str) -> None:
 
 
 def collect(
-    command: str | Sequence[str | os.PathLike[str]] = (),
+    command: str | Sequence[str | Path] = (),
     *,
     out: str | Path | None = None,
     rules: Sequence[Any] = (),
@@ -113,7 +113,7 @@ def collect(
         InvalidFile: Nothing of what arrived can be read.
         ValueError: `until`, `port` or `keep` is out of range.
     """
-    words = shlex.split(command) if isinstance(command, str) else list(map(os.fspath, command))
+    words = shlex.split(command) if isinstance(command, str) else [str(each) for each in command]
     length = inf if until is None else seconds(until, "until")
     with reserved(unused(_DEFAULT_OUT) if out is None else out, RECORDING, force=force) as output:
         receiver = Receiver(_folder_beside(output.path, note), port=port, keep=keep)

@@ -33,7 +33,8 @@ class _File:
     """What was read of a file so far."""
 
     size: int = 0
-    contents: Contents = field(default_factory=Contents)
+    rows: pl.DataFrame = field(default_factory=pl.DataFrame)
+    contents: Contents = field(default_factory=Contents)  # all but the rows
 
 
 class Growing:
@@ -50,12 +51,11 @@ class Growing:
         """
         paths = sorted(each for each in self._folder.glob("*") if each.suffix in (JSON, PROTOBUF))
         self._files = {path: self._files.get(path, _File()) for path in paths}
-        whole, frames = Contents(), []
+        whole = Contents()
         for path, file in self._files.items():
             _read_more(path, file)
             whole.merge(file.contents, str)
-            frames += file.contents.frames
-        rows = _without_unfinished(joined(frames), now)
+        rows = _without_unfinished(joined([file.rows for file in self._files.values()]), now)
         if rows.is_empty() and not whole.has_samples:
             return None
         whole.add(rows, dated=True, nested=True)
@@ -88,10 +88,11 @@ def _read_more(path: Path, file: _File) -> None:
         read_otlp(path, [bodies], file.contents)
     else:
         read_otlp_protobuf(path, bodies, file.contents)
+    file.rows = joined([file.rows, *file.contents.take_frames()]).rechunk()
 
 
 def _without_unfinished(rows: pl.DataFrame, now: float) -> pl.DataFrame:
-    """Return rows without the recent spans of traces in which the parent of an inner span lacks."""
+    """Return rows without the recent spans of traces in which an inner span has no parent yet."""
     if "span" not in rows:
         return rows
     is_recent = (pl.col("end") / 1e9 > now - _WAIT_FOR_PARENT) & pl.col("span").is_not_null()

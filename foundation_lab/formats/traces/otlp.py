@@ -134,10 +134,10 @@ def read_otlp(path: Path, parts: Iterable[bytes], contents: Contents) -> None:
     """Add spans, log records and metrics to the contents; see `streamed_documents`."""
     reader = _Reader(path, contents)
     for position, line in streamed_documents(path, parts, _Line, contents):
-        parts = [line.resource_spans, line.resource_metrics, line.resource_logs, line.batches]
-        if all(part is None for part in parts):
+        lists = [line.resource_spans, line.resource_metrics, line.resource_logs, line.batches]
+        if all(part is None for part in lists):
             contents.skip(path, position, "no resourceSpans, resourceMetrics or resourceLogs")
-        for each in (each for part in parts for each in part or ()):
+        for each in (each for part in lists for each in part or ()):
             reader.read(position, each)
     reader.finish()
 
