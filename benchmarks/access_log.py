@@ -6,6 +6,7 @@ FORMAT is combined, csv, w3c, envoy, json or caddy. LINES is 5 million by defaul
 `critical_path` is measured afterwards.
 """
 
+import math
 import resource
 import sys
 import time
@@ -14,6 +15,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from foundation_lab import analytics, formats
+from foundation_lab.formats.large import importing
 
 AGENT = "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/120.0"
 PER_SECOND = 500
@@ -80,6 +82,7 @@ def write(path: Path, name: str, lines: int) -> None:
 
 
 def main(name: str = "combined", lines: str = "5000000") -> None:
+    importing.IN_MEMORY = math.inf  # one pass in this process, whose time and memory are measured
     with TemporaryDirectory() as folder:
         path = Path(folder, "access.log")
         write(path, name, int(lines))

@@ -146,7 +146,7 @@ def _in_memory(recording: Recording, asked: Period | None, at: float | None) -> 
     if weight == 1:
         return found
     sample = sample_text(recording.facts)
-    return replace(found, scope=f"This rests on {sample}; rates are scaled up, counts are not.")
+    return replace(found, scope=f"The clues rest on {sample}; only their rates are scaled up.")
 
 
 def _in_excerpt(recording: Recording, asked: Period | None, at: float | None) -> Investigation:

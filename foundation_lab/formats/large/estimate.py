@@ -15,10 +15,13 @@ if TYPE_CHECKING:
 HEAD: Final = 1 << 18
 """The bytes at the beginning of a file in which rows are counted."""
 
-_PER_ROW: Final = 600
-_PER_BYTE: Final = 1.2
-"""Bytes of memory at the peak of an import. Measured: 1.2 kB for a span of 600 bytes, and 0.6 kB
-for a line of 190 bytes."""
+_PER_SPAN, _PER_BYTE_OF_SPANS = 600, 1.2
+_PER_LINE, _PER_BYTE_OF_LINES = 300, 0.4
+"""Bytes of memory at the peak of an import. Measured: 1.2 kB for a span of 600 bytes, and 200 to
+360 bytes for a line of 55 to 700 bytes, of which only some fields are kept."""
+
+_PER_BYTE_OF_DOCUMENT: Final = 4
+"""The same for other JSON: its text, the decoded values, and the rows."""
 
 _MEASURED_FILES: Final = 10
 """Of many files with one ending, so many are measured; they stand for the others."""
@@ -30,19 +33,28 @@ _BINARY_ROW: Final = 100
 
 
 class Size(NamedTuple):
-    """The estimated content of files: bytes without compression, and rows."""
+    """The estimated content of files.
+
+    Attributes:
+        unpacked: The bytes without compression.
+        rows: The spans or lines.
+        memory: The bytes that an import in memory needs.
+    """
 
     unpacked: float
     rows: float
+    memory: float
 
-    @property
-    def memory(self) -> float:
-        """The bytes that an import in memory needs."""
-        return self.rows * _PER_ROW + self.unpacked * _PER_BYTE
+    @classmethod
+    def of(cls, unpacked: float, rows: float, *, are_lines: bool = False) -> Size:
+        """Return the size of spans, or of the lines of a log or a table."""
+        if are_lines:
+            return cls(unpacked, rows, rows * _PER_LINE + unpacked * _PER_BYTE_OF_LINES)
+        return cls(unpacked, rows, rows * _PER_SPAN + unpacked * _PER_BYTE_OF_SPANS)
 
     def times(self, factor: float) -> Size:
         """Return the size of a part or of a multiple."""
-        return Size(self.unpacked * factor, self.rows * factor)
+        return Size(*(value * factor for value in self))
 
 
 def sizes_of(paths: Sequence[Path]) -> list[Size]:
@@ -62,7 +74,7 @@ def sizes_of(paths: Sequence[Path]) -> list[Size]:
 
 def total(sizes: Sequence[Size]) -> Size:
     """Return the sum of sizes."""
-    return Size(sum(size.unpacked for size in sizes), sum(size.rows for size in sizes))
+    return Size(*map(sum, zip(Size(0, 0, 0), *sizes, strict=True)))
 
 
 def size_of(path: Path) -> Size:
@@ -73,13 +85,16 @@ def size_of(path: Path) -> Size:
             return _size_of_parquet(path)
         unpacked = unpacked_size(path)
     except (OSError, ValueError):
-        return Size(0, 0)
-    rows: float = len(_SPAN.findall(head))
-    if not rows and b"\0" in head:
-        rows = len(head) / _BINARY_ROW
-    elif not rows and not _PRETTY_JSON.match(head):
-        rows = head.count(b"\n")
-    return Size(unpacked, rows * unpacked / max(len(head), 1))
+        return Size(0, 0, 0)
+    heads = unpacked / max(len(head), 1)
+    if spans := len(_SPAN.findall(head)):
+        return Size.of(unpacked, spans * heads)
+    if b"\0" in head:
+        return Size.of(unpacked, unpacked / _BINARY_ROW)
+    lines = head.count(b"\n")
+    if not lines or _PRETTY_JSON.match(head):  # one document, which is read whole
+        return Size(unpacked, 0, unpacked * _PER_BYTE_OF_DOCUMENT)
+    return Size.of(unpacked, lines * heads, are_lines=True)
 
 
 def _size_of_parquet(path: Path) -> Size:
@@ -87,7 +102,7 @@ def _size_of_parquet(path: Path) -> Size:
 
     metadata = pq.read_metadata(path.absolute())
     groups = map(metadata.row_group, range(metadata.num_row_groups))
-    return Size(sum(group.total_byte_size for group in groups), metadata.num_rows)
+    return Size.of(sum(group.total_byte_size for group in groups), metadata.num_rows)
 
 
 def bytes_text(size: float) -> str:

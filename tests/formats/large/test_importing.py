@@ -110,7 +110,7 @@ def test_a_large_log_or_table_is_divided_at_lines(tmp_path, in_parts, form, is_c
     path = write_lines(tmp_path / "shop.txt", *lines)
     if is_compressed:
         path.write_bytes(gzip.compress(path.read_bytes()))
-    parts = in_parts(path, memory=80_000, rows=150)
+    parts = in_parts(path, memory=36_000, rows=150)
     assert_same(parts, formats.read(path))
     assert parts.facts.unread[0].startswith(f"{path}: line 334")
     assert "copy" not in parts.describe()
@@ -123,7 +123,7 @@ def test_a_refusal_names_the_line_of_the_whole_file(tmp_path, in_parts, monkeypa
     rows[700] = "2026-03-02T12:11:40.5,1,soon"
     path = write_lines(tmp_path / "shop.csv", "time,duration_ms,status", *rows)
     with pytest.raises(InvalidFile, match=rf"^{path}\b.* line 702\b"):
-        in_parts(path, memory=80_000, unknown_outcome="refuse")
+        in_parts(path, memory=36_000, unknown_outcome="refuse")
 
 
 @pytest.mark.slow
@@ -164,7 +164,7 @@ def test_the_estimate_counts_spans_and_lines(tmp_path):
     (tmp_path / "traces.gz").write_bytes(gzip.compress(lines))
     log = write_lines(tmp_path / "shop.log", *access_log())
     sizes = estimate.sizes_of([tmp_path / "traces.gz", log])
-    assert sizes == [(len(lines), len(made)), (log.stat().st_size, 400)]
+    assert [size[:2] for size in sizes] == [(len(lines), len(made)), (log.stat().st_size, 400)]
 
 
 def test_an_import_that_cannot_fit_is_refused_before_it_is_read(tmp_path, monkeypatch):
