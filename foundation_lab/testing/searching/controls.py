@@ -59,7 +59,11 @@ class Controls:
         self._plain = plain
         self._outcome_with = outcome_with
 
-    def is_only_the_fault(self, outcome: Outcome) -> bool:
+    def is_only_the_fault(self, failure: Failure, outcome: Outcome) -> bool:
+        """Return whether a failure is the right answer of correct code to the injected faults."""
+        return self._assumes_sound_connections(outcome) or self._gives_up(failure, outcome)
+
+    def _assumes_sound_connections(self, outcome: Outcome) -> bool:
         """Return whether a connection broke in a test that is not written to survive that.
 
         Such a test lets the error through in some control runs, and passes in few. What it asserts
@@ -72,12 +76,34 @@ class Controls:
         passed = sum(control.failure is None for control in controls)
         return any(control.is_excused for control in controls) and 2 * passed <= len(controls)
 
+    def _gives_up(self, failure: Failure, outcome: Outcome) -> bool:
+        """Return whether a failure needs several faults because they use up all attempts.
+
+        Then a function that waits for the limited work raises an error of its own, or the test
+        fails with the same words if as many connections are refused, so that no work is done.
+        """
+        kinds = {point.kind for point in outcome.points}
+        if failure.is_hang or len(outcome.points) < 2 or not kinds <= {"expire", *BREAKS}:
+            return False
+        callers = self._plain.loop_points.callers.get(_repeated_limit(outcome), ())
+        if failure.is_deliberate and failure.function in callers:
+            return True
+        refusal = next((point for point, _ in self._offered() if point.kind == "refuse"), None)
+        if refusal is None:
+            return False
+        attempts = range(1, len(outcome.points) + 1)
+        outage = self._outcome_with(tuple(refusal._replace(nth=nth) for nth in attempts))
+        return failure.is_like(outage.failure) and outage.message == outcome.message
+
     def notes(self, failure: Failure, outcome: Outcome) -> list[str]:
         """Return what a failure needs, if that is only a slow machine or free threading."""
         kinds = {point.kind for point in outcome.points}
         if kinds <= PAUSES:
             return [SLOW_MACHINE.format(kinds=sorted(kinds | {"stall", "nap"}))]
         if not failure.is_hang:
+            if (line := _repeated_limit(outcome)) is not None:
+                how = f"expired {len(outcome.points)} times for one task, perhaps at each attempt"
+                return [ASSUMED_LIMIT.format(line=line, how=how)]
             for taken in outcome.taken:
                 if taken.point.kind == "expire" and (how := self._reliance(failure, taken)):
                     return [ASSUMED_LIMIT.format(line=taken.subject[1], how=how)]
@@ -124,3 +150,10 @@ class Controls:
         """Return the outcomes with the first of some points, and with others at even distances."""
         distance = (len(points) - 1) // CONTROLS + 1
         return [self._outcome_with((point,)) for point in points[:: max(distance, 1)]]
+
+
+def _repeated_limit(outcome: Outcome) -> object | None:
+    """Return the line of a limit if the disturbances are several expiries of it in one task."""
+    taken = outcome.taken
+    is_repeated = len(taken) > 1 and len({(one.subject, one.actor) for one in taken}) == 1
+    return taken[0].subject[1] if is_repeated and taken[0].point.kind == "expire" else None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import linecache
 from traceback import walk_tb
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -28,6 +29,7 @@ class Failure(NamedTuple):
         error: The name of the exception's class.
         line: The innermost line of the code under test in its traceback.
         function: The function of this line.
+        is_deliberate: Whether this line is a ``raise`` statement.
         is_hang: Whether the test waited forever, or until a time limit ran out.
         waits: The lines at which tasks waited then.
     """
@@ -35,6 +37,7 @@ class Failure(NamedTuple):
     error: str
     line: str
     function: str
+    is_deliberate: bool
     is_hang: bool = False
     waits: frozenset[str] = frozenset()
 
@@ -43,12 +46,13 @@ class Failure(NamedTuple):
         """Return the failure for an exception, given the waits at the last limit that ran out."""
         while isinstance(error, BaseExceptionGroup):
             error = error.exceptions[0]
-        line = function = ""
+        line = function = source = ""
         for frame, number in walk_tb(error.__traceback__):
             code = frame.f_code
             if is_under_test(code.co_filename):
                 line, function = f"{file_name(code.co_filename)}:{number}", code.co_qualname
-        failure = cls(type(error).__name__, line, function)
+                source = linecache.getline(code.co_filename, number or 0)
+        failure = cls(type(error).__name__, line, function, source.lstrip().startswith("raise "))
         if hang is not None and has_timed_out(error):
             return failure._replace(is_hang=True, waits=frozenset(one.place for one in hang.waits))
         return failure._replace(is_hang=isinstance(error, DeadlockError | LivelockError))

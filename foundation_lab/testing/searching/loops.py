@@ -18,7 +18,7 @@ from foundation_lab.simulation.asyncio_loop.blocking import block_the_loop
 from foundation_lab.simulation.asyncio_loop.handles import SleepingTasks, TimerHandle
 from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
 from foundation_lab.simulation.asyncio_loop.places import place_of, waiting_frames, waiting_place
-from foundation_lab.simulation.asyncio_loop.tasks import OURS, is_user_code
+from foundation_lab.simulation.asyncio_loop.tasks import OURS, _frames, is_user_code
 from foundation_lab.simulation.kernel.events import GONE
 from foundation_lab.testing.searching.hangs import Wait, is_limit
 from foundation_lab.testing.searching.tracing import is_under_test
@@ -35,6 +35,11 @@ STALL: Final = 0.1
 MOST_LIMITS: Final = 16
 """Number of running limits that are offered at a time, the newest ones; it bounds a run's cost."""
 
+DROPPED_NOTIFICATION: Final = (
+    "is cancelled after notify() chose it, and the next waiter is not woken: a fault of "
+    "asyncio.Condition before Python 3.13, which notify_all() avoids"
+)
+
 _LIMIT_LIBRARIES: Final = frozenset({"anyio", "async_timeout"})
 """Packages that set time limits for their callers."""
 
@@ -47,7 +52,7 @@ class Limit:
         handle: Its timer.
         task: The task that it limits.
         frame: The frame that set it.
-        line: The line that set it, as ``file.py:12``.
+        line: The line that set it; see `_line_of_limit`.
         is_superseded: Whether the frame has had another limit since, which ran out in full.
     """
 
@@ -92,9 +97,10 @@ class LoopDisturbances:
         task = asyncio.current_task(loop) if is_limit(handle) else None
         frame = None if task is None else _setter(sys._getframe(1))
         if frame is not None:
-            self._limits.append(Limit(handle, task, frame, place_of(frame)))
+            line = _line_of_limit(frame)
+            self._limits.append(Limit(handle, task, frame, line))
             if not self._run.points:  # only the plain run is asked for them
-                callers = self.callers.setdefault(place_of(frame), set())
+                callers = self.callers.setdefault(line, set())
                 callers.update(caller.f_code.co_qualname for caller in _of_the_task(frame))
 
     def before_callback(self, loop: VirtualLoop, handle: Any) -> None:
@@ -108,6 +114,8 @@ class LoopDisturbances:
         elif isinstance(owner := getattr(handle._callback, "__self__", None), asyncio.Task):
             task = owner
             self._actor(task)
+            if self._run.story is not None and _drops_a_notification(task):
+                self._run.tell(task.get_name(), DROPPED_NOTIFICATION, mark="!")
         self._steps[loop] = task, () if task is None else waiting_place(task)
 
     def after_callback(self, loop: VirtualLoop, handle: Any) -> None:
@@ -203,6 +211,21 @@ def _is_woken(task: Any) -> bool:
     return future is None or future.done()
 
 
+def _drops_a_notification(task: Any) -> bool:
+    """Return whether the next step of a task ends a notified `Condition.wait` while others wait."""
+    if sys.version_info >= (3, 13):
+        return False
+    future = getattr(task, "_fut_waiter", None)
+    if not (getattr(task, "_must_cancel", False) or (future is not None and future.cancelled())):
+        return False
+    for frame in _frames(task.get_coro()):
+        if frame.f_code is asyncio.Condition.wait.__code__:
+            own, waiters = frame.f_locals["fut"], frame.f_locals["self"]._waiters
+            is_notified = own.done() and not own.cancelled()
+            return is_notified and not all(other.done() for other in waiters)
+    return False
+
+
 def _setter(frame: FrameType) -> FrameType | None:
     """Return the frame of the running task that sets a limit, unless it is a library's.
 
@@ -215,6 +238,14 @@ def _setter(frame: FrameType) -> FrameType | None:
         if not caller.f_code.co_filename.startswith(OURS):
             outermost = caller
     return outermost if outermost and outermost.f_code.co_name == "wait_for" else None
+
+
+def _line_of_limit(setter: FrameType) -> str:
+    """Return ``file.py:12``, or what is limited if the task is just a call of `wait_for`."""
+    if _may_set_limits(setter):
+        return place_of(setter)
+    limited = setter.f_locals.get("fut")
+    return f"wait_for({getattr(limited, '__name__', type(limited).__name__)})"
 
 
 def _of_the_task(frame: FrameType | None) -> Iterator[FrameType]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import threading
 from contextlib import contextmanager, nullcontext
+from traceback import format_exception_only
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.errors import LivelockError
@@ -49,12 +50,14 @@ class Outcome(NamedTuple):
     Attributes:
         taken: The disturbances that have happened.
         failure: How the test failed, if it did.
+        message: The text of its exception.
         is_excused: Whether it failed only with an error that a disturbance injected.
         beyond_the_gil: The lines of holds at which Python with the GIL does not switch threads.
     """
 
     taken: tuple[Taken, ...]
     failure: Failure | None
+    message: str
     is_excused: bool
     beyond_the_gil: tuple[str, ...]
 
@@ -194,7 +197,8 @@ class Run(HangWatch):
             excuse(link) for link in chain_of(error) for excuse in self._excuses
         )
         beyond_the_gil = tuple(self.thread_points.beyond_the_gil)
-        return Outcome(tuple(self.taken), failure, is_excused, beyond_the_gil)
+        message = "" if error is None else "".join(format_exception_only(error))
+        return Outcome(tuple(self.taken), failure, message, is_excused, beyond_the_gil)
 
     # -- points --------------------------------------------------------------------------------
 

@@ -114,7 +114,7 @@ class Search:
             outcome = self._shrink(failure, outcome)
             failure = outcome.finding or failure
             known = self._findings.get(failure)
-        if self._controls.is_only_the_fault(outcome):
+        if self._controls.is_only_the_fault(failure, outcome):
             return
         if known is not None:
             known.runs += 1

@@ -30,7 +30,7 @@ class Step(NamedTuple):
         actor: The task, thread or host.
         words: What it does.
         source: The line of code that it runs or waits at.
-        mark: ``>`` for a disturbance, ``<`` for its end, else a space.
+        mark: ``>`` for a disturbance, ``<`` for its end, ``!`` for a fault of Python, else a space.
         about: The object that a thread's line works on.
     """
 

@@ -123,7 +123,7 @@ def replay_of(result):
 def story_of(result):
     """Return the lines of the first story of a report."""
     section = result.stdout.str().partition(" what happened -")[2]
-    return re.findall(r"^[ <>] +\d+\.\d{3}  .*", section, re.MULTILINE)
+    return re.findall(r"^[ <>!] +\d+\.\d{3}  .*", section, re.MULTILINE)
 
 
 def place_of(program, words):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import sys
+
 import pytest
 
 from foundation_lab.testing.plugin import searches
@@ -101,6 +103,7 @@ async def use(pool):
 
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["*ended with TimeoutError*", ">*expires early*"])
+    result.stdout.re_match_lines([r">.* its limit \((test_it.py:\d+|wait_for\(use\))\)"])
 
 
 def test_an_error_that_is_only_the_expiry_is_not_a_finding(pytester):
@@ -296,3 +299,74 @@ def test_it():
     asyncio.run(main())
 """
     run(pytester, POOL, tests).stdout.fnmatch_lines([">*expires early*"])
+
+
+RETRIES = """
+import asyncio
+
+async def fetch():
+    for _ in range(2):
+        try:
+            async with asyncio.timeout(5):
+                return await asyncio.sleep(1, "answer")
+        except TimeoutError:
+            pass
+    {last_resort}
+
+def test_it():
+    assert asyncio.run(fetch()) == "answer"
+"""
+
+
+@pytest.mark.slow
+def test_code_that_gives_up_after_its_last_attempt_passes(pytester):
+    run(pytester, RETRIES.format(last_resort="raise LookupError")).assert_outcomes(passed=1)
+
+
+@pytest.mark.slow
+def test_a_failure_after_the_last_attempt_says_that_it_may_need_a_slow_machine(pytester):
+    result = run(pytester, RETRIES.format(last_resort="return None"))
+
+    result.stdout.fnmatch_lines([f"*may depend only on {SPEED}*expired 2 times for one task*"])
+
+
+@pytest.mark.slow
+def test_faults_of_the_connection_at_every_attempt_are_not_a_finding(pytester):
+    patient = ORDERS.replace("OSError if left else ()", "OSError")
+    idempotent = patient.replace('orders == [b"tea!"]', 'set(orders) == {b"tea!"}')
+
+    run(pytester, idempotent, "ATTEMPTS = 2").assert_outcomes(passed=1)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.version_info >= (3, 13), reason="asyncio passes the notification on")
+def test_a_notification_that_asyncio_drops_is_named(pytester):
+    pool = """
+class Pool:
+    def __init__(self):
+        self.is_free, self.changed = True, asyncio.Condition()
+
+async def use(pool):
+    async with pool.changed:
+        await pool.changed.wait_for(lambda: pool.is_free)
+        pool.is_free = False
+    try:
+        await asyncio.sleep(0.01)
+    finally:
+        async with pool.changed:
+            pool.is_free = True
+            pool.changed.notify()
+
+async def clients(pool):
+    async with asyncio.timeout(30):
+        await asyncio.gather(use(pool), once(pool), use(pool))
+
+async def once(pool):
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(5):
+            await use(pool)
+"""
+    result = run(pytester, POOL, pool, RUN_POOL)
+
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["!*Task-3*a fault of asyncio.Condition before Python 3.13*"])
