@@ -1,5 +1,7 @@
 """Correct programs stay correct in the virtual runtime, wherever they are disturbed."""
 
+# lab: allow-sleep-in-file every sleep is on a virtual clock
+
 from __future__ import annotations
 
 import asyncio

@@ -131,7 +131,7 @@ def test_trio_is_imported_before_the_patches_if_anyio_is_loaded(load, monkeypatc
 def test_copy_of_the_module_time_that_eventlet_makes_sleeps_in_virtual_time(load):
     copy = load("__original_module_time", sleep=lambda _: None)
     with virtual_time(Simulation()) as sim:
-        copy.sleep(5)  # lab: allow-sleep it is virtual
+        copy.sleep(5)
     assert sim.now == 5
 
 

@@ -4,6 +4,8 @@ A program is a tree of steps, drawn before it runs. Running it gives a log of wh
 which order and at which time, so two event loops can be compared.
 """
 
+# lab: allow-sleep-in-file every sleep is on a virtual clock
+
 import asyncio
 import contextvars
 import random

@@ -1,7 +1,5 @@
 """An event loop waits in real time for a file that any other process may write to."""
 
-# lab: allow-sleep-in-file every sleep is on the virtual clock
-
 import asyncio
 import os
 from contextlib import ExitStack

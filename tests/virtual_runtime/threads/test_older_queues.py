@@ -1,7 +1,5 @@
 """Queues of the class in C, and locks, that plugins have made before virtual time."""
 
-# lab: allow-sleep-in-file every sleep is on the virtual clock
-
 import _queue
 import threading
 import time
