@@ -162,10 +162,10 @@ class _Source(NamedTuple):
 
 
 def _source(given: Path, start: str | None, end: str | None, last: str | None) -> _Source:
-    from foundation_lab.formats.servers.connection import address_of, is_url
-
-    if is_url(given):
+    # Rules on a simulated run need none of these modules, which are slow to import.
+    if str(given).lower().startswith(("http:", "https:")):
         from foundation_lab.alerting.on_servers.backtest import backtest_on_server, clock_of
+        from foundation_lab.formats.servers.connection import address_of
         from foundation_lab.formats.servers.period import Period
 
         url, period = address_of(given), Period.of(last, start, end)

@@ -14,6 +14,7 @@ from foundation_lab.errors import FoundationLabError, InvalidFile
 from foundation_lab.formats.documents import failure_of
 from foundation_lab.formats.servers.cache import CACHE, Cache
 from foundation_lab.formats.servers.period import now
+from foundation_lab.recording.texts.secrets import without_secrets
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -210,7 +211,7 @@ class Connection:
         """Return a server's words for a message; a proxy may repeat the headers of a request."""
         for secret in self._secrets:
             text = text.replace(secret, "***")
-        return " ".join(text.split())[:_QUOTED]
+        return without_secrets(" ".join(text.split())[:_QUOTED])
 
     def _body(self, path: str, query: str) -> bytes:
         """Return the body of a successful answer, after further attempts if necessary."""

@@ -14,6 +14,7 @@ import numpy as np
 
 from foundation_lab.formats.servers.connection import Denied, Refused, RequestFailed, TooMuch
 from foundation_lab.quantities import as_seconds
+from foundation_lab.recording.texts.secrets import without_secrets
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -126,6 +127,8 @@ class Prometheus:
         self.problems: dict[str, str] = {}
         self.remarks: dict[str, str] = {}
         self._names: dict[tuple[Period, str | None], list[str]] = {}
+        self._shown: dict[str, str] = {}
+        self._taken: set[str] = set()
         build = self._optional("status/buildinfo", dict[str, Any]) or {}
         if not build:
             connection.get("api/v1/query", _Answer[Any], {"query": "1"})
@@ -230,7 +233,24 @@ class Prometheus:
         if any(((each.times - first) % step).any() for each in found):
             problem = "it moved the steps to other times, so alerts may be off by one interval"
             self.problems.setdefault(problem, expression)
-        return found
+        return [
+            each._replace(labels={name: self._label(text) for name, text in each.labels.items()})
+            for each in found
+        ]
+
+    def _label(self, value: str) -> str:
+        """Return the value of a label without the secrets of a URL; values remain distinct."""
+        if "://" not in value:
+            return value
+        if value not in self._shown:
+            text = cleaned = without_secrets(value)
+            number = 1
+            while text in self._taken:
+                number += 1
+                text = f"{cleaned} ({number})"
+            self._shown[value] = text
+            self._taken.add(text)
+        return self._shown[value]
 
     def _matrix(self, path: str, query: Mapping[str, str], about: str, last: int) -> list[Points]:
         looks_ahead = re.search(r"offset\s*-|@", about) is not None

@@ -18,6 +18,7 @@ pytestmark = pytest.mark.slow
 START = int(time.time()) // 3600 * 3600 - 3 * 3600
 PERIOD = {"last": "1h", "end": datetime.fromtimestamp(START + 3600, UTC)}
 SECONDS = range(-1800, 3600, 15)
+WORDS = ("s3cret", "hunter2")
 FULL = AlertRule("Full", "depth > 100", for_="2m")
 
 # The tick's own time is the only input, so the server's alerts do not depend on a scrape.
@@ -42,6 +43,7 @@ def server(tmp_path_factory):
     samples += [("spike", int(at in (600, 930)), START + at) for at in SECONDS]
     samples += [('owner{team="a"}', 1, START + at) for at in SECONDS]
     samples += [('owner{team="b"}', 1, START + 1500)]
+    samples += [(f'probe{{target="https://me:{word}@shop/"}}', 0, START + 60) for word in WORDS]
     folder, limit = tmp_path_factory.mktemp("server"), "--query.max-samples=100"
     with prometheus(folder, samples, limit, groups=[DEPLOYED.as_file()]) as url:
         yield url
@@ -130,6 +132,12 @@ def test_selectors_without_series_get_notes(server):
         "unknown metric 'dept'; did you mean 'depth'? (in 'A')",
         """owner{team="c"} matches no series (in 'A')""",
     )
+
+
+def test_passwords_in_labels_are_removed_and_their_alerts_stay_apart(server):
+    keys = of(server, AlertRule("Down", "probe == 0")).episodes["key"].to_list()
+    assert len(set(keys)) == 2
+    assert not [word for word in WORDS if word in str(keys)]
 
 
 def test_warning_of_the_server_is_passed_on(server):
