@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 import numpy as np
 
 from foundation_lab.analytics.changes import significance
-from foundation_lab.analytics.changes.cells import BLOCKS, Cells, Measure
+from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure
 from foundation_lab.analytics.changes.sides import AFTER, BEFORE
 
 if TYPE_CHECKING:
@@ -241,7 +241,9 @@ class Search:
         for dropped in reversed(conditions):
             fewer = tuple(each for each in conditions if each != dropped)
             wider = self._selected(fewer, left)
-            is_baseline = self._is_new((dropped,)) & self._is_earlier
+            # If the condition names an old or a new version, it excludes no earlier requests.
+            earlier = self._sums(wider & ~cells)[0, 0, BEFORE].sum()
+            is_baseline = self._is_earlier & (earlier < FEWEST and self._measure != "traffic")
             sums = self._sums(wider & (~cells | is_baseline))
             excluded = self._test(self._compared(sums, self._is_new(fewer), total))
             is_similar = excluded.effect * np.sign(effect) > _ALSO_CHANGED * np.abs(effect)

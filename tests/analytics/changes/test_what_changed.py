@@ -246,3 +246,11 @@ def test_a_new_version_in_a_region_that_was_always_slow_has_that_region_as_its_b
         ("latency", "region = us and version = 2.4"),
         ("traffic", "version = 2.4"),
     ]
+
+
+def test_a_change_in_both_an_old_and_a_new_version_names_neither():
+    before, after = (slower(each, 5, region="eu") for each in (BEFORE, AFTER))
+    version = pl.when(pl.col("pod") <= "b").then(pl.lit("2.4")).otherwise(pl.lit("2.3"))
+    after = slower(after.with_columns(version=version), 1.4, region="eu", route="/search")
+    result = what_changed(before.with_columns(version=pl.lit("2.3")), after, measures="latency")
+    assert named(result) == [("latency", "route = /search and region = eu")]
