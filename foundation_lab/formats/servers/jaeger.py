@@ -163,7 +163,8 @@ class Jaeger:
         self, search: _Search, answer: list[msgspec.Raw]
     ) -> Generator[bytes, None, tuple[set[str], set[int]]]:
         """Yield the new traces in an answer; return all ids, and when the matching spans begin."""
-        ids, starts = set(), set()
+        ids: set[str] = set()
+        starts: set[int] = set()
         for raw in answer:
             try:
                 trace = msgspec.json.decode(raw, type=_Trace)
