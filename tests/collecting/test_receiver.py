@@ -98,6 +98,7 @@ def test_retention_removes_only_what_is_older(tmp_path):
     assert recording.facts.start.endswith("12:00:50+00:00")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "headers"),
     [(in_protobuf(1), PROTOBUF), (in_json(request_at(1)), JSON)],
