@@ -97,6 +97,7 @@ def test_group_without_an_interval_has_that_of_the_server(server):
         ("min_over_time(twice[10m]) > 900", "min_over_time((2 * depth)[10m:1m]) > 900"),
         ("max_over_time((twice + depth)[9m:2m]) > 700", "max_over_time((3 * depth)[9m:2m]) > 700"),
         ("twice > scalar(depth @ end()) + 300", "depth > 300"),
+        ("count_over_time(twice[20m]) > 15", "count_over_time(depth[20m:1m]) > 15"),
     ],
 )
 def test_new_recording_rule_gives_what_its_expression_gives(server, own, direct):
