@@ -9,6 +9,7 @@ from foundation_lab.recording.traces.requests import TOLERANCE
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from foundation_lab.learning.limits.holds import Pool
     from foundation_lab.learning.plans import Call, Plan, Stage
     from foundation_lab.recording.traces.requests import Request
 
@@ -22,11 +23,15 @@ class ExactSteps:
     Args:
         rows: The place of each request among those to its endpoint.
         holds: The plan of each hold.
+        pools: The pools and locks by name.
     """
 
-    def __init__(self, rows: Mapping[Request, int], holds: Mapping[Request, Plan]) -> None:
+    def __init__(
+        self, rows: Mapping[Request, int], holds: Mapping[Request, Plan], pools: Mapping[str, Pool]
+    ) -> None:
         self._rows = rows
         self._holds = holds
+        self._pools = pools
 
     def of(self, plan: Plan) -> list[Any]:
         """Return the steps of a plan."""
@@ -55,8 +60,15 @@ class ExactSteps:
                 rows = [self._rows[attempt] for attempt in call.attempts]
                 steps.append({"call": call.target, "rows": rows})
             else:
-                steps.append({"hold": first.holds, "steps": self.of(self._holds[first])})
+                inside = self.of(self._holds[first])
+                steps.append(hold_step(first.holds, self._pools[first.holds], inside))
         return steps
+
+
+def hold_step(name: str, pool: Pool, steps: Any) -> dict[str, Any]:
+    """Return the step that holds a pool during some steps, in either form."""
+    handover = {"handover": pool.handover / PER_SECOND} if pool.handover else {}
+    return {"hold": name, **handover, "steps": steps}
 
 
 def _work(nanoseconds: int) -> list[Any]:

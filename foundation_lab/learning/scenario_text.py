@@ -32,7 +32,7 @@ _LONGEST_COMMENT: Final = 200
 _DIGITS: Final = 4
 """The significant digits of a number. Traces do not determine more."""
 
-_TIMES: Final = {"work", "delay", "seconds", "base", "interval", "largest", *LEVELS}
+_TIMES: Final = {"work", "delay", "handover", "seconds", "base", "interval", "largest", *LEVELS}
 """The keys whose values are written in milliseconds if they are below a second."""
 
 _BLOCKS: Final = {

@@ -15,7 +15,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.learning.arrivals import entries_of, rates_of
-from foundation_lab.learning.exact import PER_SECOND, ExactSteps
+from foundation_lab.learning.exact import PER_SECOND, ExactSteps, hold_step
 from foundation_lab.learning.groups import grouped
 from foundation_lab.learning.limits.contention import contention_of
 from foundation_lab.learning.limits.instances import algorithm_of, end_to_end, instances_of
@@ -120,7 +120,7 @@ class System:
 
     def size_of(self, pool: str) -> int:
         """Return the size of a pool in the scenario, which is that of one replica."""
-        service, size, is_lock = self.pools[pool]
+        service, size, is_lock, _ = self.pools[pool]
         if size is None:
             return UNKNOWN_SIZE
         return size if is_lock else size * self._queues_per_replica(service)
@@ -160,7 +160,7 @@ class System:
         """Return the recorded requests; see `foundation_lab.scenario.recorded`."""
         plan_of = {plan.request: plan for plans in self.plans.values() for plan in plans}
         places = {each: row for own in self.endpoints.values() for row, each in enumerate(own)}
-        exact = ExactSteps(places, plan_of)
+        exact = ExactSteps(places, plan_of, self.pools)
         rows = []
         for target, requests in self.endpoints.items():
             plans = self.plans[target]
@@ -284,7 +284,10 @@ class System:
             if call.holds is not None
         }
         inner = {name: self._readable(name, calls, kinds) for name in holds}
-        steps = {name: {"hold": holds[name], "steps": each.steps} for name, each in inner.items()}
+        steps = {
+            name: hold_step(pool, self.pools[pool], inner[name].steps)
+            for name, pool in holds.items()
+        }
         found = readable_of(plans, calls | steps, kinds)
         return found._replace(own=[*found.own, *(own for i in inner.values() for own in i.own)])
 
@@ -314,7 +317,7 @@ class System:
 
     def _owner_of(self, pool: str) -> str | None:
         """Return the service whose replicas each have a pool; ``None`` if there is only one."""
-        service, _, is_lock = self.pools[pool]
+        service, _, is_lock, _ = self.pools[pool]
         return service if self.workers[service].replicas > 1 and not is_lock else None
 
     def _sections(self, servers: dict[str, Any], arrivals_file: str | None) -> dict[str, Any]:

@@ -2,8 +2,8 @@
 
 A row is one request: its `endpoint`, its `arrival` in seconds if it came from outside, and its
 `steps` as JSON. These are numbers, `call`, `delay`, `parallel`, `error_rate` and `hold` with
-`steps`, as in a scenario file. The `rows` of a call are the requests that its attempts made,
-counted within their endpoint.
+`handover` and `steps`, as in a scenario file. The `rows` of a call are the requests that its
+attempts made, counted within their endpoint.
 """
 
 from __future__ import annotations
@@ -35,6 +35,7 @@ class Action(msgspec.Struct, forbid_unknown_fields=True, gc=False):
     parallel: tuple[tuple[Length | Action, ...], ...] = ()
     error_rate: Annotated[float, msgspec.Meta(ge=0, le=1)] = 0.0
     hold: str = ""
+    handover: Length = 0.0
     steps: tuple[Length | Action, ...] = ()
 
 

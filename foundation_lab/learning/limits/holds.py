@@ -50,6 +50,9 @@ _MORE_WAITS: Final = 1.2
 """A caller's pool must explain this many times the waits that its callees' workers do. With one
 caller and one callee both explain the same waits, and workers are the more common limit."""
 
+_LEAST_HANDOVER: Final = 0.01
+"""A handover below this share of the time for which a connection is held changes no forecast."""
+
 
 class Pool(NamedTuple):
     """A pool or a lock.
@@ -59,11 +62,13 @@ class Pool(NamedTuple):
         size: The number of connections behind one queue of that service; ``None`` if the traces
             show a pool, but not its size.
         is_lock: Whether it is a lock, which all replicas share.
+        handover: The nanoseconds that a request loses if it gets its connection after a wait.
     """
 
     service: str
     size: int | None
     is_lock: bool = False
+    handover: int = 0
 
 
 class Held(NamedTuple):
@@ -99,6 +104,7 @@ class _Use(NamedTuple):
 class _Found(NamedTuple):
     uses: list[_Use]
     ceiling: Ceiling | None
+    handover: int = 0
 
     @property
     def evidence(self) -> int:
@@ -332,10 +338,21 @@ def _of_callees(
         ceiling = _ceiling(some, shifts)
         explained = sum(is_explained(use.calls[0]) for use in some)
         if ceiling and np.count_nonzero(ceiling.waits) > _MORE_WAITS * explained:
-            # The span of the client covers the turnaround.
-            yield _Found(some, ceiling._replace(turnaround=0))
+            yield _Found(some, ceiling._replace(turnaround=0), _handover(some, ceiling))
             if some is uses:
                 return
+
+
+def _handover(uses: list[_Use], ceiling: Ceiling) -> int:
+    """Return the part of the turnaround that the span of a call without a wait does not cover.
+
+    A full pool may have to close a connection to one service and open one to another. Near its
+    limit, nearly every call pays for that, although few of the recorded ones did.
+    """
+    asked, starts, ends, untils = np.array([(u.asked, u.start, u.end, u.until) for u in uses]).T
+    covered = np.median((starts - asked - ceiling.waits) + (untils - ends))
+    handover = int(ceiling.turnaround - covered)
+    return handover if handover > _LEAST_HANDOVER * (ends - starts).mean() else 0
 
 
 def _best(candidates: list[list[_Use]], shifts: Mapping[Request, int] | None) -> _Found | None:
@@ -379,11 +396,12 @@ def _with_holds(held: Held, found: list[tuple[str, _Found]], word: str) -> Held:
     pools = dict(held.pools)
     taken = {*pools, *(each.service for each in held.requests)}
     holds = []
-    for service, (uses, ceiling) in found:
+    for service, (uses, ceiling, handover) in found:
         if not uses:
             continue
         name = valid_name(f"{service}_{word}", taken)
-        pools[name] = Pool(service, ceiling.number if ceiling else None, is_lock=word == "lock")
+        size = ceiling.number if ceiling else None
+        pools[name] = Pool(service, size, is_lock=word == "lock", handover=handover)
         waits = ceiling.waits.tolist() if ceiling else [0] * len(uses)
         after_end = _time_after_end(uses, ceiling)
         for use, wait in zip(uses, waits, strict=True):

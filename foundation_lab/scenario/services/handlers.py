@@ -11,6 +11,7 @@ from operator import methodcaller
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.errors import BackendError, DeadlinePassed
+from foundation_lab.instants import passed
 from foundation_lab.scenario.recorded import RecordedSteps, requests_in
 from foundation_lab.scenario.schema.distributions import distribution
 from foundation_lab.scenario.services.service import REQUEST_PROPERTIES, route
@@ -41,7 +42,7 @@ def handler_of(steps: Steps, services: Parts, strata: float = 0) -> Handler:
     step = spelled_out(steps)
     handler = _action(step, services, strata * step.chance * step.repeat * step.fan_out)
     if step.hold is not None:
-        handler = partial(_holding, step.hold, services, handler)
+        handler = partial(_holding, step.hold, step.handover, services, handler)
     if step.ignore_errors:
         handler = partial(_ignoring_errors, handler)
     if step.fan_out > 1:
@@ -114,9 +115,18 @@ def _calling(names: list[str], services: Parts) -> Handler:
     return handle if services.recursive.isdisjoint(names) else partial(_in_parallel, [handle])
 
 
-def _holding(name: str, services: Parts, handler: Handler, call: ServerCall) -> Running:
+def _holding(
+    name: str, handover: float, services: Parts, handler: Handler, call: ServerCall
+) -> Running:
     """Run steps while the request holds a place in a pool, which releases it on every path."""
-    steps = partial(handler, call)
+    sim = call.server.sim
+    asked = sim.now
+
+    def steps() -> Running:
+        if handover and passed(asked, sim.now):
+            yield handover
+        yield from handler(call)
+
     if (own := services.own_pools.get((call.server.name, name))) is not None:
         return own.call(steps)
     spec = services.specs[name]
@@ -254,7 +264,7 @@ class _Replay:
                 )
             elif step.hold:
                 inside = partial(self._run, step.steps)
-                yield from _holding(step.hold, self._services, inside, call)
+                yield from _holding(step.hold, step.handover, self._services, inside, call)
             elif step.error_rate:
                 if call.random.random() < step.error_rate:
                     _fail(call)

@@ -15,6 +15,7 @@ from foundation_lab.scenario.schema.section import (
     NonEmpty,
     NotNegative,
     Seconds,
+    Seconds,
     Section,
     Share,
 )
@@ -53,6 +54,9 @@ class EndpointStep(Section):
     hold: Name | None = None
     """A pool or lock of which the request holds one place during `steps`: a name in the server's
     `pools`, or a service such as a `connection_manager` or a `bulkhead`."""
+    handover: Seconds = 0.0
+    """For `hold`: seconds that pass before `steps` if the request had to wait for its place, as
+    when a full pool must replace a connection. The place is in use during that time."""
     chance: Share = 1.0
     """Probability that a request takes the step."""
     repeat: Many = 1
@@ -73,6 +77,9 @@ class EndpointStep(Section):
         if self.hold is not None and self.steps is None:
             message = f"hold needs the steps during which {self.hold!r} is held; write them as "
             raise ValueError(message + f"{{hold: {self.hold}, steps: [...]}}")
+        if self.handover and self.hold is None:
+            message = "handover is the time in which a pool passes on a place; add hold"
+            raise ValueError(message)
         if not given:
             message = f"the step does nothing; add one of the keys {', '.join(ACTIONS)}"
             raise ValueError(message)

@@ -6,7 +6,7 @@ import pytest
 
 from foundation_lab.learning.limits.search import Quality
 from foundation_lab.learning.system import System
-from tests.learning.by_hand import request, snapshot, traces
+from tests.learning.by_hand import MS, request, snapshot, traces
 
 
 def statement(start, end, name, **more):
@@ -46,6 +46,21 @@ def test_hold_has_no_wait_and_lasts_until_the_next_request_can_have_it(first, na
     assert {each.end - each.start for each in system.endpoints[f"db.{first}"]} == {10**6}
     assert system.exact("t")["services"][name]["size"] == 1
     assert snapshot(requests) == before
+
+
+@pytest.mark.parametrize(("reconnect", "expected"), [(0, {}), (20, {"handover": 0.02})])
+def test_time_that_only_calls_after_a_wait_lose_is_the_handover_of_their_pool(reconnect, expected):
+    def page(sent, connected, callee):
+        times = {"sent": sent, "received": connected + 104, "is_timed_by_caller": True}
+        call = request(connected + 2, connected + 102, f"{callee}.get", **times)
+        return request(sent, connected + 104, "api.get", call)
+
+    firsts = [page(1000 * n, 1000 * n, "prices") for n in range(24)]
+    waiting = [page(1000 * n + 50, 1000 * n + 104 + reconnect, "prices") for n in range(12)]
+    waiting[::2] = [page(each.start / MS, each.end / MS - 104, "stock") for each in waiting[::2]]
+    firsts[1::2] = [page(each.start / MS, each.start / MS, "stock") for each in firsts[1::2]]
+    (hold,) = steps(System(traces(*firsts, *waiting), Quality()))[0]
+    assert hold == {"hold": "api_pool", **expected, "steps": hold["steps"]}
 
 
 def test_request_that_fails_within_a_hold_does_not_fail_twice():

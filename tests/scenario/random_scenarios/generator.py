@@ -129,8 +129,9 @@ class _Generator:
         actions |= {"call": self.call(), "parallel": inner, "steps": inner[0]}
         actions["choose"] = [{"steps": each} for each in inner]
         key = self.pick([*actions, "call", "call", "parallel", "steps"])
-        given = dict.fromkeys([*ACTIONS, "correlation", "hold"]) | {key: actions[key]}
+        given = dict.fromkeys([*ACTIONS, "correlation", "hold", "handover"]) | {key: actions[key]}
         if key == "steps":
+            given["handover"] = self.pick([None, "10ms"])
             given["hold"] = self.pick(["own", *(n for kind in HOLDABLE for n in self.named(kind))])
         step = self.section("EndpointStep", **given)
         return self.pick([step, [self.steps(0), step]])

@@ -51,6 +51,7 @@ def test_a_place_is_held_during_the_inner_steps_only(system, pool):
     ("steps", "expected"),
     [
         ("{hold: pool, steps: 1, repeat: 2}", [3, 4]),
+        ("{hold: pool, steps: 1, handover: 500ms}", [1, 2.5]),
         ("{hold: pool, steps: 1, fan_out: 2}", [2, 4]),
         ("{hold: pool, steps: {parallel: [1, 2]}}", [2, 4]),
         ("{hold: pool, steps: [1, error_rate: 1, 5]}", [1, 2]),
@@ -115,6 +116,7 @@ def test_a_recorded_hold_of_a_missing_pool_is_refused(system, tmp_path):
     [
         ("{hold: pol, steps: 1}", r"pool or lock 'pol'.*pool"),
         ("{hold: limit, steps: 1}", "a step holds connection_manager, .* 'limit' is a timeout"),
+        ("{steps: 1, handover: 1}", "handover is the time in which a pool passes on a place"),
         ("{hold: pool, call: db}", "hold needs the steps during which 'pool' is held"),
     ],
 )
