@@ -34,7 +34,7 @@ def check(
 
     The model keeps its own work; only the arrivals are those of `traces`. A period is a test only
     if its latency differs from that of the learned one, so choose a busier one. The requests of
-    workloads are judged, and not the jobs of consumers.
+    workloads are judged, and the jobs of consumers.
 
     Args:
         model: The result of `learn`, its file, or its scenario.
@@ -87,7 +87,10 @@ def check(
         before = _simulated(run(unchanged))
     observed = _observed(other)
     truth = {name: observed[theirs] for name, theirs in counterparts.items()}
-    unknown = {name: each for name, each in observed.items() if name not in counterparts.values()}
+    truth |= {name: observed[name] for name in results.consumers if name in observed}
+    unknown = {
+        name: observed[name] for name in other.workloads if name not in counterparts.values()
+    }
     return Checked(results, before, truth, unknown)
 
 
@@ -122,14 +125,15 @@ def _with_arrivals(scenario: Scenario, other: Scenario, counterparts: dict[str, 
 
 
 def _observed(scenario: Scenario) -> dict[str, Period]:
-    workloads = {} if scenario.learned is None else scenario.learned.workloads
+    learned = scenario.learned
+    observed = {} if learned is None else learned.consumers | learned.workloads
     return {
         name: Period(
             rate=each.rate,
             requests=each.rate * scenario.horizon,
             figures={key: getattr(each, key) for key in FIGURES},
         )
-        for name, each in workloads.items()
+        for name, each in observed.items()
     }
 
 
@@ -145,5 +149,5 @@ def _simulated(results: Results) -> dict[str, Period]:
             requests=estimate(f"{client}.finished") or 0.0,
             figures={key: estimate(f"{client}.{key}") for key in FIGURES},
         )
-        for client in results.clients
+        for client in (*results.clients, *results.consumers)
     }

@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
-from foundation_lab.learning.limits.ceilings import is_closed_loop
+from foundation_lab.learning.groups import numbered
+from foundation_lab.learning.limits.ceilings import is_closed_loop, quickest
 from foundation_lab.recording.traces.requests import NANO
 
 if TYPE_CHECKING:
@@ -56,21 +57,24 @@ def cautions_of(system: System, deciding: list[str]) -> list[dict[str, Any]]:
 
 
 def observations_of(system: System) -> dict[str, Any]:
-    """Return the keys `workloads` and `in_progress` of that section."""
+    """Return the keys `workloads`, `consumers` and `in_progress` of that section."""
     seconds = system.horizon * system.quality.sample_rate
     workloads = {}
     for name, target in system.workloads.items():
         requests = system.entries[target]
         times = [(each.end - each.start) * NANO for each in requests if each.outcome == "ok"]
-        workloads[name] = {"rate": len(requests) / seconds, "success": len(times) / len(requests)}
-        if times:
-            p50, p95 = np.quantile(times, [0.5, 0.95]).tolist()
-            workloads[name] |= {"p50": p50, "p95": p95}
+        workloads[name] = _figures(requests, times, seconds)
+    consumers = {
+        name: _figures(requests, _times_of_jobs(requests), seconds)
+        for name, requests in system.services.items()
+        if any(each.is_detached for each in requests)
+    }
     in_progress = {
         name: sum(each.end - each.start for each in requests) * NANO / seconds
         for name, requests in system.services.items()
     }
-    return {"workloads": workloads, "in_progress": in_progress}
+    observed = {"workloads": workloads, "consumers": consumers, "in_progress": in_progress}
+    return {key: value for key, value in observed.items() if value}
 
 
 def growing_times(system: System) -> list[str]:
@@ -103,6 +107,26 @@ def growing_times(system: System) -> list[str]:
         if excess > _LEAST_EXCESS * usual:
             excesses[name] = excess
     return sorted(excesses, key=lambda name: -excesses[name])
+
+
+def _figures(requests: list[Request], times: list[float], seconds: float) -> dict[str, float]:
+    succeeded = sum(each.outcome == "ok" for each in requests)
+    figures = {"rate": len(requests) / seconds, "success": succeeded / len(requests)}
+    if times:
+        figures["p50"], figures["p95"] = np.quantile(times, [0.5, 0.95]).tolist()
+    return figures
+
+
+def _times_of_jobs(requests: list[Request]) -> list[float]:
+    """Return the seconds of a consumer's requests as a run measures them: without the delivery.
+
+    Only the quickest delivery is left out, since a longer one may be a wait that the model lacks.
+    """
+    deliveries = np.array([each.start - each.sent if each.is_detached else 0 for each in requests])
+    hosts = numbered((each.instance, each.is_detached) for each in requests)
+    waits = np.maximum(deliveries - quickest(deliveries, hosts), 0)
+    lengths = np.array([each.end - each.start for each in requests])
+    return list((waits + lengths) * NANO)
 
 
 def _fixed_times(system: System) -> dict[str, list[tuple[int, int]]]:

@@ -201,17 +201,29 @@ def test_random_choice_of_pods_is_learned():
     assert (limits(model), services(model)["stock"]["algorithm"]) == (OF_PODS, "random")
 
 
+def deliver(producer):
+    yield producer.sleep(0.02)
+    yield from producer.serve("mailer", working(0.1), kind=CONSUMER)
+
+
+@entry
+def publishes(web):
+    with web.span("send", PRODUCER) as producer:
+        web.env.process(deliver(producer))
+        yield web.sleep(0.001)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("workers", "verdict"), [(3, "holds"), ("null", "too good")])
+def test_check_judges_the_jobs_of_a_consumer(workers, verdict):
+    model = World(publishes, rate=14, count=400, mailer=3).learned()
+    busier = World(publishes, rate=14, count=400, load=2, mailer=3).recording()
+    change = [f"services.mailer.workers={workers}"]
+    checked = lab.check(model, busier, overrides=change, seeds=1, workers=0, progress=False)
+    assert checked.frame.filter(workload="mailer", metric="p95")["verdict"].item() == verdict
+
+
 def test_consumer_has_its_workers_and_the_time_of_delivery():
-    def deliver(producer):
-        yield producer.sleep(0.02)
-        yield from producer.serve("mailer", working(0.1), kind=CONSUMER)
-
-    @entry
-    def publishes(web):
-        with web.span("send", PRODUCER) as producer:
-            web.env.process(deliver(producer))
-            yield web.sleep(0.001)
-
     model = World(publishes, mailer=3).learned()
     (step,) = services(model)["web"]["endpoints"]["get"]["recorded"]["calls"].values()
     assert (limits(model), step["background"]) == ({"mailer.workers": 3}, True)

@@ -66,8 +66,8 @@ class Checked:
 
     Attributes:
         results: The runs with the arrivals of the other period.
-        before: The learned period, by workload.
-        truth: The other period, by workload.
+        before: The learned period, by workload or consumer.
+        truth: The other period, by workload or consumer.
         unknown: The workloads of the other period that the model lacks.
     """
 
@@ -78,7 +78,7 @@ class Checked:
 
     @cached_property
     def frame(self) -> pl.DataFrame:
-        """A row for each workload and metric; latencies are in seconds.
+        """A row for each workload or consumer and each metric; latencies are in seconds.
 
         `load` is the rate of requests as a multiple of the learned one. `unchanged` is the value
         in the learned period, `forecast` that of the model, from `range_low` to `range_high`, and
@@ -92,9 +92,10 @@ class Checked:
         - ``too good``, ``too bad``: any other forecast.
         """
         outcomes = self.results.runs[0].finished
+        measured = {*self.results.clients, *self.results.consumers}
         rows = []
         for name, truth in self.truth.items():
-            if name not in self.results.clients or name not in self.before:
+            if name not in measured or name not in self.before:
                 continue
             before = self.before[name]
             for figure in FIGURES:
@@ -144,7 +145,9 @@ class Checked:
     def cautions(self) -> list[str]:
         """The cautions that apply to this forecast."""
         lacking = sum(each.requests for each in self.unknown.values())
-        share = lacking / (lacking + sum(each.requests for each in self.truth.values()))
+        consumers = self.results.consumers
+        played = sum(each.requests for name, each in self.truth.items() if name not in consumers)
+        share = lacking / (lacking + played)
         if share < _NOTICEABLE_LOAD:
             return self.results.cautions
         caution = (

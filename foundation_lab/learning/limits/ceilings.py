@@ -75,7 +75,7 @@ class Ceiling(NamedTuple):
     Attributes:
         number: The limit.
         waits: The time by which each interval started later than it would have without the limit.
-        turnaround: The usual time from an end to the start of the interval that waited for it. The
+        turnaround: The mean time from an end to the start of the interval that waited for it. The
             slot is in use during that time, too.
         evidence: The number of requests that arrived in the full state.
     """
@@ -121,10 +121,10 @@ def ceiling_behind_senders(
         overlaps = free - starts > _BRIEF_OVERLAP * intervals.mean_length / number
         if evidence < max(FEWEST_WAITS, _WAITS_PER_OVERLAP * overlaps.sum()):
             continue
-        turnaround = max(int(np.median((starts - free)[waited])), 0)
-        if turnaround <= _LONGEST_TURNAROUND * intervals.mean_length:
+        gaps = (starts - free)[waited]
+        if np.median(gaps) <= _LONGEST_TURNAROUND * intervals.mean_length:
             waits = np.where(waited, np.maximum(starts - due, 0), 0)
-            found.append(Ceiling(number, waits, turnaround, evidence))
+            found.append(Ceiling(number, waits, _turnaround(gaps, intervals), evidence))
     return max(found, key=lambda each: each.evidence, default=None)
 
 
@@ -147,7 +147,7 @@ def ceiling_at_entry(starts: Numbers, ends: Numbers) -> Ceiling | None:
     waited = _handed_over(intervals, free, rates)
     if not waited.any() or waited.mean() > _CLOSED_LOOP:
         return None
-    turnaround = max(int(np.median((starts - free)[waited])), 0)
+    turnaround = _turnaround((starts - free)[waited], intervals)
     waits = _estimated_waits(starts, waited, intervals.order)
     return Ceiling(number, waits, turnaround, round(expected))
 
@@ -211,6 +211,16 @@ class _Intervals:
         periods = self._sorted_starts[last] - self._sorted_starts[first]
         rates: Numbers = np.maximum(last - first, 1) / np.maximum(periods, 1)
         return rates
+
+
+def _turnaround(gaps: Numbers, intervals: _Intervals) -> int:
+    """Return the mean of the times for which slots stayed free although requests were waiting.
+
+    Their mean decides the capacity, and is often twice their median. A pause of the host counts
+    only up to the longest turnaround.
+    """
+    longest = _LONGEST_TURNAROUND * intervals.mean_length
+    return max(int(np.minimum(gaps, longest).mean()), 0)
 
 
 def _quantile_by_group(values: Numbers, groups: Numbers, share: float, among: Numbers) -> Numbers:

@@ -350,7 +350,7 @@ def _handover(uses: list[_Use], ceiling: Ceiling) -> int:
     limit, nearly every call pays for that, although few of the recorded ones did.
     """
     asked, starts, ends, untils = np.array([(u.asked, u.start, u.end, u.until) for u in uses]).T
-    covered = np.median((starts - asked - ceiling.waits) + (untils - ends))
+    covered = np.mean((starts - asked - ceiling.waits) + (untils - ends))
     handover = int(ceiling.turnaround - covered)
     return handover if handover > _LEAST_HANDOVER * (ends - starts).mean() else 0
 
@@ -419,7 +419,7 @@ def _time_after_end(uses: list[_Use], ceiling: Ceiling | None) -> int:
     if ceiling is None:
         return 0
     obtaining = [use.start - use.asked if use.waits_in_a_call else 0 for use in uses]
-    return max(ceiling.turnaround - int(np.median(obtaining - ceiling.waits.clip(0, obtaining))), 0)
+    return max(ceiling.turnaround - int(np.mean(obtaining - ceiling.waits.clip(0, obtaining))), 0)
 
 
 def _insert_hold(use: _Use, name: str, wait: int, after_end: int) -> Request:

@@ -33,7 +33,7 @@ class Caution(Section):
 
 
 class ObservedWorkload(Section):
-    """The requests of a workload in the traces."""
+    """The requests of a workload, or the jobs of a consumer, in the traces."""
 
     rate: PerSecond
     """Requests per second."""
@@ -52,6 +52,8 @@ class LearnedSpec(Section):
     """Version of this section."""
     workloads: dict[Name, ObservedWorkload] = Field(default_factory=dict)
     """The observed requests by workload."""
+    consumers: dict[Name, ObservedWorkload] = Field(default_factory=dict)
+    """The same for the jobs of servers that are called in the background."""
     in_progress: dict[Name, NotNegative] = Field(default_factory=dict)
     """The observed mean number of requests in each service, including those that wait."""
     cautions: list[Caution] = Field(default_factory=list)

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import warnings
 from functools import wraps
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self, TypeAlias
 
 from pydantic import Field, model_validator
 
 from foundation_lab import services as classes
+from foundation_lab.scenario.documents.diagnostics import refuse
 from foundation_lab.scenario.schema.derived import Derived, ValueSection, one_of, register_type
 from foundation_lab.scenario.schema.section import Name, Positive, Whole
 from foundation_lab.scenario.services.backend import (
@@ -198,6 +200,29 @@ class ReplicaSetSpec(BalancingSection, of=classes.ReplicaSet, without=("make", "
     ]
     """The service that each replica runs."""
 
+    @model_validator(mode="before")
+    @classmethod
+    def _workers_are_those_of_all_replicas(cls, data: Any) -> Any:
+        """Accept `workers`, as for the single server that `learn` used to make of several hosts."""
+        backend = data.get("backend") if isinstance(data, dict) else None
+        if not isinstance(backend, dict) or backend.get("kind") != "server":
+            return data
+        if "workers" not in data:
+            return data
+        total, replicas, each = data["workers"], data.get("replicas", 1), backend.get("workers")
+        remedy = "set replicas, or backend.workers for the workers of each"
+        if each is None and _divides(replicas, total):
+            each = total // replicas
+        if not _divides(each, total):
+            refuse([(("workers",), f"{total!r} is not the workers of whole replicas; {remedy}")])
+        message = (
+            f"workers: {total} of a replica set counts all replicas together, and so gives "
+            f"replicas: {total // each} with {each} each; {remedy}"
+        )
+        warnings.warn(message, stacklevel=1)
+        others = {key: value for key, value in data.items() if key != "workers"}
+        return others | {"replicas": total // each, "backend": backend | {"workers": each}}
+
     def request_properties(self, specs: Mapping[str, ServiceSection]) -> tuple[str, ...]:
         """Return `key`, which can select a replica, and the properties that replicas accept."""
         return ("key", *self.backend.request_properties(specs))
@@ -210,6 +235,11 @@ class ReplicaSetSpec(BalancingSection, of=classes.ReplicaSet, without=("make", "
 
         balancer = self.balancer(sim, name, {})
         return classes.ReplicaSet(sim, name, replica, balancer=balancer, **self.arguments())
+
+
+def _divides(part: Any, total: Any) -> bool:
+    """Return whether two values of a file are whole numbers from 1, and one divides the other."""
+    return type(part) is type(total) is int and 0 < part <= total and total % part == 0
 
 
 # -- Autoscaler ------------------------------------------------------------------------------------

@@ -15,7 +15,6 @@ from foundation_lab.scenario.schema.section import (
     NonEmpty,
     NotNegative,
     Seconds,
-    Seconds,
     Section,
     Share,
 )

@@ -33,8 +33,15 @@ def pairs(count):
 def test_limit_and_waits_are_found_in_spite_of_noise(workers):
     arrivals, begins, ends = columns(random_queue(workers, 0.6, 800))
     found = behind_senders(arrivals - noise(800, 2), begins + MS, ends)
-    assert (found.number, found.turnaround) == (workers, MS)
+    assert (found.number, found.turnaround) == (workers, pytest.approx(MS, rel=0.05))
     assert found.waits.sum() == pytest.approx((begins - arrivals).sum(), rel=0.05)
+
+
+@pytest.mark.parametrize(("longest", "turnaround"), [(21, 3), (500, 5.9)])
+def test_turnaround_is_the_mean_gap_in_which_a_pause_counts_only_in_part(longest, turnaround):
+    sent, starts, ends = pairs(10)
+    gaps = np.array([0, 1] * 9 + [0, longest]) * MS
+    assert behind_senders(sent, starts + gaps, ends + gaps).turnaround == turnaround * MS
 
 
 @pytest.mark.parametrize(("count", "is_found"), [(8, True), (7, False)])
