@@ -123,7 +123,8 @@ class Controls:
         if line in limits.ran_out:
             return "also runs out in the plain run, only later"
         same_limit = expiry.subject, expiry.actor
-        controls = self._sample([point for point, whose in self._offered() if whose == same_limit])
+        sampled = self._sample([point for point, whose in self._offered() if whose == same_limit])
+        controls = [control for control in sampled if control.has_cut_work_short]
         if not controls or controls[0].finding is None:
             return None
         failed = sum(control.finding is not None for control in controls)

@@ -53,6 +53,7 @@ class Limit:
         task: The task that it limits.
         frame: The frame that set it.
         line: The line that set it; see `_line_of_limit`.
+        work: The task that `wait_for` waited for at the expiry, before Python 3.12.
         is_superseded: Whether the frame has had another limit since, which ran out in full.
     """
 
@@ -60,6 +61,7 @@ class Limit:
     task: Any
     frame: FrameType
     line: str
+    work: Any = None
     is_superseded: bool = False
 
     def has_raised(self, error: BaseException) -> bool:
@@ -87,6 +89,11 @@ class LoopDisturbances:
         self._expired: list[Limit] = []
         self._numbers: dict[tuple[int, int], int] = {}
         self._steps: dict[VirtualLoop, tuple[Any, tuple[str, ...]]] = {}
+
+    @property
+    def has_cut_work_short(self) -> bool:
+        """Whether a limit has expired early, and not just as its work ended anyway."""
+        return any(limit.work is None or limit.work.cancelled() for limit in self._expired)
 
     def timer_set(self, loop: VirtualLoop, handle: TimerHandle) -> None:
         """Keep a timer if it is a limit of the user's code.
@@ -176,6 +183,8 @@ class LoopDisturbances:
         if handle._waiter is GONE:  # the work has ended meanwhile
             return
         callback, args = handle._callback, handle._args
+        if callback.__qualname__ == "_release_waiter":
+            limit.work = _work_of_wait_for(limit.task)
         self._expired.append(limit)
         self._run.excuse(limit.has_raised)
         if self._run.story is not None:
@@ -209,6 +218,13 @@ def _is_woken(task: Any) -> bool:
     """Return whether a task has got what it waited for, and only waits for its turn."""
     future = getattr(task, "_fut_waiter", None)
     return future is None or future.done()
+
+
+def _work_of_wait_for(task: Any) -> Any:
+    """Return the future for which a task waits in `wait_for`, or ``None``."""
+    calls = [frame for frame in _frames(task.get_coro()) if frame.f_code.co_qualname == "wait_for"]
+    work = calls[-1].f_locals.get("fut") if calls else None
+    return work if asyncio.isfuture(work) else None
 
 
 def _drops_a_notification(task: Any) -> bool:

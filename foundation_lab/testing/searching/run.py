@@ -52,6 +52,7 @@ class Outcome(NamedTuple):
         failure: How the test failed, if it did.
         message: The text of its exception.
         is_excused: Whether it failed only with an error that a disturbance injected.
+        has_cut_work_short: Whether an early expiry has had an effect.
         beyond_the_gil: The lines of holds at which Python with the GIL does not switch threads.
     """
 
@@ -59,6 +60,7 @@ class Outcome(NamedTuple):
     failure: Failure | None
     message: str
     is_excused: bool
+    has_cut_work_short: bool
     beyond_the_gil: tuple[str, ...]
 
     @property
@@ -196,9 +198,14 @@ class Run(HangWatch):
         is_excused = error is not None and any(
             excuse(link) for link in chain_of(error) for excuse in self._excuses
         )
-        beyond_the_gil = tuple(self.thread_points.beyond_the_gil)
-        message = "" if error is None else "".join(format_exception_only(error))
-        return Outcome(tuple(self.taken), failure, message, is_excused, beyond_the_gil)
+        return Outcome(
+            taken=tuple(self.taken),
+            failure=failure,
+            message="" if error is None else "".join(format_exception_only(error)),
+            is_excused=is_excused,
+            has_cut_work_short=self.loop_points.has_cut_work_short,
+            beyond_the_gil=tuple(self.thread_points.beyond_the_gil),
+        )
 
     # -- points --------------------------------------------------------------------------------
 

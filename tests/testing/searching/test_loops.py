@@ -370,3 +370,25 @@ async def once(pool):
 
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["!*Task-3*a fault of asyncio.Condition before Python 3.13*"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("work", ["with_a_fallback()", "asyncio.wait_for(asyncio.sleep(1, 1), 5)"])
+def test_tasks_whose_results_rely_on_their_limits_say_so(pytester, work):
+    tests = f"""
+import asyncio, contextlib
+
+async def with_a_fallback():
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(5):
+            return await asyncio.sleep(1, 1)
+
+async def main():
+    return await asyncio.gather(*[{work} for _ in range(3)], return_exceptions=True)
+
+def test_it():
+    assert asyncio.run(main()) == [1, 1, 1]
+"""
+    result = run(pytester, tests, options=["--lab-search=30"])
+
+    result.stdout.fnmatch_lines([f"*may depend only on {SPEED}*"])
