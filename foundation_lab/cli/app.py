@@ -107,6 +107,8 @@ def main() -> NoReturn:
     _collect_garbage_rarely()
     # Looking for plugins reads the metadata of every installed package.
     os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "__all__")
+    # pyarrow's own allocator reserves 1 GB of addresses at once, which a process may lack.
+    os.environ.setdefault("ARROW_DEFAULT_MEMORY_POOL", "system")
     try:
         from foundation_lab.errors import FoundationLabError, SimulationFailed
 
@@ -119,6 +121,9 @@ def main() -> NoReturn:
         sys.exit(FAILED)
     except (FoundationLabError, OSError) as error:
         say(f"error: {error}")
+        sys.exit(UNUSABLE)
+    except MemoryError:
+        say("error: out of memory; use a shorter period or a sample, or a run with --row-limit")
         sys.exit(UNUSABLE)
     sys.exit(OK)
 

@@ -5,9 +5,17 @@ from __future__ import annotations
 import math
 import re
 from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
 
 ROOT = Path("/")
 """The folder with ``proc`` and ``sys``. Systems other than Linux lack them, and show no limit."""
+
+
+_ADDRESSES_PER_BYTE: Final = 2
+"""The limits of a process count addresses, of which allocators reserve twice what they use."""
 
 
 def used_bytes() -> float:
@@ -18,13 +26,19 @@ def used_bytes() -> float:
 def free_bytes() -> float:
     """Return the memory left by the system, the container and the limits of the process."""
     group = "sys/fs/cgroup/memory"
-    limits_and_uses = (
+    of_system = (
         (_bytes("proc/meminfo", "MemAvailable:"), 0.0),
         (_bytes(f"{group}.max"), _bytes(f"{group}.stat", "anon")),
         (_bytes(f"{group}/memory.limit_in_bytes"), _bytes(f"{group}/memory.stat", "total_rss")),
+    )
+    of_addresses = (
         (_bytes("proc/self/limits", "Max address space"), _bytes("proc/self/status", "VmSize:")),
         (_bytes("proc/self/limits", "Max data size"), _bytes("proc/self/status", "VmData:")),
     )
+    return min(_left(of_system), _left(of_addresses) / _ADDRESSES_PER_BYTE)
+
+
+def _left(limits_and_uses: Iterable[tuple[float | None, float | None]]) -> float:
     left = (limit - (used or 0.0) for limit, used in limits_and_uses if limit is not None)
     return min(left, default=math.inf)
 

@@ -32,7 +32,7 @@ def test_smallest_limit_counts(tmp_path: Path) -> None:
         ("sys/fs/cgroup/memory.max", "max\n", 10_240),
         ("sys/fs/cgroup/memory.max", "9000\n", 9_000),
         ("sys/fs/cgroup/memory.stat", "anon_thp 5\nanon 1000\n", 8_000),
-        ("proc/self/limits", "Max address space   7000   unlimited   bytes\n", 7_000),
+        ("proc/self/limits", "Max address space   7000   unlimited   bytes\n", 3_500),
     ):
         (tmp_path / file).write_text(text)
         assert memory.free_bytes() == free
