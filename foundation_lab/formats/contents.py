@@ -236,6 +236,11 @@ class Contents:
             self._parts[key].extend(part)
 
     @property
+    def is_export(self) -> bool:
+        """Whether the files were exported from a recording; a server's period is an origin, too."""
+        return bool(self.origins) and self.origins != {self.selection.start}
+
+    @property
     def has_samples(self) -> bool:
         """Whether values of series were added."""
         return bool(self._parts)

@@ -225,14 +225,21 @@ class Section(NamedTuple):
 
 
 def _within_memory(recording: Recording) -> Recording:
-    """Return a recording, or a sample of an import whose requests alone do not fit."""
-    needed = recording.counts.get("foundation.request.finished", 0) * _BYTES_OF_REQUEST
-    if not recording.facts.files or needed <= (room := min(_MOST_BYTES, free_bytes())):
+    """Return a recording, or a sample of an import whose report would not fit into the memory."""
+    if not recording.facts.files:
         return recording
+    from foundation_lab.analytics.investigation.survey import is_large
     from foundation_lab.recording.excerpt import between
 
-    calls = imported_calls(recording) * _BYTES_OF_CALL
-    sample = between(recording, *recording.horizon, share=1 / math.ceil(calls / room))
+    needed = for_all_calls = imported_calls(recording) * _BYTES_OF_CALL
+    room = free_bytes()
+    if is_large(recording):  # only its requests are loaded whole
+        needed = recording.counts.get("foundation.request.finished", 0) * _BYTES_OF_REQUEST
+        room = min(room, _MOST_BYTES)
+    if needed <= room:
+        return recording
+    share = 1 / math.ceil(for_all_calls / max(room, 1))
+    sample = between(recording, *recording.horizon, share=share)
     sample.facts = msgspec.structs.replace(sample.facts, notes=recording.facts.notes)
     return sample
 

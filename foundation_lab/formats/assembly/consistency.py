@@ -67,7 +67,7 @@ def check_times(first: Path, contents: Contents) -> None:
 
     The spans of trace files are checked together, under the name of the `first` file.
     """
-    if contents.origins:  # an exported recording has exact times, however round they are
+    if contents.is_export:  # an exported recording has exact times, however round they are
         return
     parts: dict[Timing | None, list[pl.DataFrame]] = defaultdict(list)
     for frame, timing in zip(contents.frames, contents.timings, strict=True):

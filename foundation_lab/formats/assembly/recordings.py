@@ -117,7 +117,7 @@ def completed(path: Path, rows: pl.DataFrame, origin: int, contents: Contents) -
     """Return sorted rows of whole traces with the columns of a recording; doubts name the path."""
     nested = True in contents.nested
     rows = linked(ordering.numbered(rows, origin), nested=nested)
-    if nested and not contents.origins:
+    if nested and not contents.is_export:
         check_nesting(path, rows, contents)
     return rows
 

@@ -41,6 +41,9 @@ if TYPE_CHECKING:
 IN_MEMORY = 1.5e9
 """An import that would need more memory is done in parts, which is as fast from about here on."""
 
+_MARGIN: Final = 2
+"""The estimate is rough, so this multiple of it must be free."""
+
 _DISK_PER_ROW: Final = 200
 """The bytes of a row in the staged and in the ordered files together."""
 
@@ -49,8 +52,8 @@ _MOST_SHARED: Final = 1_000_000
 
 
 def needs_parts(sizes: list[Size]) -> bool:
-    """Return whether files are too large for an import in memory; the estimate is rough."""
-    return total(sizes).memory > min(IN_MEMORY, free_bytes() / 2)
+    """Return whether files are too large for an import in memory."""
+    return total(sizes).memory > min(IN_MEMORY, free_bytes() / _MARGIN)
 
 
 class LargeImport:
@@ -103,10 +106,10 @@ class LargeImport:
             raise TooLarge(
                 f"{largest.file.path}: needs about {bytes_text(needed)} of memory, and "
                 f"{bytes_text(free)} are available. This format is read a file at a time; export "
-                f"it as {int(2 * needed / free) + 1} or more files, and give their folder"
+                f"it as {int(_MARGIN * needed / free) + 1} or more files, and give their folder"
             )
-        if free < min(PER_WORKER, size.memory * selection.sample_rate):
-            rate = _round_down(free / 2 / size.memory)
+        if free < min(PER_WORKER, _MARGIN * size.memory * selection.sample_rate):
+            rate = _round_down(free / _MARGIN / size.memory)
             raise TooLarge(
                 f"{chunks[0].file.path}: about {size.rows:,.0f} rows need {bytes_text(PER_WORKER)} "
                 f"of memory even in parts, and {bytes_text(free)} are available; free some, or "
