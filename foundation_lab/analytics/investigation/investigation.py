@@ -74,7 +74,7 @@ def investigate(
     | a client's span never has a server's span | its peer: ``db.system``, ``server.address``, ... |
     | messages wait longer between producer and consumer | the consumer |
     | a new or more frequent error in a log | its service; half if a callee logs errors, too |
-    | a metric far outside its usual range | the service in its labels: ``service``, ``pod``, ... |
+    | a metric far outside its usual range | the service in its labels or heading: ``cart_cpu`` |
 
     An endpoint may skip calls because its last callee forwarded a wrong response, so the services
     downstream of that callee are suspects too. A service's own errors exclude those that it only
@@ -91,7 +91,8 @@ def investigate(
     histograms means. The name of a metric gives its harmful direction and its weight; if the name
     is not known, the metric is at most weak evidence. So is a message that is not an error. Without
     a period, only errors and known metrics of at least 40 samples are searched, and the first
-    quarter of the recording is taken as usual.
+    quarter of the recording is taken as usual. If nothing stands out in a period that you give, the
+    result is ``unchanged``, but the service with the largest slight change is a weak candidate.
 
     Of more than 1.5 million imported calls, the period is found in a histogram by service and time.
     Only that period and a baseline around it are loaded, if necessary as a sample of half a million
@@ -142,6 +143,7 @@ def _in_memory(recording: Recording, asked: Period | None, at: float | None) -> 
     else:
         verdict = inquiry.verdict_on(asked)
         is_change = verdict.is_change or inquiry.slices.worse(verdict.period)
+        verdict = verdict.with_any_candidate()
         found = _result(inquiry, [verdict] if is_change else [], weight, verdict)
     if weight == 1:
         return found

@@ -135,7 +135,7 @@ class Investigation:
         if self.status == "too few":
             return [self._too_few(), *self._clue_lines(), *filter(None, [self.scope])]
         if self.start is None or self.end is None:
-            return [self._unchanged(), *self._clue_lines(), *self._basis()]
+            return [self._unchanged(), *self._nearest(), *self._clue_lines(), *self._basis()]
         lines = [f"From {self.clock.period(self.start, self.end)}, {self._symptom()}."]
         lines += [*self._causes(), *self._clue_lines()]
         for time, event, subject, detail in self.events.head(_SHOWN).iter_rows():
@@ -165,6 +165,11 @@ class Investigation:
         if self.examined == ("traces",) and not self.unexamined:
             return f"The behaviour did not change{' in this period' if self.normal else ''}."
         return "Nothing stands out in this period." if self.normal else "No period stands out."
+
+    def _nearest(self) -> list[str]:
+        if self.service is None:
+            return []
+        return [f"If something was wrong, start with {self.service}: {self.services['reason'][0]}."]
 
     def _basis(self) -> list[str]:
         return [text for text in (basis(self), self.scope) if text]

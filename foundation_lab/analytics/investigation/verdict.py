@@ -34,7 +34,8 @@ class Verdict(NamedTuple):
     """A period with the attributes of `Investigation` that all sources decide.
 
     `has_queue` says whether the traces show a queue at the service that they blame, and `judged`
-    which of logs and metrics had enough data.
+    which of logs and metrics had enough data. `faint` is the best clue against a service among
+    those that are not notable.
     """
 
     period: Period
@@ -44,12 +45,23 @@ class Verdict(NamedTuple):
     clues: list[Clue]
     has_queue: bool = False
     judged: tuple[Source, ...] = ()
+    faint: Clue | None = None
 
     @property
     def is_change(self) -> bool:
         """Whether a service is suspected, or logs or metrics without a service changed."""
         others = [each for each in self.clues if each.source != "traces"]
         return self.service is not None or any(each.strength >= NOTABLE for each in others)
+
+    def with_any_candidate(self) -> Verdict:
+        """Return the verdict with the service of the `faint` clue, if no other is suspected."""
+        if self.service is not None or self.faint is None:
+            return self
+        service = str(self.faint.service)
+        clues = strongest_first({*self.clues, self.faint})
+        row = {"service": service, "blame": 1.0, "reason": self.faint.text}
+        services = pl.DataFrame([row], schema=SERVICES)
+        return self._replace(service=service, evidence="weak", services=services, clues=clues)
 
 
 def verdict_of(
@@ -63,12 +75,14 @@ def verdict_of(
         others: The clues of logs and metrics.
         callees: The services that each one calls, directly or not.
     """
+    faint = next((each for each in strongest_first(others) if each.service is not None), None)
+    others = [each for each in others if not 0 < each.strength < NOTABLE]
     clues = strongest_first([*_clues_of(finding), *others])
     services = pl.DataFrame(schema=SERVICES) if finding is None else finding.services
     services = services.select(*SERVICES)
     if not scores(others, callees) or (finding is not None and finding.is_clear):
         if finding is None:
-            return Verdict(period, None, None, services, clues)
+            return Verdict(period, None, None, services, clues, faint=faint)
         has_queue = finding.services["has_queue"].head(1).any()
         return Verdict(period, finding.service, finding.evidence, services, clues, has_queue)
     ranking = scores(clues, callees)

@@ -220,3 +220,69 @@ def test_too_little_data_is_not_called_unchanged(tmp_path, name, text):
     recording = formats.read(tmp_path / name)
     assert "cannot be searched for a period; give start and end" in repr(investigate(recording))
     assert "have too little data in this period" in repr(investigate(recording, start=0))
+
+
+@pytest.mark.parametrize("label", ["PodName", "Service Name", "kubernetes_pod_name", "component"])
+def test_label_of_a_service_has_many_spellings(tmp_path, label):
+    path = metrics(tmp_path, "cpu_percent", {"cart": (450, 98)}, label)
+    assert investigate(formats.read(path), **PERIOD).service == "cart"
+
+
+@pytest.mark.parametrize(
+    ("headings", "service"),
+    [
+        ("cart-db_cpu,cart-db_mem,cart_cpu,cart_mem", "cart-db"),
+        ("cart-5b67c48447-mv5hb&cpu,a&cpu,b&cpu,c&cpu", "cart"),
+        ("max_cpu,max_mem,avg_cpu,avg_mem", None),
+        ("process_cpu,system_cpu,threads,files", None),
+    ],
+)
+def test_headings_of_a_wide_table_name_services(tmp_path, headings, service):
+    rows = [f"{at(each)},{98 if each >= 450 else 5},5,5,5" for each in range(0, 601, 30)]
+    (path := tmp_path / "wide.csv").write_text("\n".join([f"time,{headings}", *rows]))
+    found = investigate(formats.read(path), **PERIOD)
+    assert (found.status, found.service) == ("changed", service)
+
+
+@pytest.mark.parametrize(("level", "service"), [(98, "cart"), (5, None)])
+def test_new_pod_is_compared_with_the_one_that_it_replaced(tmp_path, level, service):
+    rows = ["time,pod,cpu"]
+    for second in range(0, 601, 30):
+        pod, value = ("7d9f8b6c5-x2x4z", 5) if second < 450 else ("5b67c48447-mv5hb", level)
+        rows.append(f"{at(second)},cart-{pod},{value}")
+    (path := tmp_path / "pods.csv").write_text("\n".join(rows))
+    found = investigate(formats.read(path), **PERIOD)
+    assert (found.service, found.examined) == (service, ("metrics",))
+
+
+def test_few_usual_samples_are_weak_evidence(tmp_path):
+    path = metrics(tmp_path, "cpu_percent", {"cart": (40, 98)})
+    found = investigate(formats.read(path), start=40, end=600)
+    assert (found.service, found.evidence) == ("cart", "weak")
+
+
+def test_slight_change_of_a_metric_gives_a_candidate_but_is_not_a_change(tmp_path):
+    found = investigate(
+        formats.read(metrics(tmp_path, "latency_p99", {"cart": (450, 12)})), **PERIOD
+    )
+    assert (found.status, found.service, found.evidence) == ("unchanged", "cart", "weak")
+    assert "start with cart: latency_p99 of cart reached 12" in found.sentences[1]
+    assert len(found.sentences) == 3
+
+
+def test_burst_of_a_usual_error_gives_a_candidate(tmp_path):
+    def errors(second):
+        return [("cart", "ERROR", "no stock")] * (80 if second == 500 else second % 150 == 50)
+
+    found = investigate(formats.read(log(tmp_path, errors)), **PERIOD)
+    assert (found.status, found.service) == ("unchanged", "cart")
+    assert "80 lines in 149 s instead of 3 in 450 s" in repr(found)
+
+
+def test_single_new_error_ranks_above_a_new_harmless_message(tmp_path):
+    def more(second):
+        harmless = [("web", "INFO", "rebuilding the index")] * (second >= 450)
+        return harmless + [("cart", "ERROR", "disk full")] * (second == 500)
+
+    found = investigate(formats.read(log(tmp_path, more)), **PERIOD)
+    assert (found.service, found.runner_up) == ("cart", "web")

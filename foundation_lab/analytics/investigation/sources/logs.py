@@ -40,6 +40,9 @@ LOG: Final = "log.record"
 _NEW_ERROR: Final = 1.5
 """The strength that an error gains if it never occurred before."""
 
+_FAINT: Final = math.log2(1 + 1 / 2)
+"""The strength of an error that is more frequent than usual by one standard deviation."""
+
 _HARMLESS: Final = 4
 """By which factor the evidence of a message that is not an error is divided."""
 
@@ -103,7 +106,17 @@ class Logs:
         counts = _counts(rows.with_columns(is_during=during))
         least = least_score(int(counts["is_error"].sum()))
         found = [self._clue(row, lengths, least) for row in counts.iter_rows(named=True)]
-        return [each for each in found if each.strength >= NOTABLE]
+        errors = [each for each in found if each.spreads and each.strength >= _FAINT]
+        # Other messages come and go with the kind of work, so they stay below a notable error.
+        worst = max((each.strength for each in errors), default=0.0)
+        others = [each for each in found if not each.spreads and each.strength >= NOTABLE]
+        if NOTABLE <= worst < HINT:
+            share = (worst - NOTABLE) / (HINT - NOTABLE)
+            others = [
+                each._replace(strength=NOTABLE + share * (each.strength - NOTABLE))
+                for each in others
+            ]
+        return [*errors, *others]
 
     @cached_property
     def periods(self) -> list[Period] | None:
@@ -172,6 +185,15 @@ class Logs:
         else:
             strength = math.log2(1 + surprise) + _NEW_ERROR * (not before) if score > 0 else 0.0
             strength = strength if score > least else below(STRONG, strength)
+        if is_error and strength < _FAINT:  # a burst of a usual error is at least a faint clue
+            lines, lines_before = row["lines"], row["lines_before"]
+            score = score_of_shares(lines, lengths[0] * _TICKS, lines_before, lengths[1] * _TICKS)
+            if score > least:
+                strength = below(NOTABLE, USUAL + math.log10(score))
+                figures = (
+                    f"{lines:,} lines in {lengths[0]:,.0f} s "
+                    f"instead of {lines_before:,} in {lengths[1]:,.0f} s"
+                )
         change = "more frequent" if score > 0 else "rarer" if now else "missing"
         subject = f"{change if before else 'new'} {'error' if is_error else 'message'}"
         text = _text(subject, row["service"], row["template"], figures)
@@ -192,5 +214,7 @@ def _counts(records: pl.DataFrame) -> pl.DataFrame:
         all_before=before,
         errors_before=unit.filter("is_error", ~is_during).n_unique(),
     )
-    messages = records.group_by(_MESSAGE).agg(now=now, before=before)
+    messages = records.group_by(_MESSAGE).agg(
+        now=now, before=before, lines=is_during.sum(), lines_before=(~is_during).sum()
+    )
     return messages.join(services, on="service", nulls_equal=True)

@@ -14,11 +14,18 @@ from foundation_lab.analytics.investigation.clues import (
     HINT,
     NOTABLE,
     STRONG,
+    USUAL,
     Clue,
     below,
     without_pod,
 )
 from foundation_lab.analytics.investigation.clusters import clusters_of
+from foundation_lab.analytics.investigation.sources.owners import (
+    is_host,
+    owner_labels,
+    owners_in_headings,
+    shared_labels,
+)
 from foundation_lab.analytics.investigation.worst_period import SHARE_OF_NORMAL, Period
 from foundation_lab.analytics.series.counters import SERIES, levels
 from foundation_lab.recording.schema import SAMPLE
@@ -66,18 +73,11 @@ _KINDS: Final = (
 )
 """The first match counts."""
 
-_OWNERS: Final = (
-    *("service", "service_name", "app", "application", "deployment", "k8s_deployment_name"),
-    *("workload", "pod", "pod_name", "k8s_pod_name", "container", "container_name", "job"),
-)
-_HOSTS: Final = ("instance", "host", "host_name", "hostname", "node")
-"""The labels that name the service of a series, and those that stand in for them."""
-
 _STATUSES: Final = re.compile("(status|code|outcome|result)$")
 _FAILED: Final = re.compile(r"(?i)^5(\d\d|xx)$|error|fail|timeout|unavailable")
 
-_FEWEST_SAMPLES: Final = 5
-"""The number of samples outside a period that show what is usual."""
+_FEWEST_SAMPLES, _SURE_SAMPLES = 3, 5
+"""The numbers of samples outside a period that give weak evidence, and that show what is usual."""
 
 _ENOUGH_SAMPLES: Final = 40
 """The length of a series whose first quarter shows what is usual, if no period is given."""
@@ -102,13 +102,17 @@ _VALUE, _TIME = pl.col("value"), pl.col("time")
 
 
 class _Series(NamedTuple):
-    """The service and kind of a series, the limit of its strength, and its name in sentences."""
+    """The service and kind of a series, the limit of its strength, and its name in sentences.
+
+    `family` is the same for the series that measure the same in each replica of a service.
+    """
 
     service: str | None
     kind: _Kind
     limit: float
     name: str
     unit: str
+    family: str
 
 
 class Metrics:
@@ -124,9 +128,13 @@ class Metrics:
         )
         distinct = self._samples.unique("series").sort("series")
         labels = [json.loads(each or "{}") for each in distinct["labels"]]
-        owners = _owners(labels)
+        owners = owner_labels(labels)
+        bare = [name for name, own in zip(distinct["metric"], labels, strict=True) if not own]
+        in_headings = owners_in_headings(bare)
         self._series = [
-            _described(metric, form, own, owners)
+            _of_heading(metric, form, in_headings[metric], recording)
+            if metric in in_headings and not own
+            else _described(metric, form, own, owners)
             for metric, form, own in zip(distinct["metric"], distinct["form"], labels, strict=True)
         ]
         # Exporters write a latency of 0 when there was no request.
@@ -135,7 +143,8 @@ class Metrics:
 
     def clues(self, period: Period) -> list[Clue] | None:
         """Return the clues of a period; ``None`` if no series has enough samples to be judged."""
-        figures = _figures(self._with_zeros(period.sides[1]), period)
+        _, before = period.sides
+        figures = _figures(self._with_predecessors(self._with_zeros(before), before), period)
         if figures.is_empty():
             return None
         found = (_clue(self._series[row["series"]], row) for row in figures.iter_rows(named=True))
@@ -185,12 +194,21 @@ class Metrics:
         )
         return pl.concat([samples, zeros], how="diagonal").sort("time", maintain_order=True)
 
+    def _with_predecessors(self, samples: pl.DataFrame, before: pl.Expr) -> pl.DataFrame:
+        """Return samples in which a new pod has the usual ones of an earlier pod of its service."""
+        rows = samples.with_columns(family=self._of_series([each.family for each in self._series]))
+        new = rows.filter(~before.any().over("series")).select("series", "family").unique()
+        usual = rows.filter(before).with_columns(length=pl.len().over("series"))
+        longest = pl.col("series").sort_by("length", "series").last().over("family")
+        borrowed = usual.filter(pl.col("series") == longest).drop("series").join(new, on="family")
+        both = pl.concat([samples, borrowed.select(samples.columns)])
+        return both.sort("time", maintain_order=True)
 
-def _owners(labels: list[dict[str, str]]) -> list[str]:
-    """Return the labels that may name a service; those that are the same everywhere come last."""
-    names = (*_OWNERS, *_HOSTS)
-    values = {name: {each[name] for each in labels if name in each} for name in names}
-    return sorted(names, key=lambda name: len(values[name]) < 2)
+
+def _of_heading(metric: str, form: str, owner: str, recording: Recording) -> _Series:
+    """Return a series whose name begins with its service; the import made ``_`` of each ``-``."""
+    service = owner if owner in recording.calls["service"] else owner.replace("_", "-")
+    return _described(metric.removeprefix(f"{owner}_"), form, {"service": service}, ["service"])
 
 
 def _described(metric: str, form: str, labels: dict[str, str], owners: list[str]) -> _Series:
@@ -206,14 +224,15 @@ def _described(metric: str, form: str, labels: dict[str, str], owners: list[str]
     owner = None if label is None else labels[label]
     # The time of a client is that of its callees, and a node is shared by many services.
     is_about_others = (kind is _LATENCY and "client" in name) or (
-        name.startswith("node") and label not in _HOSTS
+        name.startswith("node") and not is_host(label)
     )
     details = ", ".join(f"{key}={text}" for key, text in labels.items() if key != label)
     text = f"the mean of {metric}" if form == "mean" else metric
     text += (f"{{{details}}}" if details else "") + ("" if owner is None else f" of {owner}")
     service = None if owner is None or is_about_others else without_pod(owner)
     limit = HINT if kind is _OTHER or is_about_others else math.inf
-    return _Series(service, kind, limit, text, "/s" if form == "rate" else "")
+    family = repr((service or owner, metric, form, shared_labels(labels)))
+    return _Series(service, kind, limit, text, "/s" if form == "rate" else "", family)
 
 
 def _figures(samples: pl.DataFrame, period: Period) -> pl.DataFrame:
@@ -227,7 +246,7 @@ def _figures(samples: pl.DataFrame, period: Period) -> pl.DataFrame:
     count, usual_count = (each.sum().over("series") for each in (during, before))
     place_from_end = is_earlier.cum_sum(reverse=True).over("series")
     is_recent = is_earlier & (place_from_end <= (count // 2).clip(2))
-    can_spare = (before & ~pl.col("is_recent")).sum().over("series") >= _FEWEST_SAMPLES
+    can_spare = (before & ~pl.col("is_recent")).sum().over("series") >= _SURE_SAMPLES
     inside, recent, usual = (_VALUE.filter(each) for each in (during, "is_recent", "is_usual"))
     is_long = inside.len() > 1 / _HELD
 
@@ -242,11 +261,14 @@ def _figures(samples: pl.DataFrame, period: Period) -> pl.DataFrame:
         .agg(
             pl.col("metric").drop_nulls().first(),
             count=inside.len(),
+            usual_count=usual.len(),
             middle=usual.median(),
             low=usual.quantile(_TAIL),
             high=usual.quantile(1 - _TAIL),
             now_high=held(1 - _HELD),
             now_low=held(_HELD),
+            peak_high=inside.max(),
+            peak_low=inside.min(),
             recent_high=recent.quantile(0.5, "lower"),
             recent_low=recent.quantile(0.5, "higher"),
         )
@@ -258,26 +280,34 @@ def _clue(series: _Series, row: dict[str, Any]) -> Clue | None:
     """Return the clue of a series, given its row of `_figures`; ``None`` if it is as usual."""
     kind, middle = series.kind, row["middle"]
     sign = kind.sign or (1 if row["now_high"] - middle > middle - row["now_low"] else -1)
-    now, recent = (row[f"{name}_{'high' if sign > 0 else 'low'}"] for name in ("now", "recent"))
-    if (change := (now - middle) * sign) <= 0:
-        return None
+    side = "high" if sign > 0 else "low"
+    now, peak, recent = (row[f"{name}_{side}"] for name in ("now", "peak", "recent"))
     width = max(row["high"] - row["low"], abs(middle) * kind.resolution)
     if not kind.spreads:  # a few samples of an idle service do not show how much it can vary
         width = max(width, row["common_width"])
     from_zero = _ERRORS_FROM_ZERO if kind is _ERRORS else _FROM_ZERO
-    distance = min(change / width if width else from_zero, _FARTHEST)
-    strength = kind.weight * math.log2(1 + distance) * min(row["count"] / _FULL_WEIGHT, 1)
-    strength = below(series.limit, strength)
-    if strength < NOTABLE:
-        return None
+
+    def doublings(value: float) -> float:
+        if (change := (value - middle) * sign) <= 0:
+            return 0.0
+        return math.log2(1 + min(change / width if width else from_zero, _FARTHEST))
 
     def text(value: float) -> str:
         return f"{float(f'{value:.3g}'):,.12g}{series.unit}"
 
-    said = f"{without_secrets(series.name)} was {text(now)} instead of {text(middle)}"
-    if recent is not None and (recent - middle) * sign > change / 2:
+    limit = series.limit if row["usual_count"] >= _SURE_SAMPLES else HINT
+    strength = below(limit, kind.weight * doublings(now) * min(row["count"] / _FULL_WEIGHT, 1))
+    is_faint = strength < NOTABLE
+    if is_faint:
+        if doublings(peak) <= USUAL:
+            return None
+        # Single samples are often far off, so the level that was held counts as much as the peak.
+        strength = below(NOTABLE, kind.weight * (doublings(now) + doublings(peak)) / 2)
+    level, verb = (peak, "reached") if is_faint else (now, "was")
+    said = f"{without_secrets(series.name)} {verb} {text(level)} instead of {text(middle)}"
+    if recent is not None and (recent - middle) * sign > (level - middle) * sign / 2:
         said += f", but it was already unusual before the period: {text(recent)}"
-        return Clue(series.service, "metrics", 0.0, said)
+        return None if is_faint else Clue(series.service, "metrics", 0.0, said)
     if row["low"] < row["high"]:
         said += f" (usually {text(row['low'])} to {text(row['high'])})"
     return Clue(series.service, "metrics", strength, said, kind.spreads)
