@@ -12,12 +12,22 @@ if TYPE_CHECKING:
 PEERS: Final = ("peer.service", "db.system.name", "db.system", "server.address", "net.peer.name")
 """Attributes of a client's span that name a service which has no spans of its own."""
 
+_URLS: Final = ("url.full", "http.url")
+_HOST: Final = r"^[a-z]+://(?:[^/]*@)?([[:word:].-]+)"
+_OLDER_PEERS: Final = ("peer.hostname", "db.type", "rpc.service")
+"""Older instrumentations give only a URL, whose host is the peer, or one of these attributes."""
+
 
 def peers_of(recording: Recording) -> pl.LazyFrame:
     """Return the `sequence` of the inner spans of clients, and the `peer` that each names."""
     if "call.finished" in recording.counts:
         frame = recording.lazy_frame("call.finished")
         if "attributes" in frame.collect_schema():
-            peers = [pl.col("attributes").str.json_path_match(f"$['{key}']") for key in PEERS]
+            hosts = (_attribute(key).str.extract(_HOST) for key in _URLS)
+            peers = [*map(_attribute, PEERS), *hosts, *map(_attribute, _OLDER_PEERS)]
             return frame.filter(kind="client").select("sequence", peer=pl.coalesce(peers))
     return recording.lazy().select("sequence", peer=pl.lit(None, pl.String)).clear()
+
+
+def _attribute(key: str) -> pl.Expr:
+    return pl.col("attributes").str.json_path_match(f"$['{key}']")

@@ -188,3 +188,15 @@ def test_calls_without_a_duration_do_not_count_as_fast(tmp_path):
     lines = [line.format(*divmod(n, 60), " rt=0.200" * (n >= 100)) for n in range(400)]
     (tmp_path / "web.log").write_text("".join(lines))
     assert investigate(formats.read(tmp_path / "web.log"), start=100).service is None
+
+
+@pytest.mark.parametrize(
+    ("key", "value"), [("http.url", "https://ann:pw@pay.test:8443/v1"), ("rpc.service", "pay.test")]
+)
+def test_api_is_named_by_older_attributes_of_its_client(tmp_path, key, value):
+    def serve(system, now, is_late):
+        end = now + system.about(0.2 if is_late else 0.02)
+        shop = system.span("shop", SERVER, now, end + 0.01)
+        system.span("shop", CLIENT, now, end, shop, **{key: value})
+
+    assert investigate(System(tmp_path, serve).recording, **PERIOD).service == "pay.test"
