@@ -28,7 +28,7 @@ _EMBEDDINGS: Final = ("embeddings", "embedding")
 _ROLES: Final = {
     **dict.fromkeys(("chat", "text_completion", "generate_content", "llm", "generation"), MODEL),
     **dict.fromkeys(_EMBEDDINGS, MODEL),
-    **dict.fromkeys(("execute_tool", "tool"), TOOL),
+    **dict.fromkeys(("execute_tool", "tool", "retrieval", "retriever", "reranker"), TOOL),
     **dict.fromkeys(("invoke_agent", "agent"), AGENT),
 }
 _NAMES: Final = {
@@ -131,7 +131,7 @@ def _implied(values: Mapping[str, Any]) -> str | None:
     """Return the role of a span from before the conventions had names of operations."""
     if "gen_ai.tool.name" in values or "ai.toolCall.name" in values:
         return TOOL
-    return MODEL if "gen_ai.request.model" in values else None
+    return MODEL if values.keys() & {"gen_ai.request.model", "gen_ai.response.model"} else None
 
 
 def _graph_node(operation: str | None, values: Mapping[str, Any]) -> str | None:

@@ -165,6 +165,8 @@ def _read_objects(
     if heading := _missing_key(rows, options):
         raise InvalidFile(f"{path}: there is no key {heading!r}; the first object has: {keys}")
     rows = _with_service(path, rows, contents)
+    if {"date", "log"} <= set(rows.columns) and not find(rows.columns, HEADINGS["time"]):
+        rows = rows.with_columns(time="date")  # as Fluent Bit writes it
     dialect = dialect_of(rows.columns, any_log)
     found = choose(rows.columns, dialect, options.headings)
     message = find(rows.columns, MESSAGES)

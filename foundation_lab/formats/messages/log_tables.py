@@ -23,6 +23,8 @@ _TEXTS: Final = (
     "_raw",
     "RenderedDescription",
 )
+_BESIDE_LEVELS: Final = ("description", "details", "event")
+"""Headings of messages only in a table that has levels."""
 _SAMPLE: Final = 1000
 """The number of rows that show what a column contains."""
 
@@ -35,7 +37,9 @@ def with_usual_headings(table: Table) -> Table:
     status = find(sample.columns, ["status"])
     if status and not has_level and _are_levels(sample[status]):
         names[status], has_level = "level", True
-    text = find(sample.columns, _TEXTS)
+    level = find(sample.columns, OF_RECORDS["level"])
+    is_log = level is not None and _are_levels(sample[level])
+    text = find(sample.columns, (*_TEXTS, *_BESIDE_LEVELS) if is_log else _TEXTS)
     if text and not find(table.frame.columns, MESSAGES):
         are_sentences = 2 * sample[text].str.contains(r"\p{L}\S* \S+ \S").sum() > len(sample)
         if has_level or are_sentences:

@@ -35,7 +35,10 @@ MESSAGES: Final = (
 
 OF_RECORDS: Final = {
     "message": MESSAGES,
-    "service": (*HEADINGS["service"], "SYSLOG_IDENTIFIER", "_SYSTEMD_UNIT"),
+    "service": (
+        *HEADINGS["service"], "SYSLOG_IDENTIFIER", "_SYSTEMD_UNIT",
+        "app", "app_name", "application",
+    ),
     "level": (
         "level", "log.level", "severity", "PRIORITY", "levelname", "@l", "severity_text", "lvl",
     ),

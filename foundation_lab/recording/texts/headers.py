@@ -76,6 +76,7 @@ LAYOUTS: Final = {
     "Android": rf"{_TIME} +[0-9]+ +[0-9]+ (?<level>[VDIWEF]) (?<logger>[^:]+?) *: ",
     "Flask": rf"\[{_TIME}\] (?<level>{_WORDS}) in (?<logger>[^ :]+): ",
     "Celery": rf"\[{_TIME}: (?<level>{_WORDS})/[^\]]+\] ",
+    "Monolog": rf"\[{_TIME}\] (?<logger>[[:word:]-]+)\.(?<level>{_WORDS}): ",
     "env_logger": rf"\[{_TIME} (?<level>{_WORDS}) +(?<logger>[^ \]]+)\] ",
     "time and level": rf"\[?{_TIME}\]?{_GAP}*{_BEFORE_LEVEL}{_LEVEL}{_AFTER_LEVEL}",
     "level and time": (

@@ -7,6 +7,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, formats, lab
+from foundation_lab.formats.agents.conventions import part_of
 from foundation_lab.formats.large import importing, slices
 from foundation_lab.reporting.sequence_diagram import mermaid
 
@@ -326,3 +327,14 @@ def test_trace_of_langfuse_without_an_outermost_observation_is_one_request(tmp_p
         recording = formats.read(tmp_path / "desk.json")
     assert recording.frame("request.finished")["duration"].to_list() == [5]
     assert usage(recording, "tokens", "cost") == [("desk", 8, 0.5)]
+
+
+@pytest.mark.parametrize(
+    ("attributes", "part"),
+    [
+        ({"openinference.span.kind": "RETRIEVER"}, ("tool", "search")),
+        ({"gen_ai.response.model": "small", "gen_ai.usage.input_tokens": 7}, ("model", "small")),
+    ],
+)
+def test_retriever_is_a_tool_and_an_answering_model_a_model(attributes, part):
+    assert part_of("search", json.dumps(attributes))[:2] == part

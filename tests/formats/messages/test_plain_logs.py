@@ -298,3 +298,27 @@ def test_dataframe_with_nested_fields_of_kubernetes_is_a_log():
     time = datetime(2026, 3, 2, tzinfo=UTC)
     rows = pl.DataFrame([{"time": time, "log": "done", "kubernetes": {"labels": {"app": "cart"}}}])
     assert records(formats.read(rows), "service", "message") == [("cart", "done")]
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("cart.log", "[2026-03-02 12:00:00] production.ERROR: no stock"),
+        (
+            "a.jsonl",
+            '{"time":"2026-03-02T12:00:00Z","app":"cart","level":"ERROR","msg":"no stock"}',
+        ),
+        ("a.jsonl", '{"date":1772452800.5,"log":"ERROR x","kubernetes":{"container_name":"cart"}}'),
+        (
+            "cart.csv",
+            (
+                "ts,severity,pid,description\n2026-03-02 12:00:00,ERROR,7,no stock\n"
+                "2026-03-02 12:00:01,INFO,7,saved"
+            ),
+        ),
+    ],
+)
+def test_level_and_service_under_less_usual_names(tmp_path, name, text):
+    (tmp_path / name).write_text(f"{text}\n")
+    records = formats.read(tmp_path / name).frame("log.record")
+    assert records["service", "level"].row(0) == ("cart", "ERROR")
