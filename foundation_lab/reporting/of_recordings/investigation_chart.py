@@ -117,7 +117,7 @@ def _of_clues(found: Investigation) -> Chart:
             labels = [shortened(text or "", _LONGEST_CLUE) for text in own["text"]]
             values = own["strength"].to_numpy()
             canvas.add(Bars(source, rows, values, colour, is_horizontal=True, labels=labels))
-    return canvas.finish()
+    return canvas.finish(bars="overlay")  # in a stack, plotly squeezes labels into the bars
 
 
 def _title(found: Investigation) -> str:

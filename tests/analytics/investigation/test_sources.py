@@ -203,6 +203,7 @@ def test_report_and_chart_show_the_clues(tmp_path):
         for each in investigation(evidence.found).marks
     }
     assert bars == dict(evidence.found.clues["source", "strength"].rows())
+    assert investigation(evidence.found).bars == "overlay"  # so that labels stay beside the bars
 
 
 @pytest.mark.parametrize(
