@@ -92,7 +92,7 @@ def investigate(
     is not known, the metric is at most weak evidence. So is a message that is not an error. Without
     a period, only errors and known metrics of at least 40 samples are searched, and the first
     quarter of the recording is taken as usual. If nothing stands out in a period that you give, the
-    result is ``unchanged``, but the service with the largest slight change is a weak candidate.
+    result is ``unchanged``, but without calls, the largest slight change gives a weak candidate.
 
     Of more than 1.5 million imported calls, the period is found in a histogram by service and time.
     Only that period and a baseline around it are loaded, if necessary as a sample of half a million
@@ -143,7 +143,8 @@ def _in_memory(recording: Recording, asked: Period | None, at: float | None) -> 
     else:
         verdict = inquiry.verdict_on(asked)
         is_change = verdict.is_change or inquiry.slices.worse(verdict.period)
-        verdict = verdict.with_any_candidate()
+        if inquiry.requests.is_empty():  # beside unchanged calls, a faint clue is mostly noise
+            verdict = verdict.with_any_candidate()
         found = _result(inquiry, [verdict] if is_change else [], weight, verdict)
     if weight == 1:
         return found

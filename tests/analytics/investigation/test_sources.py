@@ -268,7 +268,8 @@ def test_slight_change_of_a_metric_gives_a_candidate_but_is_not_a_change(tmp_pat
     )
     assert (found.status, found.service, found.evidence) == ("unchanged", "cart", "weak")
     assert "start with cart: latency_p99 of cart reached 12" in found.sentences[1]
-    assert len(found.sentences) == 3
+    beside_calls = formats.read(spans(tmp_path), tmp_path / "metrics.csv")
+    assert investigate(beside_calls, **PERIOD).service is None
 
 
 def test_burst_of_a_usual_error_gives_a_candidate(tmp_path):
