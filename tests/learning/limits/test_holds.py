@@ -72,6 +72,14 @@ def test_request_that_fails_within_a_hold_does_not_fail_twice():
     }
 
 
+def test_statement_that_two_requests_pass_at_once_is_not_a_lock():
+    places = ((0, 0), (10, 0), (50, 52))
+    requests = [
+        transaction(1000 * n + at, wait, "UPDATE") for n in range(12) for at, wait in places
+    ]
+    assert "api_lock" not in System(traces(*requests), Quality()).pools
+
+
 def test_sample_shows_a_pool_but_neither_its_size_nor_a_lock():
     sampled = Quality(sample_rate=0.5)
     assert System(traces(*rounds()), sampled).pools["api_pool"].size is None
