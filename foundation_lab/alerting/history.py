@@ -45,6 +45,8 @@ class AlertHistory:
         server: For a backtest on a server, its name and URL.
         borderline: The ids of the alerts that depend on the second at which their rule is
             evaluated; known only for a server.
+        uncertain: The names of the rules whose alerts may be missing or last too long, because a
+            server refused parts of the period.
     """
 
     def __init__(
@@ -61,9 +63,11 @@ class AlertHistory:
         clock: Clock | None = None,
         server: str | None = None,
         borderline: frozenset[str] = frozenset(),
+        uncertain: frozenset[str] = frozenset(),
     ) -> None:
         self.server = server
         self.borderline = borderline
+        self.uncertain = uncertain
         self.clock = Clock(length=until) if clock is None else clock
         self.start = start
         self.prometheus = prometheus

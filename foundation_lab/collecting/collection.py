@@ -96,9 +96,10 @@ def collect(
             Without a command, telemetry is received until Ctrl-C or `until`.
         out: The folder of the recording; by default ``runs/collected``, numbered if that exists.
         rules: Alert rules, as from `read_rules`. They are evaluated as by `backtest` with
-            ``every=5``, three seconds behind the wall clock, from the first telemetry on. Changes
-            are only printed. Each evaluation reads all that is kept, so they become less frequent
-            as it grows; give `keep` for hours of traffic.
+            ``every=5``, three seconds behind the wall clock, from the first telemetry on; a warning
+            says if none has arrived after 30 s. Changes are only printed. Each evaluation reads all
+            that is kept, so they become less frequent as it grows; give `keep` for hours of
+            traffic.
         until: Stop after this time; the command gets ``SIGTERM``, and is killed 10 s later. If the
             first signal ends it, its exit code counts as 0.
         port: As for `Receiver`.

@@ -26,6 +26,9 @@ _PAUSE: Final = 1.0
 _PAUSE_FACTOR: Final = 10
 """After a look, the pause is at least so many times its CPU time, which limits the cost."""
 
+_USUAL_START: Final = 30.0
+"""The seconds within which most applications have started and sent something."""
+
 _BETWEEN_LINES: Final = 10.0
 """The seconds between two lines of figures in a terminal that a command prints to."""
 
@@ -45,6 +48,7 @@ class Monitor:
         self._alarms = Alarms(rules) if rules else None
         self._said: set[str] = set()
         self._due = time.monotonic() + _PAUSE
+        self._expected_by = time.monotonic() + _USUAL_START
         self._last_line = -inf
 
     def look_if_due(self, progress: Progress, *, shares_terminal: bool) -> None:
@@ -67,6 +71,12 @@ class Monitor:
     def _look(self, progress: Progress, now: float, *, shares_terminal: bool) -> None:
         for reason in self._receiver.refused:
             self._say_once(f"warning: a request was refused: {reason}")
+        is_silent = not self._receiver.received and time.monotonic() > self._expected_by
+        if is_silent and self._alarms is not None:
+            self._say_once(
+                f"warning: no telemetry has arrived in {_USUAL_START:g} s; the rules are evaluated "
+                "only from the first telemetry on"
+            )
         is_needed = progress.is_visible or self._alarms is not None
         recording = self._receiver.recording() if is_needed else None
         if recording is not None:

@@ -3,6 +3,8 @@
 from foundation_lab.alerting import AlertRule, PatternRule
 from foundation_lab.collecting.alarms import Alarms
 from foundation_lab.collecting.growing import Growing
+from foundation_lab.collecting.monitor import Monitor
+from foundation_lab.output.progress import Progress
 from tests.collecting.sending import START, in_json, post, request_at
 
 NO_TRAFFIC = AlertRule("NoTraffic", "sum(rate(request_finished_total[15s])) == 0")
@@ -22,6 +24,16 @@ def test_application_that_hangs_raises_an_alert(receiver):
     post(receiver.url, in_json(*map(request_at, range(47, 60))))
     assert look(alarms, receiver, 49) == []
     assert look(alarms, receiver, 60) == [(50, "resolved")]
+
+
+def test_application_that_hangs_at_its_start_gets_one_warning(receiver, monkeypatch):
+    now, lines = 0, []
+    monkeypatch.setattr("foundation_lab.collecting.monitor.time.monotonic", lambda: now)
+    monitor = Monitor(receiver, [NO_TRAFFIC], lines.append)
+    for now in (20, 40, 60):
+        monitor.look_if_due(Progress("shop", "events"), shares_terminal=True)
+        assert len(lines) == (now > 30)
+    assert "no telemetry has arrived in 30 s" in lines[0]
 
 
 def test_late_spans_withdraw_an_alert(receiver):

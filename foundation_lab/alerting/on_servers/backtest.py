@@ -17,7 +17,12 @@ from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator
 from foundation_lab.alerting.on_series.notes import some, time_text
 from foundation_lab.alerting.on_series.rules import AlertRule, alert_rules, series_rules
 from foundation_lab.alerting.on_servers.cutting import Cutter, interval_of, without_unread
-from foundation_lab.alerting.on_servers.notes import first_data, on_missing_series, unmatched
+from foundation_lab.alerting.on_servers.notes import (
+    first_data,
+    on_missing_series,
+    uncertain_rules,
+    unmatched,
+)
 from foundation_lab.alerting.on_servers.results import Results
 from foundation_lab.alerting.on_servers.schedules import lead_of, phase_of, with_interval
 from foundation_lab.alerting.promql import checked_version
@@ -26,6 +31,7 @@ from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.servers.connection import Connection, Refused, RequestFailed
 from foundation_lab.formats.servers.period import Period
 from foundation_lab.formats.servers.prometheus import Prometheus
+from foundation_lab.instants import reached
 from foundation_lab.output.progress import Progress
 from foundation_lab.telemetry.metrics.expression import as_expression, walk
 from foundation_lab.telemetry.metrics.selector import (
@@ -49,6 +55,11 @@ _1970: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
 _USUAL_SCRAPE: Final = 60.0
 """The seconds after the first sample of a server within which each target is scraped."""
+
+_UNCERTAIN: Final = (
+    "alerts may be missing or last too long, because the server refused parts of the period; "
+    "correct the expression, or give a shorter period"
+)
 
 
 def clock_of(period: Period) -> Clock:
@@ -151,6 +162,8 @@ class _Backtest:
             differing = [*borderline, *unmatched(others, changes, length, tolerance)]
             notes += tuple(_on_phase(differing, changes, others))
         notes += (*self._on_beginning(self._groups[name], changes), *self._of_server(groups))
+        if uncertain := uncertain_rules(groups):
+            notes += (f"{_UNCERTAIN} (in {some(list(map(repr, uncertain)))})",)
         to = recipients_of(to or Recipients(), start=self._clock.start)
         pager = Pager(rules, recipients=to)
         steps = [step for change in changes for step in pager.change(change)]
@@ -164,6 +177,7 @@ class _Backtest:
             notifiers=to.notifiers,
             clock=self._clock,
             borderline=frozenset(each.alert_id for each in borderline),
+            uncertain=frozenset(uncertain),
         )
 
     def _results_of(self, expression: Expression, step: float) -> Results:
@@ -215,7 +229,9 @@ class _Backtest:
         if begins > LOOKBACK:
             yield f"the rules' data begin only at {when}, so no rule is evaluated before"
         windows = _windows(groups)
-        if early := [each for each in fired if each.since < begins + windows[each.rule]]:
+        if early := [
+            each for each in fired if not reached(begins + windows[each.rule], each.since)
+        ]:
             yield (
                 f"an alert may be false, because its window reaches before {when}, when the "
                 f"server's data begin{_in(early)}"

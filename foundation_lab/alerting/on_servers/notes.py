@@ -7,10 +7,14 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.alerting.on_series.notes import some
+from foundation_lab.alerting.on_series.rules import AlertRule
+from foundation_lab.alerting.on_servers.results import Results
+from foundation_lab.alerting.on_servers.schedules import feeds
 from foundation_lab.alerting.promql.blocks import LOOKBACK_MS
 from foundation_lab.alerting.promql.evaluation import Supplied
 from foundation_lab.errors import UnknownName
 from foundation_lab.formats.servers.connection import Refused
+from foundation_lab.instants import passed
 from foundation_lab.telemetry.metrics.expression import as_expression, walk
 from foundation_lab.telemetry.metrics.selector import Selector
 
@@ -18,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
     from foundation_lab.alerting.on_events.alert import Transition
-    from foundation_lab.alerting.on_series.rules import RuleGroup
+    from foundation_lab.alerting.on_series.rules import RecordingRule, RuleGroup
     from foundation_lab.formats.servers.period import Period
     from foundation_lab.formats.servers.prometheus import Prometheus
     from foundation_lab.telemetry.metrics.expression import Expression
@@ -81,6 +85,25 @@ def on_missing_series(
         yield f"{note} (in {some(list(rules[selector]))})"
 
 
+def uncertain_rules(groups: Sequence[RuleGroup]) -> list[str]:
+    """Return the alert rules that read results with gaps, also through other rules."""
+    rules = [rule for group in groups for rule in group.rules]
+    found: dict[int, AlertRule | RecordingRule] = {}
+
+    def has_gaps(part: Expression) -> bool:
+        if isinstance(part, Supplied):
+            return isinstance(part.supplier, Results) and part.supplier.has_gaps
+        return isinstance(part, Selector) and any(feeds(rule, part) for rule in found.values())
+
+    while new := {
+        number: rule
+        for number, rule in enumerate(rules)
+        if number not in found and any(map(has_gaps, walk(as_expression(rule.expr))))
+    }:
+        found |= new
+    return list(dict.fromkeys(rule.name for rule in found.values() if isinstance(rule, AlertRule)))
+
+
 def unmatched(
     changes: Sequence[Transition], others: Sequence[Transition], until: float, tolerance: float
 ) -> list[Transition]:
@@ -97,8 +120,8 @@ def unmatched(
             and max(same[place][0] - start, abs(same[place][1] - end)) <= tolerance
         ):
             del same[place]
-        elif end > tolerance and start < until - tolerance:  # else it may be outside the period
-            alone.append(alert)
+        elif passed(tolerance, end) and passed(start + tolerance, until):
+            alone.append(alert)  # nearer to an edge, its counterpart may be outside the period
     return alone
 
 

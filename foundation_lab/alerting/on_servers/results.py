@@ -47,6 +47,7 @@ class Results:
 
     Attributes:
         expression: What the server evaluates.
+        has_gaps: Whether several steps were refused together, so that some may have had a result.
     """
 
     def __init__(
@@ -57,7 +58,7 @@ class Results:
         period: Callable[[], tuple[int, int]],
         progress: Callable[[float], object],
     ) -> None:
-        self.expression = expression
+        self.expression, self.has_gaps = expression, False
         self._server, self._step, self._period, self._progress = server, step, period, progress
         self._by_phase: dict[int, _Fetched] = {}
 
@@ -84,6 +85,7 @@ class Results:
                 message = f"the results of {self.expression} would not fit into the memory"
                 raise TooLarge(f"{message}; give a shorter period")
             self._progress((chunk.last - chunk.first + self._step) / (until - first + self._step))
+            self.has_gaps |= bool(chunk.failure) and chunk.first != chunk.last
             reason = f"the server refused {self.expression}: {chunk.failure}"
             yield chunk._replace(failure=reason) if chunk.failure else chunk
 

@@ -62,7 +62,7 @@ def lead_of(groups: Sequence[RuleGroup]) -> float:
             rule, group = rules[number]
             expression = as_expression(rule.expr)
             selectors = [each for each in walk(expression) if isinstance(each, Selector)]
-            writers = [n for n, (r, _) in enumerate(rules) if any(_feeds(r, s) for s in selectors)]
+            writers = [n for n, (r, _) in enumerate(rules) if any(feeds(r, s) for s in selectors)]
             waits = (rule.for_, rule.keep_firing_for) if isinstance(rule, AlertRule) else ()
             own = sum(map(float, (*waits, group.query_offset))) + 2 * interval_of(group)
             back = reach(expression) if reach(expression) < WHOLE_PAST else 0.0
@@ -72,7 +72,8 @@ def lead_of(groups: Sequence[RuleGroup]) -> float:
     return max(map(lead, range(len(rules))), default=0.0)
 
 
-def _feeds(rule: AlertRule | RecordingRule, selector: Selector) -> bool:
+def feeds(rule: AlertRule | RecordingRule, selector: Selector) -> bool:
+    """Return whether a selector reads series that a rule writes."""
     if not isinstance(rule, AlertRule):
         return selector.name == rule.name
     of_name = (each for each in selector.matchers if each.name == ALERT)

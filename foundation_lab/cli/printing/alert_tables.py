@@ -45,6 +45,8 @@ def as_data(
             "receivers": _receivers(history, messages, assessed=found is not None),
             "notes": list(history.failures),
         }
+        if history.server is not None:
+            shown[name]["uncertain_rules"] = sorted(history.uncertain)
     document: dict[str, Any] = {"rules": shown} if len(shown) > 1 else next(iter(shown.values()))
     first = next(iter(histories.values()))
     document["prometheus"] = first.prometheus
@@ -99,6 +101,9 @@ def rendered(
         tables.append(_assessment_table(found))
     elif not details:
         tables.append(_count_table(histories))
+    if uncertain := sorted({rule for each in histories.values() for rule in each.uncertain}):
+        reason = "the server refused parts of the period"
+        tables.append(Text(f"Uncertain, because {reason}: {', '.join(uncertain)}."))
     if server := next(iter(histories.values())).server:
         return Group(*tables, Text(f"Evaluated on {server}."))
     used = {h.prometheus for h in histories.values() for r in h.rules if isinstance(r, AlertRule)}
@@ -150,7 +155,8 @@ def _receivers(
 
 
 def _episode_table(history: AlertHistory, suffix: str, clock: Clock) -> RenderableType:
-    episodes, remark = history.episodes, ("remark",) if history.borderline else ()
+    episodes = history.episodes
+    remark = ("remark",) if history.borderline or history.uncertain else ()
     headings = ("pending at", "fired at", "resolved at", *remark)
     table = plain_table("", ("rule", "key", "severity"), headings)
     table.title = Text(f"Alerts: {episodes.height}{suffix}")
@@ -161,6 +167,8 @@ def _episode_table(history: AlertHistory, suffix: str, clock: Clock) -> Renderab
         names = map(Text, (row["rule"], row["key"], row["severity"]))
         times = (_time_text(row[name], clock) for name in _EPISODE_TIMES)
         mark = ["borderline"] if row["alert_id"] in history.borderline else []
+        if row["rule"] in history.uncertain:
+            mark = ["uncertain"]
         table.add_row(*names, *times, *mark)
     return table
 

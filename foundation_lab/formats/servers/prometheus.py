@@ -40,6 +40,7 @@ _SEARCHES: Final = 300
 
 _FAILS_OFTEN: Final = "an expression fails so often that steps near its failures are left out, too"
 
+_INVALID: Final = 400
 _CANNOT_EXECUTE: Final = 422
 _USUAL_INTERVAL: Final = 60.0
 
@@ -181,6 +182,12 @@ class Prometheus:
                     raise
                 length //= 2
                 continue
+            except Refused as error:
+                if error.status != _INVALID:
+                    raise
+                remedy = 'give a metric with or without labels, such as up{job="shop"}'
+                reason = f"{selector} is not a selector; {remedy} ({error.reason})"
+                raise Refused(self.connection.url, error.status, reason) from None
             # In Prometheus 2, a window includes the millisecond before `first`.
             yield Chunk(first, last, [_since(first, each) for each in found])
             first = last + 1
@@ -192,7 +199,7 @@ class Prometheus:
         lack only that result, so such steps are searched for.
 
         Raises:
-            RequestFailed: The server cannot be reached.
+            RequestFailed: The server cannot be reached, or fails whatever the expression.
         """
         most, searches = _STEPS, _SEARCHES
         while first <= last:
@@ -206,9 +213,9 @@ class Prometheus:
                 try:
                     found = self._range(expression, begin, end, step)
                 except Refused as error:
-                    if error.status >= 500 and not isinstance(error, TooMuch):
-                        raise
                     is_limit = isinstance(error, TooMuch)
+                    if not is_limit and error.status not in (_INVALID, _CANNOT_EXECUTE):
+                        raise  # not about the expression, such as a proxy's page for logging in
                     may_help = count > 1 and (is_limit or error.status == _CANNOT_EXECUTE)
                     if not may_help or searches <= 0:
                         if may_help:

@@ -80,6 +80,8 @@ def read_manifest(folder: Path) -> Manifest:
         InvalidRecording: The manifest is missing, unreadable, or of a newer format.
     """
     path = folder / MANIFEST
+    if folder.parts[:1] in (("http:",), ("https:",)):  # not repeated, since it may have a password
+        raise InvalidRecording("a URL is not a recording; save one with foundation-lab import URL")
     if not folder.is_dir():
         remove_abandoned(folder.parent)  # restores a folder that a killed process was replacing
     if not folder.is_dir():

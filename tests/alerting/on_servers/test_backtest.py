@@ -125,6 +125,28 @@ def test_error_at_some_ticks_leaves_the_others_and_names_the_expression(server):
     history = of(server, AlertRule("Owned", "depth * on () group_left () owner > 300"))
     assert fired(history) == [(0, 300), (1200, 1860)]  # it keeps its state while it fails
     assert "the server refused depth * on () group_left () owner > 300" in history.failures[0]
+    assert not history.uncertain
+
+
+def test_rules_are_uncertain_if_the_search_for_errors_stops(server, tmp_path, monkeypatch):
+    monkeypatch.setattr("foundation_lab.formats.servers.prometheus._SEARCHES", 1)
+    rules = [
+        RecordingRule("owned", "depth * on () group_left () owner"),
+        AlertRule("Owned", "owned > 300"),
+        AlertRule("Any", 'ALERTS{alertname="Owned"}'),
+        FULL,
+    ]
+    assert of(server, *rules).uncertain == {"Owned", "Any"}
+    assert "refused parts of the period: Any, Owned." in alerts(server, tmp_path, rules=rules)
+
+
+def test_login_page_in_place_of_results_is_an_error(server):
+    def expired(request):
+        is_rule = "100" in parse_qs(urlsplit(request.path).query).get("query", [""])[0]
+        return (200, b"<html>") if is_rule else passed_on(server, request.path)
+
+    with front(expired) as (url, _), pytest.raises(OSError, match="not that of the API"):
+        of(url, FULL)
 
 
 def test_selectors_without_series_get_notes(server):
@@ -150,8 +172,8 @@ def test_warning_of_the_server_is_passed_on(server):
         assert any("a store is down" in note for note in of(url, FULL).failures)
 
 
-def alerts(url, folder, *options):
-    (folder / "rules.yaml").write_text(rule_file([RuleGroup("new", [FULL])]))
+def alerts(url, folder, *options, rules=(FULL,)):
+    (folder / "rules.yaml").write_text(rule_file([RuleGroup("new", rules)]))
     period = ["--last", "1h", "--end", PERIOD["end"].isoformat()]
     done = CliRunner().invoke(app, ["alerts", url, str(folder / "rules.yaml"), *period, *options])
     assert done.exit_code == 0, done.output

@@ -12,7 +12,7 @@ from typer.testing import CliRunner
 from foundation_lab import Recording, formats
 from foundation_lab.cli.app import app
 from foundation_lab.cli.learn import read_traces
-from foundation_lab.errors import InvalidFile
+from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.formats.servers import jaeger as client
 from tests.formats.servers.programs import front, jaeger, passed_on, prometheus
 
@@ -52,6 +52,16 @@ def test_recording_covers_the_period_that_was_asked_for(metrics):
 def test_missing_metric_is_answered_with_the_names(metrics, metric, words):
     with pytest.raises(InvalidFile, match=words):
         formats.read(metrics, metric=metric, **PERIOD)
+
+
+def test_expression_in_place_of_a_metric_gets_a_remedy(metrics):
+    with pytest.raises(OSError, match="is not a selector; give a metric"):
+        formats.read(metrics, metric="rate(depth[1m])", **PERIOD)
+
+
+def test_url_in_place_of_a_recording_is_not_repeated():
+    with pytest.raises(InvalidRecording, match=r"^a URL is not a recording; [^@]*$"):
+        Recording.load("http://me:s3cret@localhost:9090")
 
 
 def test_warning_of_the_server_is_passed_on_each_time(metrics):
