@@ -102,8 +102,8 @@ class Controls:
             return [SLOW_MACHINE.format(kinds=sorted(kinds | {"stall", "nap"}))]
         if not failure.is_hang:
             if (line := _repeated_limit(outcome)) is not None:
-                how = f"expired {len(outcome.points)} times for one task, perhaps at each attempt"
-                return [ASSUMED_LIMIT.format(line=line, how=how)]
+                often = f"expired {len(outcome.points)} times for one task, perhaps at each attempt"
+                return [ASSUMED_LIMIT.format(line=line, how=often)]
             for taken in outcome.taken:
                 if taken.point.kind == "expire" and (how := self._reliance(failure, taken)):
                     return [ASSUMED_LIMIT.format(line=taken.subject[1], how=how)]
