@@ -82,7 +82,8 @@ def end_to_end(queues: list[list[Request]]) -> tuple[list[Request], Numbers]:
     Replicas have the same limits. One after the other, they are like a longer recording of one,
     which shows a limit that each of them reaches only a few times.
     """
-    shifts, now = [], 0
+    shifts: list[int] = []
+    now = 0
     for queue in queues:
         first = min(min(each.sent, each.start) for each in queue)
         last = max(max(each.received, each.end) for each in queue)
