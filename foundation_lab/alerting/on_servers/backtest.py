@@ -20,6 +20,7 @@ from foundation_lab.alerting.on_servers.cutting import Cutter, interval_of, with
 from foundation_lab.alerting.on_servers.notes import (
     first_data,
     on_missing_series,
+    on_patterns_of_names,
     uncertain_rules,
     unmatched,
 )
@@ -93,9 +94,7 @@ def backtest_on_server(
             ) from None
         version = server.version if prometheus is None else checked_version(prometheus)
         backtest = _Backtest(server, sets, period, version, progress)
-        histories = {
-            name: backtest.history(name, alert_rules(own), to) for name, own in sets.items()
-        }
+        histories = {name: backtest.history(name, own, to) for name, own in sets.items()}
     for history in histories.values():
         history.server = "; ".join((f"{server.name} at {connection.url}", *connection.notes))
     return histories
@@ -149,9 +148,9 @@ class _Backtest:
         self._data_begin = None if begins == earliest else begins
         self._first_tick = max(period.start - self._lead, begins)
 
-    def history(self, name: str, rules: Sequence[AlertRule], to: Recipients | None) -> AlertHistory:
+    def history(self, name: str, given: Sequence[Any], to: Recipients | None) -> AlertHistory:
         """Return the alerts of one set."""
-        groups, length = self._cut[name], self._period.length
+        groups, length, rules = self._cut[name], self._period.length, alert_rules(given)
         known = [phase_of(group, self._deployed) for group in groups]
         changes, notes = self._evaluated(groups, known, 0.0)
         borderline: list[Transition] = []
@@ -162,6 +161,7 @@ class _Backtest:
             differing = [*borderline, *unmatched(others, changes, length, tolerance)]
             notes += tuple(_on_phase(differing, changes, others))
         notes += (*self._on_beginning(self._groups[name], changes), *self._of_server(groups))
+        notes += tuple(on_patterns_of_names(series_rules(given)))
         if uncertain := uncertain_rules(groups):
             notes += (f"{_UNCERTAIN} (in {some(list(map(repr, uncertain)))})",)
         to = recipients_of(to or Recipients(), start=self._clock.start)

@@ -7,11 +7,12 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.alerting.on_series.notes import some
-from foundation_lab.alerting.on_series.rules import AlertRule
+from foundation_lab.alerting.on_series.rules import AlertRule, RecordingRule
 from foundation_lab.alerting.on_servers.results import Results
 from foundation_lab.alerting.on_servers.schedules import feeds
 from foundation_lab.alerting.promql.blocks import LOOKBACK_MS
 from foundation_lab.alerting.promql.evaluation import Supplied
+from foundation_lab.alerting.promql.labels import NAME
 from foundation_lab.errors import UnknownName
 from foundation_lab.formats.servers.connection import Refused
 from foundation_lab.instants import passed
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
     from foundation_lab.alerting.on_events.alert import Transition
-    from foundation_lab.alerting.on_series.rules import RecordingRule, RuleGroup
+    from foundation_lab.alerting.on_series.rules import RuleGroup
     from foundation_lab.formats.servers.period import Period
     from foundation_lab.formats.servers.prometheus import Prometheus
     from foundation_lab.telemetry.metrics.expression import Expression
@@ -83,6 +84,22 @@ def on_missing_series(
         if selector.name and selector.name not in names:
             note = str(UnknownName.among("metric", selector.name, names))
         yield f"{note} (in {some(list(rules[selector]))})"
+
+
+def on_patterns_of_names(groups: Sequence[RuleGroup]) -> Iterator[str]:
+    """Yield notes on patterns that match recording rules, since the server evaluates patterns."""
+    rules = [rule for group in groups for rule in group.rules]
+    recorded = dict.fromkeys(rule.name for rule in rules if isinstance(rule, RecordingRule))
+    for rule in rules:
+        for selector in selectors_of(as_expression(rule.expr)):
+            patterns = [each for each in selector.matchers if each.name == NAME]
+            if selector.name or not patterns:
+                continue
+            if names := [name for name in recorded if all(p.accepts(name) for p in patterns)]:
+                yield (
+                    f"{selector} reads {some(names)} only where the server has recorded it; name "
+                    f"the metric to use the recording rule as given (in {rule.name!r})"
+                )
 
 
 def uncertain_rules(groups: Sequence[RuleGroup]) -> list[str]:

@@ -45,7 +45,7 @@ class Period(NamedTuple):
         if (last is None) == (start is None):
             raise InvalidFile(
                 "a server needs a period: give either last, such as --last 1h, or start, such as "
-                "--start 2026-03-02T12:00"
+                "--start 2026-03-02T12:00; learn and compare take them as --set last=1h"
             )
         if not all(isinstance(each, str | datetime | None) for each in (start, end)):
             raise InvalidFile("for a server, start and end are dates, such as 2026-03-02T12:00")

@@ -157,6 +157,12 @@ def test_selectors_without_series_get_notes(server):
     )
 
 
+def test_pattern_of_names_that_matches_a_recording_rule_gets_a_note(server):
+    rules = RecordingRule("depth:twice", "2 * depth"), RecordingRule("other", "depth")
+    history = of(server, *rules, AlertRule("Any", '{__name__=~"depth.*"} > 600'))
+    assert "reads depth:twice only where the server has recorded it" in history.failures[-1]
+
+
 def test_passwords_in_labels_are_removed_and_their_alerts_stay_apart(server):
     keys = of(server, AlertRule("Down", "probe == 0")).episodes["key"].to_list()
     assert len(set(keys)) == 2
