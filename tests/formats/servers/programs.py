@@ -35,7 +35,7 @@ def wait_for(condition, process=None):
             pass
         assert process is None or process.poll() is None, "the server has ended"
         assert time.monotonic() < deadline
-        threading.Event().wait(0.05)
+        time.sleep(0.05)  # lab: allow-sleep a real server starts in real time
 
 
 @contextmanager
