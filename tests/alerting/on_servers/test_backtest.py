@@ -45,6 +45,7 @@ def server(tmp_path_factory):
     samples += [('owner{team="b"}', 1, START + 1500)]
     samples += [(f'probe{{target="https://me:{word}@shop/"}}', 0, START + 60) for word in WORDS]
     folder, limit = tmp_path_factory.mktemp("server"), "--query.max-samples=100"
+    # lab: allow-sleep waits for a real server
     with prometheus(folder, samples, limit, groups=[DEPLOYED.as_file()]) as url:
         yield url
 
@@ -63,6 +64,7 @@ def test_deployed_group_is_evaluated_at_the_ticks_of_the_server(server):
         found = CLIENT.get(f"{server}/api/v1/query", params=query).json()["data"]["result"]
         return [at for series in found for at, _ in series["values"]]
 
+    # lab: allow-sleep waits for a real server
     wait_for(lambda: firing_ticks("High", time.time() - 3))
     end = round(time.time() - 0.5, 3)
     history = backtest(server, [DEPLOYED], last=2, end=datetime.fromtimestamp(end, UTC))

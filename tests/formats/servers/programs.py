@@ -1,5 +1,6 @@
 """Real servers on loopback, and a small one in front of them for what they cannot be made to do."""
 
+# lab: allow-sleep-in-file real servers start and evaluate in real time
 import json
 import os
 import shutil
@@ -35,7 +36,7 @@ def wait_for(condition, process=None):
             pass
         assert process is None or process.poll() is None, "the server has ended"
         assert time.monotonic() < deadline
-        time.sleep(0.05)  # lab: allow-sleep a real server starts in real time
+        time.sleep(0.05)
 
 
 @contextmanager

@@ -27,6 +27,7 @@ SECONDS = range(-60, 3660, 15)
 def metrics(tmp_path_factory):
     samples = [(f'depth{{queue="{name}"}}', at, START + at) for name in "ab" for at in SECONDS]
     samples += [("odd", value, START + 600 + n) for n, value in enumerate(("NaN", "+Inf", 1e-9))]
+    # lab: allow-sleep waits for a real server
     with prometheus(tmp_path_factory.mktemp("server"), samples, "--query.max-samples=200") as url:
         yield url
 
@@ -108,6 +109,7 @@ def traces():
             span |= {"timestamp": round((START + at) * 1e6) + 2000 * (own - 1)}
             span |= {"duration": 9000 // own, "localEndpoint": {"serviceName": service}}
             spans.append(span | ({"parentId": f"{1:016x}"} if own == 2 else {}))
+    # lab: allow-sleep waits for a real server
     with jaeger(spans) as url:
         yield url
 
