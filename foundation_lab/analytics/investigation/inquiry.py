@@ -30,7 +30,7 @@ from foundation_lab.recording.schema import SAMPLE
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.analytics.investigation.clues import Clue
+    from foundation_lab.analytics.investigation.clues import Clue, Source
     from foundation_lab.recording.recording import Recording
 
 _MOST_TRIED: Final = 3
@@ -101,7 +101,7 @@ class Inquiry:
             finding = self._in_slice(period) or finding
         compared = _against_earlier(period, self.recording.horizon)
         clues: list[Clue] = []
-        judged = []
+        judged: list[Source] = []
         for source in self.others:
             if (own := source.clues(compared)) is not None:
                 clues += own

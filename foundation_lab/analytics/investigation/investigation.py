@@ -177,7 +177,7 @@ def _in_excerpt(recording: Recording, asked: Period | None, at: float | None) ->
 
 
 def _periods(found: Investigation) -> list[Period]:
-    return [Period(*row, (), 0.0) for row in found.periods.select("start", "end").iter_rows()]
+    return [Period(start, end, (), 0.0) for start, end in found.periods["start", "end"].rows()]
 
 
 def _asked(
@@ -234,7 +234,7 @@ def _result(
         errors = [] if inquiry.logs is None else inquiry.logs.new_errors(recording.clock)
         found = replace(found, during=Requests.of(requests), clues=frame_of(errors))
         has_requests = (requests["service"].unique_counts() >= ENOUGH_REQUESTS).any()
-        judged = [each.source for each in inquiry.others if each.periods is not None]
+        judged: list[Source] = [each.source for each in inquiry.others if each.periods is not None]
     else:
         found = _with_clues(found, inquiry, main, weight)
         has_requests = min(found.during.total, found.before.total) >= _ENOUGH_IN_PERIOD

@@ -26,7 +26,7 @@ from foundation_lab.output.scratch import Scratch
 from foundation_lab.recording.storage.parts import scan
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Sequence
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
@@ -241,7 +241,9 @@ class LargeImport:
         return own
 
 
-def _with_bar(workers: Workers, steps: list[Callable[[], Result]], verb: str) -> Iterator[Result]:
+def _with_bar(
+    workers: Workers, steps: Sequence[Callable[[], Result]], verb: str
+) -> Iterator[Result]:
     with Progress(f"import: {verb}", "parts") as bar:
         for done, result in enumerate(workers.each(steps), start=1):
             bar.update(done, len(steps))

@@ -87,7 +87,7 @@ def written(rows: pl.DataFrame, path: Path) -> Staged:
 def moved(message: str, lines: int, renamed: tuple[Path, Path] | None = None) -> str:
     """Return a message with its line so many lines later, and with the original for a copy."""
     if renamed is not None:
-        message = message.replace(*map(str, renamed))
+        message = message.replace(str(renamed[0]), str(renamed[1]))
     return _LINE.sub(lambda number: str(int(number[0]) + lines), message, count=1)
 
 

@@ -67,7 +67,7 @@ def trace_state_of(rate: float) -> str:
 
 def stated_rates(rows: pl.DataFrame) -> Counter[float]:
     """Return the number of traces by the rate that they state: 1 for none, 0 for a rate limiter."""
-    if "span" not in rows:
+    if "span" not in rows or "correlation_id" not in rows:
         return Counter()
     spans = rows.lazy().drop_nulls("span")
     if "sample_rate" not in rows or not rows["sample_rate"].count():

@@ -53,6 +53,7 @@ class StandaloneLoop(VirtualLoop):
 
     _scheduled: list[TimerHandle]
     _clock_resolution: float
+    _stopping: bool
     _check_default_executor: Callable[[], None]
 
     def __init__(self, sim: Simulation, block: Callable[[Any], object], **options: Any) -> None:

@@ -105,8 +105,8 @@ class Controls:
                 often = f"expired {len(outcome.points)} times for one task, perhaps at each attempt"
                 return [ASSUMED_LIMIT.format(line=line, how=often)]
             for taken in outcome.taken:
-                if taken.point.kind == "expire" and (how := self._reliance(failure, taken)):
-                    return [ASSUMED_LIMIT.format(line=taken.subject[1], how=how)]
+                if taken.point.kind == "expire" and (reliance := self._reliance(failure, taken)):
+                    return [ASSUMED_LIMIT.format(line=taken.subject[1], how=reliance)]
             if kinds <= PAUSES | {"hold"} and self._needs_only_a_late_thread(failure):
                 return [LATE_THREAD]
         if outcome.beyond_the_gil:
