@@ -22,6 +22,7 @@ from foundation_lab.reporting.of_recordings import (
     bars,
     comparison as comparison_chart,
     investigation_chart,
+    levels,
     line_charts,
     waterfall as waterfall_chart,
 )
@@ -35,12 +36,15 @@ __all__ = [
     "coordination",
     "error_budget",
     "event_rates",
+    "hit_ratio",
     "incidents",
     "investigation",
     "latency",
     "metric",
     "plot",
     "pools",
+    "queue_depth",
+    "replicas",
     "throughput",
     "waterfall",
 ]
@@ -52,11 +56,14 @@ comparison = as_figure(comparison_chart.comparison)
 coordination = as_figure(line_charts.coordination)
 error_budget = as_figure(alert_charts.error_budget)
 event_rates = as_figure(line_charts.event_rates)
+hit_ratio = as_figure(levels.hit_ratio)
 incidents = as_figure(bars.incidents)
 investigation = as_figure(investigation_chart.investigation)
 latency = as_figure(line_charts.latency)
 metric = as_figure(bars.metric)
 plot = as_figure(plots.plot)
 pools = as_figure(line_charts.pools)
+queue_depth = as_figure(levels.queue_depth)
+replicas = as_figure(levels.replicas)
 throughput = as_figure(line_charts.throughput)
 waterfall = as_figure(waterfall_chart.waterfall)

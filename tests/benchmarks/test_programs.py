@@ -37,6 +37,7 @@ def test_report_includes_every_program() -> None:
     assert [name for name in PROGRAMS if f'"{name}"' not in text] == []
 
 
+@pytest.mark.slow
 def test_report_shows_results_targets_and_the_python_version(tmp_path: Path) -> None:
     output = tmp_path / "results.md"
     done = run("report.py", "day", "--rounds=1", "--scale=0.001", f"--output={output}")

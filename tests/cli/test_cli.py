@@ -112,6 +112,7 @@ def copy(recording: Recording, tmp_path: Path) -> Path:
 # Help
 
 
+@pytest.mark.slow
 def test_version_is_printed(tmp_path: Path) -> None:
     assert process("--version", folder=tmp_path) == (0, f"{__version__} ({DESCRIPTION})\n", "")
 
@@ -210,6 +211,7 @@ def test_force_replaces_only_recordings(out: str, path: Path, tmp_path: Path) ->
     assert kept == ["home", "home/letter.txt", "home/mine", "home/mine/letter.txt"]
 
 
+@pytest.mark.slow
 def test_missing_parent_folders_are_created(path: Path, tmp_path: Path) -> None:
     done = command_line("run", path, "--until", 1, "--no-report", "--out", "a/b/c", folder=tmp_path)
     assert done.returncode == 0
@@ -392,6 +394,7 @@ def test_missed_objective_exits_with_1_and_keeps_the_recording(path: Path, tmp_p
     assert (quiet.returncode, quiet.stdout) == (1, "")
 
 
+@pytest.mark.slow
 def test_failing_model_exits_with_3_and_keeps_the_recording(path: Path, tmp_path: Path) -> None:
     def broken(_backend: object) -> Iterator[float]:
         yield 0.5
@@ -434,6 +437,7 @@ def test_ctrl_c_exits_with_130_and_keeps_the_recording(path: Path, tmp_path: Pat
 # run --keep aggregates
 
 
+@pytest.mark.slow
 def test_run_with_aggregates_prints_tables_and_saves_a_file(path: Path, tmp_path: Path) -> None:
     done = command_line("run", path, "--until", 10, "--keep", "aggregates", folder=tmp_path)
     assert (done.returncode, done.stderr) == (0, "")
@@ -725,6 +729,7 @@ def test_damaged_recording_is_reported_in_one_message(
 # Other commands
 
 
+@pytest.mark.slow
 def test_events_lists_every_event_with_its_fields(tmp_path: Path) -> None:
     done = process("events", "--json", folder=tmp_path)  # without the events that tests define
     listed = json.loads(done.stdout)
@@ -839,6 +844,7 @@ def test_validate_checks_every_variant(tmp_path: Path) -> None:
     assert re.match(r"shop\.yaml:\d+:\d+: .*sed.*did you mean 'seed'\?", done.stderr)
 
 
+@pytest.mark.slow
 def test_schema_prints_a_single_json_document(tmp_path: Path) -> None:
     done = command_line("schema", folder=tmp_path)
     assert json.loads(done.stdout)["title"] == "Scenario"
@@ -880,6 +886,7 @@ def test_reproduce_reports_whether_the_recordings_are_equal(copy: Path, tmp_path
     assert told["difference"].startswith("event ")
 
 
+@pytest.mark.slow
 def test_replay_prints_events_in_order(saved: Path, recording: Recording, tmp_path: Path) -> None:
     done = command_line("replay", saved, "retry", "--json", folder=tmp_path)
     lines = [json.loads(line) for line in done.stdout.splitlines()]
@@ -951,6 +958,7 @@ def test_closed_pipe_is_not_an_error(
     assert (running.returncode, said) == (0, "")
 
 
+@pytest.mark.slow
 def test_import_saves_a_recording_for_the_other_commands(tmp_path: Path) -> None:
     log = tmp_path / "access.csv"
     log.write_text("at,svc,ms\n10,shop,250\n11,shop,-\n12,stock,7\n", encoding="utf-8")

@@ -48,6 +48,7 @@ def test_a_saved_recording_is_compared_with_a_file(tmp_path):
     assert (finding["conditions"], finding["is_regression"]) == ({"route": "GET /pay/{id}"}, True)
 
 
+@pytest.mark.slow
 def test_the_gate_does_not_pass_on_too_few_requests_or_wrong_options(tmp_path):
     assert "needs 10 requests" in refused(compare(tmp_path, count=4))
     assert "--seeds applies to a scenario" in refused(compare(tmp_path, "--seeds", "3"))

@@ -38,6 +38,7 @@ def test_nothing_is_written_if_the_name_is_taken_or_invalid(tmp_path, name, mess
     assert sorted(each.name for each in tmp_path.rglob("*")) == ["notes", "shop", "shop.yaml"]
 
 
+@pytest.mark.slow
 def test_sweep_writes_its_page(tmp_path):
     options = ("--vary", "services.db.error_rate=0,1", "--until", 2, "--seeds", 2, "--workers", 0)
     command_line("sweep", "first_run", *options, "--page", "page.html", folder=tmp_path)

@@ -26,6 +26,7 @@ def run(tmp_path):
     return run
 
 
+@pytest.mark.slow
 def test_sweep_shows_intervals_and_resumes_with_the_table_of_python(run, tmp_path):
     command = f"sweep --vary {SLOTS}=1..2 --variant failing --seeds 4 --seed 0"
     shown = run(f"{command} --at-least success=0.9").stdout
@@ -36,6 +37,7 @@ def test_sweep_shows_intervals_and_resumes_with_the_table_of_python(run, tmp_pat
     assert "runs/shop-sweep; 16 were there already" in again.stderr
 
 
+@pytest.mark.slow
 def test_compare_has_intervals_only_with_several_seeds(run, tmp_path):
     assert "One seed gives no interval" in run("compare", "sweep: {seeds: 9}").stdout
     assert "95 % intervals" in run("compare --seeds 3 --out page.html").stdout
@@ -125,6 +127,7 @@ def test_validate_refuses_a_sweep_with_too_many_runs(run):
     assert re.search(r"shop.yaml:12:\d+: sweep: 1,200,000 runs are more", done.stderr)
 
 
+@pytest.mark.slow
 def test_results_are_printed_if_their_table_does_not_fit_on_the_disk(run, monkeypatch):
     monkeypatch.setattr(pl.DataFrame, "write_parquet", fill_disk)
     done = run("sweep --seeds 2")

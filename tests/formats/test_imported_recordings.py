@@ -50,6 +50,7 @@ def test_percentiles_and_windows_are_computed(recording):
     assert analytics.tumbling(recording.calls, 0.25, "duration")["count"].sum() == 4
 
 
+@pytest.mark.slow
 def test_figures_and_report_show_the_requests(recording, tmp_path):
     assert len(charts.waterfall(recording).layout.yaxis.ticktext) == 4
     (client,) = summarise(recording).clients
@@ -110,6 +111,7 @@ def test_there_is_no_model_to_reproduce(recording):
         lab.reproduce(recording)
 
 
+@pytest.mark.slow
 def test_a_large_log_is_read_nearly_as_fast_as_by_hand(tmp_path):
     """By hand it takes the same columns without any check; a million rows give the same ratio."""
     rows = 50_000

@@ -113,6 +113,7 @@ def test_overrides_for_a_scenario_in_python_raise(path: Path) -> None:
         lab.run(load_scenario(path), overrides=["seed=1"])
 
 
+@pytest.mark.slow
 def test_invalid_seed_or_horizon_raises(path: Path) -> None:
     with pytest.raises(InvalidFile, match="greater than 0"):
         lab.run(path, until=0)
@@ -145,6 +146,7 @@ def test_digest_is_independent_of_the_hash_seed(path: Path) -> None:
     assert digests == {lab.run(path).digest + "\n"}
 
 
+@pytest.mark.slow
 def test_progress_function_receives_the_virtual_time(path: Path) -> None:
     times: list[float] = []
     lab.run(path, progress=times.append)
@@ -168,6 +170,7 @@ def test_escalation_to_a_notifier_that_the_run_lacks_is_undelivered(tmp_path: Pa
     assert set(notified.select("notifier", "delivered").rows()) == {("bob", True), ("boss", False)}
 
 
+@pytest.mark.slow
 def test_notifiers_receive_the_alerts_of_the_scenario(path: Path) -> None:
     memory = InMemoryNotifier("memory")
     recorded = lab.run(path, notifiers=[memory])
@@ -274,6 +277,7 @@ def test_run_with_another_horizon_is_reproduced_up_to_it(path: Path) -> None:
     assert lab.reproduce(lab.run(path, until=7.5, seed=4)).identical
 
 
+@pytest.mark.slow
 def test_explicit_nulls_are_reproduced(tmp_path: Path) -> None:
     path = shop(
         tmp_path,
@@ -286,6 +290,7 @@ def test_explicit_nulls_are_reproduced(tmp_path: Path) -> None:
     assert lab.reproduce(recorded).identical
 
 
+@pytest.mark.slow
 def test_failed_run_is_reproduced_with_its_failure(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -137,12 +137,14 @@ def test_requests_that_a_failure_cut_short_keep_their_later_calls():
     assert model.fit["error_rate_model"][0] == model.fit["error_rate"][0]
 
 
+@pytest.mark.slow
 def test_exact_form_keeps_each_call_with_its_caller():
     api = server({"parallel": ["a", "b"]})
     fit = lab.learn(run(api=api, a=server("db"), b=server("db"), db=server(WORK))).fit
     assert fit["p95_model"].to_list() == pytest.approx(fit["p95"].to_list(), rel=0.01)
 
 
+@pytest.mark.slow
 def test_clock_that_is_ahead_is_not_mistaken_for_the_background_or_the_reverse():
     later = {"call": ["mail.get"], "background": True}
     calls = run(api=server(0.1, "db", later), db=server(WORK), mail=server(0.01)).calls
@@ -272,6 +274,7 @@ def test_readable_form_keeps_that_slow_requests_are_slow_throughout():
     assert entry["p95_model"] == pytest.approx(entry["p95"], rel=0.08)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kinds", [20_000, 3, 1])
 def test_correlation_across_services_survives_a_limit_on_kinds_of_requests(kinds):
     alike = {"work": {"kind": "quantiles", "p50": 0.01, "p99": 0.2}, "correlation": 0.9}

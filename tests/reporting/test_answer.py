@@ -24,6 +24,7 @@ def sentence(recording):
     return answer(Evidence(recording), summarise(recording)).sentence
 
 
+@pytest.mark.slow
 def test_answer_says_when_what_and_which_service():
     assert re.fullmatch(OUTAGE, sentence(incident()))
 
@@ -34,6 +35,7 @@ def test_replicas_that_are_all_slow_are_named_by_their_set(until):
     assert sentence(lab.run("slow_start", until=until)).endswith("the cause is probably app.")
 
 
+@pytest.mark.slow
 def test_one_slow_replica_is_named_itself():
     sim, time = Simulation(seed=7), exponential(0.1)
     app = ReplicaSet(sim, "app", lambda name: Backend(sim, name, service_time=time), replicas=4)
@@ -43,6 +45,7 @@ def test_one_slow_replica_is_named_itself():
     assert sentence(sim.recording).endswith("the cause is probably app-2.")
 
 
+@pytest.mark.slow
 def test_evidence_names_the_errors_and_says_if_there_was_no_recovery():
     stuck = lab.run("supervisor_gives_up", until=90)
     over, lasting = (dict(reasons(Evidence(r), summarise(r))) for r in (incident(), stuck))
@@ -51,6 +54,7 @@ def test_evidence_names_the_errors_and_says_if_there_was_no_recovery():
     assert lasting["Recovery"] == "None before the end of the recording."
 
 
+@pytest.mark.slow
 def test_weak_evidence_names_no_service():
     known, summary = Evidence(incident()), summarise(incident())
     known.found = replace(known.found, evidence="weak")

@@ -243,6 +243,7 @@ def test_failed_report_keeps_the_earlier_one(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == [target]
 
 
+@pytest.mark.slow
 def test_importing_the_package_does_not_import_heavy_dependencies() -> None:
     heavy = {"plotly", "jinja2", "xlsxwriter", "pandas", "simpy", "scipy"}
     program = f"import sys, foundation_lab.reporting; print(sorted({heavy} & {{*sys.modules}}))"

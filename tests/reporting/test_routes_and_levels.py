@@ -41,6 +41,7 @@ def test_routes_have_their_figures_and_stand_above_the_views(tmp_path):
     assert "800 ms in GET /pay" in top
 
 
+@pytest.mark.slow
 def test_client_errors_that_count_as_ok_are_not_errors(tmp_path):
     statuses = [500 if 200 <= n < 260 and n % 2 else 404 for n in range(400)]
     recording = log(tmp_path, [("/", status, 0.1) for status in statuses])

@@ -37,10 +37,11 @@ def play(script: Iterable[tuple[float, Event]], until: float, **options: Any) ->
 
 
 @cache
-def checkout_under_outage(*, odd: str = "") -> Recording:
+def checkout_under_outage(*, odd: str = "", has_levels: bool = False) -> Recording:
     """Return an hour of a shop: an outage, two slow times, breakers, pools, agents and alerts.
 
-    `odd` is appended to every name that a user chooses.
+    `odd` is appended to every name that a user chooses. `has_levels` adds an autoscaler, a queue
+    and a cache.
     """
     rng = Simulation(seed=11).stream("world")
     script: Script = [
@@ -109,6 +110,13 @@ def checkout_under_outage(*, odd: str = "") -> Recording:
     script += _pool(f"db{odd}", 10, rng, busy=0.55, slow=True)
     script += _pool(f"search{odd}", 4, rng, busy=0.4, slow=False)
     script += _agents(rng, odd)
+    for second in range(3000 if has_levels else 0):
+        wanted = 2 + second % 3
+        script += [
+            (second, e.autoscaler.Evaluated("scaler", 0.5, 2, 2, wanted, wanted, "nothing")),
+            (second, e.queue.Published("jobs", f"m{second}", None, 0.0, 0.0, second + 1)),
+            (second, e.cache.Miss("pages", "home", joined=False)),
+        ]
     return play(
         script,
         3600.0,

@@ -469,6 +469,7 @@ def test_request_passes_through_the_services_of_its_call_in_order(tmp_path: Path
     ]
 
 
+@pytest.mark.slow
 def test_faults_start_and_end_at_the_times_in_the_file(tmp_path: Path) -> None:
     sim = build(load_scenario(shop(tmp_path)))
     sim.run(until=60)

@@ -262,6 +262,7 @@ def test_ratio_retry_budget_does_not_end_the_metastable_failure() -> None:
 # -- head-of-line blocking, slow start, restart limit of a supervisor ------------------------------
 
 
+@pytest.mark.slow
 def test_large_request_blocks_the_small_requests_behind_it() -> None:
     blocked = run("head_of_line")
     loop = blocked.frame(events.event_loop.Served)
@@ -298,6 +299,7 @@ def test_deploy_of_cold_replicas_succeeds_with_the_expected_p99_latency(
     assert deploy.frame(events.replica.DeployFinished)["reason"].to_list() == ["complete"]
 
 
+@pytest.mark.slow
 def test_supervisor_gives_up_before_the_dependency_recovers() -> None:
     recording = run("supervisor_gives_up")
     assert recording.frame(events.supervisor.GaveUp)["time"].to_list() == [61.5]

@@ -34,6 +34,7 @@ def test_text_gives_the_same_scenario_as_seconds(change: str, text: str, seconds
     assert small(change % text).model_dump_json() == small(change % seconds).model_dump_json()
 
 
+@pytest.mark.slow
 def test_every_key_that_is_described_in_seconds_takes_text() -> None:
     plain = {
         key

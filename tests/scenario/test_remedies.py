@@ -128,6 +128,8 @@ def test_refused_fault_names_a_target_that_supports_it(service: str) -> None:
     call = "[payments, db]" if "breaker" in service else "[payments]"
     system = [f"services.payments={service}", f"workloads.web.call={call}"]
     system.append("services.spare={kind: backend, service_time: 1}")
+    if "replica_set" in service:  # without an autoscaler, the fault affects each replica
+        system.append("services.scaler={kind: autoscaler, replicas: payments, target: 0.5}")
     fault = "faults[0]={kind: slow_down, factor: 3, start: 1, %s}"
     (problem,) = problems(*system, fault % "service: payments")
     assert small(*system, fault % problem.message.rpartition("write ")[2]).faults

@@ -52,6 +52,7 @@ def test_scenario_completes_and_is_reproducible(path: Path) -> None:
     assert lab.reproduce(recording).identical
 
 
+@pytest.mark.slow
 def test_first_run_has_only_backend_errors() -> None:
     recording = recorded("first_run", until=120.0)
     assert recording.frame(events.circuit_breaker.StateChange).is_empty()
@@ -114,6 +115,7 @@ def test_checkouts_time_out_only_while_the_database_is_slow() -> None:
     assert success(recording, 270, 400) == 1
 
 
+@pytest.mark.slow
 def test_supervisor_restarts_the_crashed_pool() -> None:
     recording = recorded("pool_exhaustion")
     restarted = recording.frame(events.service.Restarted)
@@ -144,6 +146,7 @@ def test_resending_lets_nearly_all_votes_reach_a_majority() -> None:
     assert failed.height > 0.1 * sessions
 
 
+@pytest.mark.slow
 def test_message_loss_increases_the_duration_of_votes() -> None:
     usual, lossy = (
         recorded("agents_vote", f"agents.network.loss={loss}").frame(events.coordination.Completed)

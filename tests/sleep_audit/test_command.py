@@ -101,6 +101,7 @@ def test_invalid_options_are_refused(
     assert refused(command_line("audit-sleeps", *arguments, folder=folder)).startswith(message)
 
 
+@pytest.mark.slow
 def test_fix_shows_a_diff_and_writes_only_with_write(folder: Path) -> None:
     pytest.importorskip("libcst")
     suite(folder, test_y="import time\n\ndef test_y():\n    one()\n    time.sleep(0)\n")

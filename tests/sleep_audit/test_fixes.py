@@ -22,6 +22,7 @@ def fixed(folder: Path, code: str) -> str:
     return (folder / "test_it.py").read_text(encoding="utf-8")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "after"),
     [

@@ -65,6 +65,7 @@ def test_short_lines_below_many_headings_are_refused(
     assert f"{says}, the limit" in refusal(read_table, path, ["time"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("length", "rows", "says"), [(0, 10**7 + 1, "rows"), (10**5, 7000, "bytes")]
 )
@@ -133,6 +134,7 @@ def test_formatted_empty_cells_do_not_count(tmp_path: Path) -> None:
     assert read_table(path, ["time"]).frame.height == 1
 
 
+@pytest.mark.slow
 def test_reader_of_parts_gets_the_refusal_before_it_has_parsed_much(tmp_path: Path) -> None:
     path = tmp_path / "access.log.gz"
     path.write_bytes(gzip.compress(b"GET /\n" * 10**6) * 11)

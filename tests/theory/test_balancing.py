@@ -70,6 +70,7 @@ def supermarket(k: int, choices: int = 2) -> float:
     return float(RHO**exponent)
 
 
+@pytest.mark.slow
 def test_short_run_with_two_choices_agrees_with_the_supermarket_model() -> None:
     _, tails = lengths("power_of_two", 1, warm_up=80, until=330)
     assert all(agrees(tails[k], supermarket(k), 0.8, 10) for k in (1, 2, 3))

@@ -134,6 +134,7 @@ def test_lifo_has_the_mean_wait_of_fifo_and_a_larger_second_moment(shape: str) -
 # -- priorities ----------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_wait_per_priority_agrees_with_cobhams_formula() -> None:
     rates = [0.2, 0.3, 0.2]
     sim = Simulation(seed=304)
@@ -153,6 +154,7 @@ def test_wait_per_priority_agrees_with_cobhams_formula() -> None:
 # -- processor sharing ---------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @shapes
 def test_mean_time_of_processor_sharing_is_independent_of_the_distribution(shape: str) -> None:
     served = settled(run(305, 0.6, shape, kind=ProcessorSharing))

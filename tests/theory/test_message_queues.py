@@ -64,6 +64,7 @@ def test_mean_age_at_acknowledgement_agrees_with_mmc(rate: float, servers: int, 
     assert agrees(ages, mmc(rate, 1.0, servers).mean_time, width=0.6)
 
 
+@pytest.mark.slow
 @queues
 def test_fraction_of_delayed_messages_agrees_with_mmc(rate: float, servers: int, seed: int) -> None:
     waits = settled(run(rate, servers, seed), Queue.Delivered, "wait")

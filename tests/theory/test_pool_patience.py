@@ -59,6 +59,7 @@ def checkouts(rate: float, size: int, patience: float, seed: int) -> pl.DataFram
     return arrived.filter(pl.col("arrived") >= WARM_UP)
 
 
+@pytest.mark.slow
 @pools
 def test_fraction_of_checkout_timeouts_agrees_with_theory(
     rate: float, size: int, patience: float, seed: int

@@ -20,6 +20,7 @@ def with_tools(tools):
     return 1 + math.ceil(len(json.dumps(tools)) / 4)  # "Hi" is one token
 
 
+@pytest.mark.slow
 @in_simulation
 async def test_tools_count_as_input_of_openai(sim):
     client = client_of(sim)

@@ -119,6 +119,7 @@ def test_coordinator_knows_only_the_votes_that_it_has_counted() -> None:
     assert known["from"].to_list() == ["a", "b"]
 
 
+@pytest.mark.slow
 def test_recording_without_messages_gives_empty_frames() -> None:
     recording = Simulation(seed=3).recording
     frame = messages(recording)

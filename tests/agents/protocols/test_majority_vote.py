@@ -345,6 +345,7 @@ def test_every_vote_ends_in_time_without_violations(seed: int, loss: float, agen
         assert counts[session.result] == majority(agents)
 
 
+@pytest.mark.slow
 def test_work_of_a_vote_is_proportional_to_its_messages() -> None:
     class Choice(str):
         """Makes each counting of a vote a call that the profiler sees."""

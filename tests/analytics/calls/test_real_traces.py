@@ -83,6 +83,7 @@ def test_services_behind_the_last_callee_are_further_suspects():
     assert suspects.keys() == {"web", "cart", "stock", "db", "tax"}
 
 
+@pytest.mark.slow
 def test_two_equal_causes_are_weak_evidence_with_a_runner_up():
     found = analytics.investigate(faulty({"stock": 0.1, "tax": 0.09}))
     assert (found.service, found.runner_up, found.evidence) == ("stock", "tax", "weak")
@@ -90,6 +91,7 @@ def test_two_equal_causes_are_weak_evidence_with_a_runner_up():
     assert charts.plot(found).layout.title.text == "Changed at 12:05:00, cause unclear"
 
 
+@pytest.mark.slow
 def test_slower_service_comes_before_a_change_of_shape():
     slow, short = {"stock": 0.03, "tax": 0.03}, {"cart calls": ["db"]}
     found = analytics.investigate(shop({range(200, 280): slow, range(420, 480): short}))
@@ -195,6 +197,7 @@ def test_service_blame_compares_any_two_parts(two_faults):
     assert services["service"][0] == "stock"
 
 
+@pytest.mark.slow
 def test_errors_are_found_in_a_log_without_durations(tmp_path):
     line = '::1 - - [02/Mar/2026:12:{:02}:{:02} +0000] "GET / HTTP/1.1" {} 1\n'
     log = tmp_path / "web.log"

@@ -180,6 +180,7 @@ def test_recordings_named_after_their_files_are_compared_by_route(tmp_path):
     assert named(what_changed(*recordings)) == [("latency", "route = /pay/{id}")]
 
 
+@pytest.mark.slow
 def test_frames_of_pandas_with_dates_and_timedeltas_give_the_same_result():
     sides = BEFORE, slower(AFTER, 2, pod="b")
     dated = (

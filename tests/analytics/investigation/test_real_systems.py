@@ -117,6 +117,7 @@ def behind_accept_queue(system, now, _):
     system.span("stock", SERVER, begin, begin + work, client)
 
 
+@pytest.mark.slow
 def test_rise_of_traffic_is_the_cause_of_a_full_accept_queue(tmp_path):
     system = System(tmp_path, behind_accept_queue, lambda now: 18 if 60 < now < 80 else 6)
     found = investigate(system.recording)

@@ -143,6 +143,7 @@ def test_modules_of_the_user_count_wherever_they_are_imported(module, body):
     assert before.imports == ({"prices"} if "import" in body else set())
 
 
+@pytest.mark.slow
 def test_relative_import_inside_a_function_is_followed():
     names = {"__name__": "tests.experiments.cell", "__package__": "tests.experiments"}
     exec("def model():\n    from . import models", names)

@@ -145,6 +145,7 @@ def test_each_executor_gives_the_same_recording(tmp_path, in_parts):
         assert_same(in_parts(path, executor=client), whole)
 
 
+@pytest.mark.slow
 def test_the_parts_last_as_long_as_the_recording_and_can_be_saved(tmp_path, in_parts):
     (scratch := tmp_path / "scratch").mkdir()
     path = traces(tmp_path, 0)

@@ -212,6 +212,7 @@ def test_spring_boot_names_the_service(read):
     assert records(recording, "service", "message") == [("cart", "started")]
 
 
+@pytest.mark.slow
 def test_missing_year_is_guessed_across_new_year_and_stated(read):
     lines = ("Dec 31 23:59:59 web-1 cron[7]: one", "Jan  1 00:00:01 web-1 cron[7]: two")
     recording = read(*lines)

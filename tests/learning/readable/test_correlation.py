@@ -54,6 +54,7 @@ def test_factor_must_be_three_standard_errors_above_chance(traces, is_shown):
     assert correlation._show_a_factor(times) == is_shown
 
 
+@pytest.mark.slow
 def test_stretch_moves_the_correlations_towards_a_longer_or_shorter_tail():
     own = steps(0.6, 0.6, 0.6)
     assert np.mean(correlations(own, UNSTRETCHED)) == pytest.approx(0.6, abs=0.05)

@@ -590,6 +590,7 @@ def test_all_aggregates_can_be_saved(
     assert loaded.labels().equals(found.labels())
 
 
+@pytest.mark.slow
 def test_replacing_a_file_requires_force(tmp_path: Path, counted: Aggregates) -> None:
     path = counted.save(tmp_path / "run.json")
     with pytest.raises(FileExistsError, match=r"run\.json exists already; give another file"):

@@ -27,6 +27,11 @@ def shop() -> Recording:
     return checkout_under_outage()
 
 
+@pytest.fixture(scope="module")
+def with_all() -> Recording:
+    return checkout_under_outage(has_levels=True)
+
+
 def traces(figure: Any) -> dict[str, Any]:
     return {trace.name: trace for trace in figure.data}
 
@@ -39,8 +44,8 @@ def test_chart_without_data_shows_a_message(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", CHARTS)
-def test_every_chart_supports_wall_clock_time(shop: Recording, name: str) -> None:
-    figure = getattr(charts, name)(shop, wall_clock=True)
+def test_every_chart_supports_wall_clock_time(with_all: Recording, name: str) -> None:
+    figure = getattr(charts, name)(with_all, wall_clock=True)
     assert figure.layout.xaxis.type == "date"
     assert figure.layout.xaxis.range[0].startswith("2026-01-31T12:00")
     assert figure.layout.xaxis.range[1].startswith("2026-01-31T13:00")
@@ -53,15 +58,15 @@ def test_wall_clock_time_needs_a_start() -> None:
 
 
 @pytest.mark.parametrize("name", CHARTS)
-def test_number_of_points_is_limited(shop: Recording, name: str) -> None:
-    sizes = [max(len(trace.x), len(trace.y)) for trace in getattr(charts, name)(shop).data]
+def test_number_of_points_is_limited(with_all: Recording, name: str) -> None:
+    sizes = [max(len(trace.x), len(trace.y)) for trace in getattr(charts, name)(with_all).data]
     assert max(sizes) <= 2_000
     assert sum(sizes) <= 20_000
 
 
 @pytest.mark.parametrize("name", [name for name in CHARTS if name != "incidents"])
-def test_every_chart_over_time_shows_faults_and_alerts(shop: Recording, name: str) -> None:
-    figure = getattr(charts, name)(shop, wall_clock=False)
+def test_every_chart_over_time_shows_faults_and_alerts(with_all: Recording, name: str) -> None:
+    figure = getattr(charts, name)(with_all, wall_clock=False)
     bands = [(shape.x0, shape.x1) for shape in figure.layout.shapes]
     assert bands == [(15.0, 25.0), (40.0, 46.0), (55.0, 60.0)]
     assert list(traces(figure)["alert fires"].x) == pytest.approx([16.5, 2500 / 60, 3400 / 60])

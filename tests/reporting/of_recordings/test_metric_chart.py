@@ -53,6 +53,7 @@ def test_only_the_largest_series_are_drawn() -> None:
     assert "the 10 largest of 13 series" in figure.layout.title.subtitle.text
 
 
+@pytest.mark.slow
 def test_report_has_a_chart_for_each_declared_metric(recording: Recording) -> None:
     unused = Histogram("unused", "queue.delivered", value="wait")
     page = render(recording, metrics=[REQUESTS, LATENCY, unused])

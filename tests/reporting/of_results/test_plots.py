@@ -52,6 +52,7 @@ RESULTS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("title", RESULTS)
 def test_result_of_calls_has_a_figure(calls, title):
     result = RESULTS[title](calls)
@@ -76,6 +77,7 @@ def test_crowded_map_writes_only_the_figures_of_failing_calls():
     assert [each.hovertext for each in figure.data[:-1]] == ["10 · 0 % · 100 ms"] * 12
 
 
+@pytest.mark.slow
 def test_results_of_a_series_are_drawn_on_it():
     options = {"time": "timestamp"}
     changes = analytics.change_points(LOAD, "cpu", **options)

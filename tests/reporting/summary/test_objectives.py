@@ -68,6 +68,7 @@ def test_failed_requests_do_not_count_as_fast(path: Path, start: float, verdict:
         assert summary.services[0].status == "down"
 
 
+@pytest.mark.slow
 def test_run_without_a_verdict_fails_and_says_why(path: Path) -> None:
     done = command_line("run", path, "--set", outages((3.5, 200)), folder=path.parent)
     assert done.returncode == 1
@@ -124,6 +125,7 @@ def test_period_needs_events(path: Path) -> None:
     assert command_line(*run, "events", folder=path.parent).returncode == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("keys", "message"),
     [

@@ -79,6 +79,7 @@ def test_playback_shows_faults_and_open_breakers_only_while_they_last():
     assert "box open" in during
 
 
+@pytest.mark.slow
 def test_views_of_thirty_services_are_small_and_show_the_faulty_one():
     playback, explore = views.playback(thirty_services()), views.explore(thirty_services())
     assert "12 most affected of 31 services" in playback.body

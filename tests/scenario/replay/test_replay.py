@@ -61,6 +61,7 @@ def latencies(recording):
     return recording.calls.filter(kind="client").sort("start")["duration"].to_list()[:40]
 
 
+@pytest.mark.slow
 def test_same_system_with_another_seed_repeats_every_latency():
     recorded, again = record(), run(replay())
     assert latencies(again) == pytest.approx(latencies(recorded))

@@ -127,6 +127,7 @@ def test_fifty_workers_before_a_leaf_of_a_second_serve_fifty_a_second(system, as
     assert (calls.filter(service="api")["time"] > 10).sum() == 500
 
 
+@pytest.mark.slow
 def test_tandem_of_queues_has_the_means_of_a_jackson_network(system):
     means = {"a": 0.5, "b": 0.25, "c": 0.4}
     queues = [server(f"{{work: {{kind: exponential, mean: {m}}}}}", n, 1) for n, m in means.items()]

@@ -211,6 +211,7 @@ def test_a_suppressed_interrupt_is_repeated(sim: Simulation) -> None:
     assert len(swallowed) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "stuck",
     [
@@ -240,6 +241,7 @@ def poll(event: threading.Event) -> None:
         pass
 
 
+@pytest.mark.slow
 def test_the_real_time_limit_works_in_virtual_time(sim: Simulation) -> None:
     with settings(wall=30.0), virtual_time(sim):
         sim.process(says(sim, (1000.0, "a")))

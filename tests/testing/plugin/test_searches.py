@@ -24,6 +24,7 @@ def logged(pytester):
     return (pytester.path / "log").read_text().splitlines()
 
 
+@pytest.mark.slow
 def test_a_marker_searches_its_test_and_leaves_the_others_in_real_time(pytester):
     tests = """
 @pytest.mark.lab(search=50)
@@ -39,6 +40,7 @@ def test_other():
     assert gc.isenabled()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("marker", ["lab(search=0)", "lab(without='expire')"])
 def test_a_marker_excludes_a_test_or_a_kind(pytester, marker):
     result = run(
@@ -48,6 +50,7 @@ def test_a_marker_excludes_a_test_or_a_kind(pytester, marker):
     result.assert_outcomes(passed=1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("marker", "message"),
     [("search=-1", "give a number of runs"), ("without=['stal']", "give some of expire, stall")],
@@ -59,6 +62,7 @@ def test_an_invalid_marker_is_refused(pytester, marker, message):
     assert message in result.stdout.str()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "message"),
     [
@@ -207,6 +211,7 @@ def test_the_search_works_with_xdist_and_coverage(pytester):
     result.stdout.fnmatch_lines(["test_it.py * 100%"])
 
 
+@pytest.mark.slow
 def test_seeds_repeat_an_unchanged_test_and_the_command_repeats_one(pytester):
     tests = "def test_it():\n    log(random.random())"
     run(pytester, COUNTED, tests, options=["--lab-virtual", "--lab-seeds=3"])

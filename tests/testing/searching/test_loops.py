@@ -106,6 +106,7 @@ async def use(pool):
     result.stdout.re_match_lines([r">.* its limit \((test_it.py:\d+|wait_for\(use\))\)"])
 
 
+@pytest.mark.slow
 def test_an_error_that_is_only_the_expiry_is_not_a_finding(pytester):
     tests = """
 import asyncio

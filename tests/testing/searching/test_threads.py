@@ -170,6 +170,7 @@ def test_next(worker):
     result.stdout.no_fnmatch_line("not fully searched*")
 
 
+@pytest.mark.slow
 def test_a_thread_behind_a_limit_is_named_without_a_search(pytester):
     tests = """
 import threading
