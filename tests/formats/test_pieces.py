@@ -11,7 +11,7 @@ from foundation_lab.formats import pieces, recognition
 from foundation_lab.formats.traces import spans
 from foundation_lab.tables import files
 from tests.formats import random_traces
-from tests.formats.samples import write_lines
+from tests.formats.samples import of_service, span, write_lines
 
 
 @pytest.fixture
@@ -77,3 +77,11 @@ def test_a_damaged_span_has_its_number_in_a_large_document(tmp_path, in_small_pi
     path = write_lines(tmp_path / "traces.json", random_traces.otlp_document(made))
     (fault,) = in_small_pieces(path).facts.unread
     assert "line 1, span 14: a span that ends 0.001 s before it starts" in fault
+
+
+def test_a_damaged_span_has_its_number_beyond_the_first_block(tmp_path, in_small_pieces):
+    made = [span(number, 0, -1 if number == 8 else 5) for number in range(1, 10)]
+    path = write_lines(tmp_path / "traces.json", {"resourceSpans": [of_service("a", spans=made)]})
+    recording = in_small_pieces(path, longest=pieces.LONGEST)
+    assert len(recording.calls) == 8
+    assert "line 1, span 8: " in recording.facts.unread[0]

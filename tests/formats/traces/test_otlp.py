@@ -258,3 +258,13 @@ def test_span_without_a_status_fails_with_the_grpc_codes_of_the_server(tmp_path,
     outcomes = {1: "cancelled", 4: "timeout", 8: "rejected", 14: "rejected"}
     outcomes |= dict.fromkeys((2, 12, 13, 15), "error")
     assert calls["outcome"].item() == outcomes.get(code, "ok")
+
+
+def test_spans_inherit_the_version_and_the_pod_but_not_the_command_line(tmp_path):
+    own = span(1, 0, 5, attributes=attributes({"cloud.region": "north"}))
+    part = of_service("shop", spans=[own])
+    inherited = {"service.version": "2.4", "k8s.pod.name": "shop-7", "cloud.region": "south"}
+    part["resource"]["attributes"] += attributes(inherited | {"process.command_line": "shop -v"})
+    recording = formats.read(write_lines(tmp_path / "traces.jsonl", {"resourceSpans": [part]}))
+    kept = json.loads(recording.frame("request.finished")["attributes"][0])
+    assert kept == inherited | {"cloud.region": "north"}
