@@ -26,7 +26,7 @@ def peers_of(recording: Recording) -> pl.LazyFrame:
             hosts = (_attribute(key).str.extract(_HOST) for key in _URLS)
             peers = [*map(_attribute, PEERS), *hosts, *map(_attribute, _OLDER_PEERS)]
             return frame.filter(kind="client").select("sequence", peer=pl.coalesce(peers))
-    return recording.lazy().select("sequence", peer=pl.lit(None, pl.String)).clear()
+    return pl.LazyFrame(schema={"sequence": pl.Int64, "peer": pl.String})
 
 
 def _attribute(key: str) -> pl.Expr:
