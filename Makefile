@@ -47,7 +47,7 @@ test:  ## the tests, without those marked slow
 	$(BIN)pytest -n auto
 
 test-slow:  ## the tests marked slow, without those of notebooks and downloads
-	$(BIN)pytest -q -n auto -m 'slow and not download' --ignore tests/notebooks
+	$(BIN)pytest -q -n $(or $(SLOW_WORKERS),auto) -m 'slow and not download' --ignore tests/notebooks
 
 test-downloads:  ## the tests that download public packages
 	CI=true $(BIN)pytest -q -n auto -m download $$(grep -rl --include='test_*.py' mark.download tests)

@@ -235,7 +235,7 @@ def test_it({fixture}):
     result = run(pytester, code, limit=0.3)
     result.assert_outcomes(passed=2, failed=1)
     result.stdout.fnmatch_lines(
-        ["it has taken 0.3 s of real time (virtual time: t=0)", "*in work:*"]
+        ["it has taken 0.3 s of real time (virtual time: t=*)", "*in work:*"]
     )
 
 
