@@ -230,7 +230,7 @@ def test_it({fixture}):
             {body}
 
     start(work)
-    time.sleep(1)
+    time.sleep(3600)  # the clock may advance while the thread spins
 """
     result = run(pytester, code, limit=0.3)
     result.assert_outcomes(passed=2, failed=1)
