@@ -233,7 +233,8 @@ def test_it({fixture}):
     time.sleep(3600)  # the clock may advance while the thread spins
 """
     result = run(pytester, code, limit=0.3)
-    result.assert_outcomes(passed=2, failed=1)
+    outcomes = result.parseoutcomes()  # a thread that still spins may fail the teardown, too
+    assert (outcomes["passed"], outcomes["failed"]) == (2, 1)
     result.stdout.fnmatch_lines(
         ["it has taken 0.3 s of real time (virtual time: t=*)", "*in work:*"]
     )
