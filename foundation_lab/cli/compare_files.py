@@ -70,7 +70,7 @@ def compare_files(context: typer.Context, before: Path, after: Path, output: Out
         say(f"regressions of latency or errors: {count}")
         raise typer.Exit(MISSED)
     if result.undecided:
-        refuse("cannot tell whether the bursts are a regression; compare longer periods")
+        refuse("it is undecided whether the bursts are a regression; compare longer periods")
 
 
 def require_scenario(path: Path, by: list[str] | None) -> None:

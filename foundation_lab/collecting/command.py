@@ -22,7 +22,7 @@ _KILLED: Final = 128
 """As in a shell, the exit code after a signal is this plus the signal's number."""
 
 _GRACE: Final = 10
-"""The seconds that a command gets for its last telemetry after it was told to stop."""
+"""The seconds that a command gets for its last telemetry after the signal to stop."""
 
 
 class Command:
@@ -43,7 +43,7 @@ class Command:
         """The exit code as a shell gives it; ``None`` if no command has ended."""
         code = None if self._process is None else self._process.returncode
         if self._is_terminated and code == -signal.SIGTERM:
-            return 0  # it did as it was told
+            return 0  # it ended because of the signal to stop
         return _KILLED - code if code is not None and code < 0 else code
 
     @contextmanager

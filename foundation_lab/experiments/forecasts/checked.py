@@ -139,7 +139,7 @@ class Checked:
                 "This period does not test the model: its latency hardly differs from that of "
                 "the learned period. Choose a busier one."
             )
-        return f"There are too few requests to tell; a workload needs {_LEAST_REQUESTS}."
+        return f"There are too few requests to judge; a workload needs {_LEAST_REQUESTS}."
 
     @property
     def cautions(self) -> list[str]:
