@@ -68,6 +68,14 @@ def build_backends(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
+@pytest.fixture
+def no_garbage_collection() -> Iterator[None]:
+    """Keep the `finally` blocks of earlier tests' abandoned processes from running in this test."""
+    gc.disable()
+    yield
+    gc.enable()
+
+
 RARE_COLLECTIONS = (20_000, 20, 50)
 """Thresholds of the garbage collector; with all tests loaded, a full collection takes seconds."""
 

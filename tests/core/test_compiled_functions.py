@@ -154,6 +154,7 @@ def test_traceback_of_a_failed_process_begins_in_its_generator():
     assert [frame.name for frame in frames] == ["<genexpr>"]
 
 
+@pytest.mark.usefixtures("no_garbage_collection")
 def test_methods_can_be_inspected_copied_and_mocked():
     sim = Simulation()
     assert list(inspect.signature(sim.process).parameters) == ["generator", "name", "daemon"]
@@ -271,6 +272,7 @@ def test_entry_of_the_event_queue_does_not_change_while_something_refers_to_it()
 
 @pytest.mark.parametrize("method", ["append", "popleft"])
 @pytest.mark.parametrize("on_class", [True, False])
+@pytest.mark.usefixtures("no_garbage_collection")
 def test_replaced_method_of_a_queue_discipline_is_called(method, on_class, monkeypatch):
     sim, tills = shop()
     spy = mock.Mock(wraps=getattr(tills.discipline, method))

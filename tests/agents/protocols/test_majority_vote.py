@@ -346,6 +346,7 @@ def test_every_vote_ends_in_time_without_violations(seed: int, loss: float, agen
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("no_garbage_collection")
 def test_work_of_a_vote_is_proportional_to_its_messages() -> None:
     class Choice(str):
         """Makes each counting of a vote a call that the profiler sees."""
@@ -368,4 +369,5 @@ def test_work_of_a_vote_is_proportional_to_its_messages() -> None:
         assert session.result == "yes"
         return sum(entry.callcount for entry in profile.getstats())
 
+    calls(100)  # the first run in a process also fills caches
     assert calls(800) < 8.5 * calls(100)
