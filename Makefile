@@ -3,7 +3,7 @@ BIN ?= $(if $(wildcard .venv/bin/python),.venv/bin/,)
 
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types contracts sleeps test test-slow \
-        test-downloads test-newer test-internals search coverage coverage-report floors latest bench docs gallery \
+        test-downloads test-newer test-internals search coverage coverage-report floors latest bench docs manual gallery \
         notebooks schema constraints clean
 
 help:  ## list the targets
@@ -82,6 +82,9 @@ bench: core  ## the benchmarks: writes benchmarks/results.md
 docs:  ## build the manual as a site; warnings are errors
 	$(BIN)python -m docs.site
 	@echo 'To read it: python3 -m http.server --bind 127.0.0.1 --directory build/docs/site'
+
+manual:  ## update the examples, keys and events in docs/ from the source code
+	$(BIN)python -m docs.site.generated
 
 gallery:  ## draw the figures of the gallery and of docs/analytics.md
 	$(BIN)python docs/gallery/draw.py

@@ -7,14 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from docs.site import keys, markers
+from docs.site import generated
 from foundation_lab import services
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.load import load_scenario
-from foundation_lab.scenario.services import KINDS
 from foundation_lab.services import Service
-from foundation_lab.telemetry import events
-from tests.test_event_coverage import EMITTERS, classes_of
 
 DOCS = Path(__file__).parents[1] / "docs"
 PAGES = {page: page.read_text(encoding="utf-8") for page in sorted(DOCS.rglob("*.md"))}
@@ -27,20 +24,13 @@ BLOCKS = [
 SCENARIOS = [
     pytest.param(block, id=f"{page.parent.stem}-{page.stem}-{number}")
     for page, text in PAGES.items()
-    if page.stem.startswith("scenarios")
     for number, block in enumerate(re.findall(r"```yaml\n(.*?)```", text, re.DOTALL), 1)
+    if re.search(r"^(services|agents):", block, re.MULTILINE) and "recording:" not in block
 ]
 SERVICES = sorted(
     name
     for name in services.__all__
     if isinstance(one := getattr(services, name), type) and issubclass(one, Service)
-)
-FAMILIES = sorted(
-    {
-        cls.event_name.split(".")[1]
-        for module in (*EMITTERS.values(), events.async_operation, events.fault, events.request)
-        for cls in classes_of(module)
-    }
 )
 
 
@@ -62,25 +52,29 @@ def test_scenario_example_in_the_docs_runs(tmp_path: Path, block: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(DOCS)))
-def test_markers_of_a_page_are_replaced(page: Path) -> None:
-    assert "<!--" not in re.sub(r"```.*?```", "", markers.expanded(PAGES[page]), flags=re.DOTALL)
+def test_examples_keys_and_events_equal_their_source() -> None:
+    outdated = [page.relative_to(DOCS).as_posix() for page in generated.outdated()]
+    assert not outdated, "run `make manual` (python -m docs.site.generated) and commit docs/"
 
 
-def test_every_part_of_scenario_files_has_one_table_of_keys() -> None:
-    found = [each for text in PAGES.values() for each in markers.MARKER.findall(text)]
-    assert {name for kind, name in found if kind == "keys"} == {*KINDS, *keys.PARTS}
+def test_a_marker_gets_its_example_once() -> None:
+    page = "Text\n\n<!-- example: analytics.change_points -->\n\nMore\n"
+    filled = generated.with_examples(page)
+    assert "```pycon\n>>> from foundation_lab.analytics import change_points\n" in filled
+    assert filled.endswith("```\n\nMore\n")
+    assert generated.with_examples(filled.replace(">>> ", ">>> edited = ")) == filled
+
+
+def test_no_comment_stands_for_text_that_a_code_host_would_not_show() -> None:
+    comments = {each for text in PAGES.values() for each in re.findall(r"<!--.*?-->", text)}
+    others = {each for each in comments if not each.startswith("<!-- example: ")}
+    assert others == {generated.NOTICE}, "link to the tables in docs/reference instead"
 
 
 @pytest.mark.parametrize("name", [name for name in SERVICES if name != "Service"])
 def test_every_service_has_a_page(name: str) -> None:
-    assert any(f"`{name}`" in text for text in PAGES.values())
-
-
-@pytest.mark.parametrize("family", FAMILIES)
-def test_every_event_family_is_documented(family: str) -> None:
-    known = re.compile(rf"`(foundation\.)?{family}(\.\w+)?`|<!-- events: {family} -->")
-    assert [page.stem for page, text in PAGES.items() if known.search(text)]
+    written = [text for page, text in PAGES.items() if generated.REFERENCE not in page.parents]
+    assert any(f"`{name}`" in text for text in written)
 
 
 def headings(text: str) -> set[str]:

@@ -1,7 +1,7 @@
 """Build the manual as a site: ``python -m docs.site [FOLDER]``, by default in build/docs.
 
-The pages are copied to FOLDER/pages with their markers replaced and public names linked, the
-reference is added, and Zensical writes FOLDER/site. Any warning fails the build.
+The pages are copied to FOLDER/pages with public names linked, the reference of the Python names
+and commands is added, and Zensical writes FOLDER/site. Any warning fails the build.
 """
 
 from __future__ import annotations
@@ -16,7 +16,8 @@ from pathlib import Path
 
 from ruamel.yaml import YAML
 
-from docs.site import markers, reference
+from docs.site import reference
+from docs.site.generated import NOTICE
 
 ROOT = Path(__file__).parents[2]
 CODE_OR_LINK = re.compile(
@@ -46,7 +47,7 @@ def stage(folder: Path) -> None:
     pages = dict(reference.pages(names))
     files = {ROOT / "docs/site/site.css"}
     for page in [*ROOT.glob("*.md"), ROOT / "benchmarks/results.md", *ROOT.glob("docs/**/*.md")]:
-        text = markers.expanded(page.read_text(encoding="utf-8"))
+        text = page.read_text(encoding="utf-8").removeprefix(f"{NOTICE}\n\n")
         pages[_path_in_site(page)] = _linked(text, page, links, files)
     contents = {path: text.encode() for path, text in pages.items()}
     contents |= {_path_in_site(file): file.read_bytes() for file in files if file.suffix != ".md"}
@@ -58,7 +59,8 @@ def stage(folder: Path) -> None:
     settings["plugins"][-1]["mkdocstrings"]["handlers"]["python"]["paths"] = [str(ROOT)]
     sections = {title: entries for each in settings["nav"] for title, entries in each.items()}
     packages = [f"reference/{package}/index.md" for package in reference.PACKAGES]
-    sections["Reference"].append({"Python": packages})
+    keys = sorted(page for page in pages if page.startswith("reference/keys/"))
+    sections["Reference"] += [{"Keys of scenario files": keys}, {"Python": packages}]
     sections["Explanation"].append(
         {"Services": sorted(p for p in pages if p.startswith("services/"))}
     )

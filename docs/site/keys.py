@@ -79,31 +79,34 @@ TAGS = {
 }
 """The `kind` in scenario files, in Markdown, by the class name of its model."""
 
-LINKS = {
-    "arrival": "scenarios_workloads.md#arrivals",
-    "child": "scenarios.md#children",
-    "objective": "objectives.md",
-    "outliers": "scenarios.md#outliers",
-    "scaling policy": "scenarios.md#scaling-policies",
-    "scaling rules": "scenarios.md#scaling-rules",
-    "watch": "scenarios.md#watches",
-    "workload": "scenarios_workloads.md",
-}
-"""Links to the parts that have no heading in scenarios.md with their name and an s."""
+INDEX = """# Keys of scenario files
+
+[Scenario files](../../scenarios.md) explains the format. The default "—" stands for `null`.
+"""
 
 
-def table(name: str) -> str:
-    """Return the Markdown table of a kind of service or of a part."""
+def pages() -> dict[str, str]:
+    """Return the Markdown of each page of keys, and of their index, by its path."""
+    services = [f"| [`{kind}`]({_file(kind)}) | {first_line(KINDS[kind])} |" for kind in KINDS]
+    parts = [f"- [{name}]({_file(name)})" for name in PARTS]
+    index = [INDEX, "## Services\n", "| kind | meaning |\n|---|---|", *services]
+    index += ["\n## Other parts\n", *parts, ""]
+    tables = {f"keys/{_file(name)}": page(name) for name in [*KINDS, *PARTS]}
+    return {"keys/README.md": "\n".join(index), **tables}
+
+
+def page(name: str) -> str:
+    """Return the page of a kind of service or of a part, with a table for each of its kinds."""
     models = PARTS[name] if name in PARTS else [KINDS[name]]
-    head = "| key | value | default | meaning |\n| --- | --- | --- | --- |\n"
-    tables = []
+    head = "| key | value | default | meaning |\n|---|---|---|---|\n"
+    sections = [f"# Keys: {name}\n\n[All keys](README.md)\n"]
     for model in models:
-        title = (
-            f"**kind: {TAGS[model.__name__]}.** {first_line(model)}\n\n" if len(models) > 1 else ""
-        )
-        lines = "".join(f"| {' | '.join(row)} |\n" for row in rows(model))
-        tables.append(title + (head + lines if lines else ""))
-    return "\n".join(tables)
+        if len(models) > 1:
+            sections.append(f"## kind: {TAGS[model.__name__]}\n")
+        sections.append(f"{first_line(model)}\n")
+        if lines := "".join(f"| {' | '.join(row)} |\n" for row in rows(model)):
+            sections.append(head + lines)
+    return "\n".join(sections)
 
 
 def rows(model: type[Section]) -> Iterator[list[str]]:
@@ -144,7 +147,7 @@ def value(about: dict[str, Any]) -> str:  # noqa: PLR0911  (one for each type)
     if alternatives:
         parts = {_part(each) for each in alternatives}
         if "endpoint step" in parts:
-            return "[endpoint steps](#endpoint-steps)"
+            return f"[endpoint steps]({_file('endpoint step')})"
         words = [
             value(each)
             for each in alternatives
@@ -155,10 +158,10 @@ def value(about: dict[str, Any]) -> str:  # noqa: PLR0911  (one for each type)
         return " or ".join(dict.fromkeys(words))
     part = _part(about)
     if part:
-        link = LINKS.get(part, f"scenarios.md#{part.replace(' ', '-')}s")
-        return f"[{part}]({link})" if part in PARTS else part
+        return f"[{part}]({_file(part)})" if part in PARTS else part
     if "enum" in about:
-        return "[error](#errors)" if "ServiceError" in about["enum"] else _words(about["enum"])
+        is_error = "ServiceError" in about["enum"]
+        return "[error](../../scenarios.md#values)" if is_error else _words(about["enum"])
     if about["type"] == "array":
         row = [value(each) for each in about.get("prefixItems", ())]
         return f"[{', '.join(row)}]" if row else f"list of {value(about['items'])}"
@@ -166,6 +169,10 @@ def value(about: dict[str, Any]) -> str:  # noqa: PLR0911  (one for each type)
         entries = [*about.get("patternProperties", {}).values(), about.get("additionalProperties")]
         return f"mapping to {value(entries[0])}"
     return _scalar(about)
+
+
+def _file(name: str) -> str:
+    return f"{name.replace(' ', '_')}.md"
 
 
 def _part(about: dict[str, Any]) -> str:
