@@ -38,7 +38,8 @@ def check(
 ) -> None:
     """Play the arrivals of other traces through a learned model, and compare with the truth."""
     from foundation_lab import lab
-    from foundation_lab.cli.printing.sweep_tables import render_checked
+    from foundation_lab.cli.printing.sweep_tables import render_tables
+    from foundation_lab.experiments.comparison import tables
 
     require_sample_rate(sample_rate)
     recording = read_traces(traces, [])
@@ -57,7 +58,7 @@ def check(
             rows = checked.frame.to_dicts()
             print_json({**texts, "rows": rows, **trust_as_json(checked.results)})
         else:
-            print_table(render_checked(checked))
+            print_table(render_tables(tables.of_check(checked)))
     finish(checked.results, None, problems)
     if checked.is_wrong:
         raise typer.Exit(MISSED)

@@ -139,7 +139,8 @@ def _metrics(results: Results) -> list[str]:
 
 
 def _print(results: Results, metrics: list[str], figure: str | None, *, as_json: bool) -> None:
-    from foundation_lab.cli.printing.sweep_tables import render_single_runs, render_summary
+    from foundation_lab.cli.printing.sweep_tables import render_tables
+    from foundation_lab.experiments.comparison import tables
 
     several = len(results) > len(results.runs)
     if as_json:
@@ -152,7 +153,9 @@ def _print(results: Results, metrics: list[str], figure: str | None, *, as_json:
             data["summary"] = results.summary(*metrics).to_dicts()
         print_json(data | trust_as_json(results))
         return
-    single = results.clients and not several
-    print_table(render_single_runs(results) if single else render_summary(results, metrics))
+    if results.clients and not several:
+        print_table(render_tables(tables.of_single_runs(results)))
+    else:
+        print_table(render_tables(tables.of_summary(results, metrics, cli=True)))
     if figure is not None:
         show(f"figure  {figure}")

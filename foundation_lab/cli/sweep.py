@@ -122,7 +122,8 @@ def sweep(
 ) -> None:
     """Run a scenario with several settings and seeds on all cores, and show intervals."""
     from foundation_lab import lab
-    from foundation_lab.cli.printing.sweep_tables import render_summary
+    from foundation_lab.cli.printing.sweep_tables import render_tables
+    from foundation_lab.experiments.comparison import tables
     from foundation_lab.output.ownership import VIEW
     from foundation_lab.output.reservation import reserved
 
@@ -146,10 +147,10 @@ def sweep(
         )
     if as_json:
         facts = {name: getattr(results, name) for name in ("digest", "interrupted", "precise")}
-        tables = {"summary": results.summary().to_dicts(), "runs": results.frame.to_dicts()}
-        print_json({**facts, "folder": str(options["out"]), **tables, **trust_as_json(results)})
+        frames = {"summary": results.summary().to_dicts(), "runs": results.frame.to_dicts()}
+        print_json({**facts, "folder": str(options["out"]), **frames, **trust_as_json(results)})
     else:
-        print_table(render_summary(results))
+        print_table(render_tables(tables.of_summary(results, cli=True)))
     if output is not None and not results.interrupted:
         say(f"note: the page is {write_comparison(results, output)}")
     finish(results, options["out"], problems)
@@ -179,7 +180,8 @@ def find(
 ) -> None:
     """Find the first value with which limits hold, such as the smallest pool."""
     from foundation_lab import lab
-    from foundation_lab.cli.printing.sweep_tables import render_found
+    from foundation_lab.cli.printing.sweep_tables import render_tables
+    from foundation_lab.experiments.comparison import tables
 
     ((key, text),) = _pairs("the argument", [values]).items()
     if not (at_most or at_least):
@@ -202,7 +204,7 @@ def find(
             answer["range"] = found.range
         print_json({**answer, "steps": found.steps.to_dicts(), **trust_as_json(found.results)})
     else:
-        print_table(render_found(found))
+        print_table(render_tables(tables.of_search(found, cli=True)))
     finish(found.results, options["out"], problems)
     if not found:
         raise typer.Exit(MISSED)
@@ -235,7 +237,8 @@ def sensitivity(
 ) -> None:
     """Rank settings by their effect on success and latency."""
     from foundation_lab import lab
-    from foundation_lab.cli.printing.sweep_tables import render_effects
+    from foundation_lab.cli.printing.sweep_tables import render_tables
+    from foundation_lab.experiments.comparison import tables
 
     given = _pairs("the argument", ranges)
     options = execution(context, scenario, overrides, seed, until, workers, scheduler, out)
@@ -254,7 +257,7 @@ def sensitivity(
     if as_json:
         print_json(effects.to_dicts())
     else:
-        print_table(render_effects(effects))
+        print_table(render_tables(tables.of_effects(effects)))
     _exit_for(problems)
 
 

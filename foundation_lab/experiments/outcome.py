@@ -113,6 +113,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
         consumers: The jobs of each consumer, whose figures are named like those of a client.
         load: For a learned model, how busy its services were.
         ends: For a learned model, the outcomes with faster and with slower work.
+        verdicts: The verdict on each objective of the scenario.
     """
 
     error: str | None = None
@@ -126,6 +127,7 @@ class Outcome(msgspec.Struct, omit_defaults=True):
     consumers: tuple[requests.Client, ...] = ()
     load: Load | None = None
     ends: tuple[Outcome, ...] = ()
+    verdicts: tuple[objectives.Verdict, ...] = ()
 
 
 def run_once(model: Model, measure: Callable[[Any], Any] | None, seed: int) -> Outcome:
@@ -285,6 +287,7 @@ def _add_requests(
     outcome.digest = run.digest
     outcome.events = dict(run.counts)
     if verdicts:
+        outcome.verdicts = tuple(verdicts)
         outcome.figures["met"] = all(verdict.met for verdict in verdicts)
     outcome.figures |= _figures(total)
     for client in outcome.clients:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-import html
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -14,7 +13,8 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
-from foundation_lab.experiments.forecasts.ranges import MEANING, range_of
+from foundation_lab.experiments.comparison import tables
+from foundation_lab.experiments.forecasts.ranges import range_of
 from foundation_lab.experiments.forecasts.trust import Trust, caution_lines, trust_of
 from foundation_lab.experiments.intervals import Interval, holm, wilson
 from foundation_lab.experiments.metrics import (
@@ -219,9 +219,10 @@ class Results:
         ``success`` or ``share``) have a t interval on their log odds. Boolean metrics have Wilson's
         interval. So does the share of runs that met all objectives; a failed run meets none.
         Percentiles come from the merged quantile sketches of all runs, accurate to 1.6 %, and have
-        Woodruff's interval, widened for skewness. Differences are paired by seed. Their test is a
-        jackknife for percentiles, McNemar's test for Boolean metrics, and a t-test otherwise. A
-        value that is ``None`` or NaN is missing, and the estimate comes from the other values.
+        Woodruff's interval, widened for skewness; a single run gives the value in `frame`.
+        Differences are paired by seed. Their test is a jackknife for percentiles, McNemar's test
+        for Boolean metrics, and a t-test otherwise. A value that is ``None`` or NaN is missing, and
+        the estimate comes from the other values.
 
         Args:
             *metrics: By default success, mean and p99 of requests, p99 of consumers, and all
@@ -390,8 +391,7 @@ class Results:
         return printable(f"Results of {self.name}: {'; '.join(parts)}")
 
     def _repr_html_(self) -> str:
-        page = f"<p>{html.escape(repr(self))}</p>{self.summary()._repr_html_()}"
-        return page + self._trust_html()
+        return tables.of_summary(self).html()
 
     # -- Private -------------------------------------------------------------------------------
 
@@ -411,12 +411,6 @@ class Results:
     @cached_property
     def _figure_names(self) -> list[str]:
         return list(dict.fromkeys(name for each in self._outcomes for name in each.figures))
-
-    def _trust_html(self) -> str:
-        if not self.trusts:
-            return ""
-        table = self.trust().drop("cautions")._repr_html_()
-        return table + "".join(f"<p>{html.escape(line)}</p>" for line in (MEANING, *self.cautions))
 
     def _shown_figures(self) -> list[str]:
         """Return the figures that get a column in `frame`."""
@@ -477,6 +471,11 @@ class Results:
         estimate = metric.estimate(outcomes, confidence)
         pairs = [] if runs is base else base.paired_with(runs)
         difference = metric.difference(pairs, confidence)
+        if len(outcomes) == len(values) == 1 and metric.kind == "percentile":
+            # A single run has its own percentile, which is exact if it kept events.
+            estimate = Interval(values[0])
+            if len(base.finished) == 1 and difference.estimate is not None:
+                difference = Interval(values[0] - metric.value(base.finished[0]))
         met, share_met = None, Interval()
         if self._has_objectives:
             met = sum(map(self._met, outcomes))

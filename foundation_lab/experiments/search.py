@@ -10,7 +10,6 @@ its number of runs, so that the errors of all looks at a value add up to less th
 
 from __future__ import annotations
 
-import html
 import math
 from dataclasses import dataclass
 from statistics import NormalDist
@@ -19,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.analytics.arguments import require_confidence
+from foundation_lab.experiments.comparison import tables
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.forecasts.ranges import FASTER, SLOWER, at_end
 from foundation_lab.experiments.forecasts.trust import caution_lines
@@ -151,8 +151,7 @@ class Found:
         return printable("; ".join([*parts, *results.notes]))
 
     def _repr_html_(self) -> str:
-        lines = (f"<p>{html.escape(line)}</p>" for line in (self.headline, *self.remarks))
-        return "".join(lines) + self.steps._repr_html_()
+        return tables.of_search(self).html()
 
     def _trust(self) -> Trust | None:
         """Return the trust in the answer, or else in the best value that was judged."""

@@ -1,4 +1,5 @@
-"""The view "Which change helped?". `verdicts.py` decides, and `page.py` writes the HTML.
+"""Results as people read them: as `tables`, and as the view "Which change helped?".
 
-Start with `verdicts`.
+Start with `verdicts.py`, which decides what is marked. `tables.py` has the texts for terminals and
+notebooks, and `page.py` writes the view.
 """

@@ -12,8 +12,7 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.experiments.comparison.verdicts import (
     FINAL_SUCCESS,
     FINAL_WINDOWS,
-    LEAST_CHANGE,
-    LEAST_POINTS,
+    LARGE_DIFFERENCE,
     Course,
     judge,
 )
@@ -117,16 +116,11 @@ def _clause(column: Judged, verdict: Verdict, labels: list[str]) -> str:
     named = []
     for place in places[:_MOST_NAMED]:
         label = safe(labels[place], _LONGEST_LABEL)
-        value = column.metric.text(_value(column.rows[place]))
+        value = column.metric.text(column.rows[place]["estimate"])
         named.append(f'<b class="{verdict}">{label}</b> ({safe(value)})')
     unnamed = len(places) - len(named)
     more = f" and {unnamed} more" if unnamed else ""
     return f"{verdict} with {', '.join(named)}{more}"
-
-
-def _value(row: Row) -> Any:
-    """Return the estimate, or the figure of a single run, whose percentiles may be exact."""
-    return row["lowest"] if row["runs"] == 1 else row["estimate"]
 
 
 def _method(results: Results) -> str:
@@ -136,10 +130,7 @@ def _method(results: Results) -> str:
     if any(each.collapsed for each in results.trusts):
         start += f" {COLLAPSE_MEANS}"
     if all(len(runs.outcomes) <= 1 for runs in results.runs):
-        return (
-            f"{start} With one seed, a difference may be chance; those above {100 * LEAST_POINTS:g}"
-            f" points of a share, or {100 * LEAST_CHANGE:g} % of another value, are marked."
-        )
+        return f"{start} With one seed, a difference may be chance. Marked: {LARGE_DIFFERENCE}."
     if not results.trusts:
         start += " Below a value is its range over the seeds."
     return f"{start} Marked differences are significant at 95 %; more seeds find smaller ones."
@@ -215,7 +206,7 @@ def _changes(old: Row, new: Row) -> Iterator[str]:
 def _value_cell(column: Judged, place: int) -> str:
     row = column.rows[place]
     verdict = column.verdicts[place]
-    value = column.metric.text(_value(row))
+    value = column.metric.text(row["estimate"])
     cell = f"<b>{safe(value)}</b>"
     if spread := _spread(column.metric, row):
         cell += f"<small>{safe(spread)}</small>"

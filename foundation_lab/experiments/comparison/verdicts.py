@@ -32,6 +32,11 @@ LEAST_CHANGE: Final = 0.2
 """With one seed there is no test. Differences count above these sizes, absolute for shares and
 relative for other values; smaller ones are common between the seeds of one setting."""
 
+LARGE_DIFFERENCE: Final = (
+    f"more than {100 * LEAST_POINTS:g} percentage points (shares) or {100 * LEAST_CHANGE:g} %"
+    " (other values)"
+)
+
 MOST_SUCCEED: Final = 0.9
 """The success rate below which a low latency is not better: slow requests may have failed."""
 
@@ -115,6 +120,16 @@ def judge(
     return judged
 
 
+def is_marked(metric: Metric, row: Row, baseline: Row) -> bool:
+    """Return whether a row of `Results.summary` gets a mark, in tables and on pages alike."""
+    if row["difference"] is None:
+        return False
+    if row["runs"] > 1:
+        return bool(row["significant"])
+    least = LEAST_POINTS if metric.kind == "share" else LEAST_CHANGE * abs(baseline["estimate"])
+    return bool(abs(row["difference"]) > least)
+
+
 def _usual_names(results: Results, client: str | None) -> list[str]:
     if results.chosen or not results.clients:
         return []
@@ -144,7 +159,7 @@ def _with_final_success(results: Results, client: str | None) -> Results:
 def _verdict(metric: Metric, row: Row, baseline: Row) -> Verdict | None:
     if row["difference"] is None:
         return None
-    if not _is_clear(metric, row, baseline):
+    if not is_marked(metric, row, baseline):
         return "same"
     is_higher = row["difference"] > 0
     if metric.is_latency:
@@ -152,13 +167,6 @@ def _verdict(metric: Metric, row: Row, baseline: Row) -> Verdict | None:
     if metric.name.endswith(_HIGHER_IS_BETTER):
         return "better" if is_higher else "worse"
     return "higher" if is_higher else "lower"
-
-
-def _is_clear(metric: Metric, row: Row, baseline: Row) -> bool:
-    if row["runs"] > 1:
-        return bool(row["significant"])
-    least = LEAST_POINTS if metric.kind == "share" else LEAST_CHANGE * abs(baseline["estimate"])
-    return bool(abs(row["difference"]) > least)
 
 
 def _allowing_for_failures(

@@ -6,13 +6,13 @@ without having forecast anything. What is judged is therefore the change from th
 
 from __future__ import annotations
 
-import html
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab.experiments.comparison import tables
 from foundation_lab.experiments.forecasts.ranges import range_of
 from foundation_lab.experiments.settings import printable
 from foundation_lab.reporting.units import share_text
@@ -187,8 +187,7 @@ class Checked:
         return "\n".join([*lines, self.headline, *self.cautions])
 
     def _repr_html_(self) -> str:
-        lines = (f"<p>{html.escape(line)}</p>" for line in (self.headline, *self.cautions))
-        return "".join(lines) + self.frame._repr_html_()
+        return tables.of_check(self).html()
 
     @property
     def _is_complete(self) -> bool:

@@ -104,7 +104,7 @@ def test_page_of_a_client_leaves_out_the_requests_of_others():
     assert "success in the last 6 s: no clear difference" in text(results.view(client="app"))
     charts = [results.view(client=name).svg() for name in ("web", None)]
     assert [re.findall(r"0 to (\d) per second", svg)[0] for svg in charts] == ["1", "2"]
-    assert "above 5 points of a share, or 20 % of another value" in text(results.view())
+    assert "more than 5 percentage points (shares) or 20 % (other" in text(results.view())
 
 
 def test_largest_decrease_is_named_first_and_a_single_setting_has_no_sentence():

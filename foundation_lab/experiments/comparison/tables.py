@@ -1,0 +1,299 @@
+"""The results of experiments as texts with units, the same in a terminal and in a notebook."""
+
+from __future__ import annotations
+
+import html
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from foundation_lab.experiments.comparison.verdicts import LARGE_DIFFERENCE, is_marked
+from foundation_lab.experiments.consumers import FROM_PUBLISHING
+from foundation_lab.experiments.forecasts.ranges import MEANING, range_of
+from foundation_lab.experiments.forecasts.trust import COLLAPSE_MEANS
+from foundation_lab.experiments.settings import as_text, printable
+from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL
+from foundation_lab.reporting.units import count_text, number_text
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator, Sequence
+
+    import polars as pl
+
+    from foundation_lab.experiments.forecasts.checked import Checked
+    from foundation_lab.experiments.metrics import Metric
+    from foundation_lab.experiments.outcome import Outcome
+    from foundation_lab.experiments.results import Results
+    from foundation_lab.experiments.search import Found
+
+_ONE_SEED: Final = "One seed gives no interval, so a difference may be chance; give {option}."
+_MARKED_BY_SIZE: Final = f"* differs from the first row by {LARGE_DIFFERENCE}."
+
+_MOST_ROWS: Final = 24
+"""The rows of a table in a notebook, which fill about one screen."""
+
+
+class Table(NamedTuple):
+    """A title, and the texts of each row by heading."""
+
+    title: str
+    rows: list[dict[str, str]]
+
+    @classmethod
+    def of(cls, title: str, rows: Iterable[dict[str, str]]) -> Table:
+        """Return a table without the columns that are empty in all rows."""
+        rows = list(rows)
+        used = [name for first in rows[:1] for name in first if any(row[name] for row in rows)]
+        return cls(title, [{name: row[name] for name in used} for row in rows])
+
+    @property
+    def headings(self) -> list[str]:
+        """The names of the columns."""
+        return list(self.rows[0]) if self.rows else []
+
+    def is_right_aligned(self, heading: str) -> bool:
+        """Return whether a column holds single figures, and neither names nor intervals."""
+        return heading != self.headings[0] and not any("[" in row[heading] for row in self.rows)
+
+    def html(self) -> str:
+        """Return the table for a notebook, which supplies the styles."""
+
+        def line(tag: str, texts: Iterable[str]) -> str:
+            cells = (
+                f'<{tag} style="text-align:{side}">{_escaped(text)}</{tag}>'
+                for text, side in zip(texts, sides, strict=True)
+            )
+            return f"<tr>{''.join(cells)}</tr>"
+
+        sides = ["right" if self.is_right_aligned(each) else "left" for each in self.headings]
+        body = "".join(line("td", row.values()) for row in self.rows[:_MOST_ROWS])
+        table = (
+            f'<p><strong>{_escaped(self.title)}</strong></p><table style="margin:0 0 1em">'
+            f"<thead>{line('th', self.headings)}</thead><tbody>{body}</tbody></table>"
+        )
+        if others := self.rows[_MOST_ROWS:]:
+            table += f"<p>Not shown: {count_text(len(others), 'further row')}.</p>"
+        return table
+
+
+class Tables(NamedTuple):
+    """A result as tables, with a sentence on the whole and with notes."""
+
+    tables: list[Table]
+    headline: str = ""
+    notes: Sequence[str] = ()
+
+    def html(self) -> str:
+        """Return the output of a notebook's cell, which begins with the headline."""
+        tables = "".join(table.html() for table in self.tables)
+        notes = "<br>".join(map(_escaped, self.notes))
+        return f"<p>{_escaped(self.headline)}</p>{tables}<p>{notes}</p>"
+
+
+def of_summary(results: Results, names: Sequence[str] = (), *, cli: bool = False) -> Tables:
+    """Return a table for each metric, with a row for each setting; `cli` selects the remedies."""
+    summary, metrics = results.summary(*names), results.metrics(*names)
+    tables = []
+    for metric in metrics:
+        rows = summary.filter(metric=metric.name).to_dicts()
+        texts = (
+            {"setting": label, **_cells(metric, row, baseline=rows[0])}
+            for label, row in zip(results.labels, rows, strict=True)
+        )
+        tables.append(Table.of(metric.name, texts))
+
+    if any(len(each.outcomes) > 1 for each in results.runs):
+        notes = ["In brackets: 95 % intervals."]
+        mark = "* differs from the first row, with Holm's correction for all comparisons."
+    else:
+        notes = [_ONE_SEED.format(option="--seeds 20" if cli else "seeds=20")]
+        mark = _MARKED_BY_SIZE
+    if any(row.get("difference", "").endswith("*") for table in tables for row in table.rows):
+        notes.append(mark)
+    if summary["met"].count():
+        notes.append("met: runs that met all objectives and limits.")
+    if summary["missing"].sum():
+        notes.append("no value: runs without one, or with NaN in a list; estimates use the rest.")
+    if any(metric.is_latency for metric in metrics):
+        notes.append(ONLY_SUCCESSFUL)
+    if any(metric.name.rpartition(".")[0] in results.consumers for metric in metrics):
+        notes.append(FROM_PUBLISHING)
+    return _with_trust(results, Tables(tables, f"{results.headline}.", notes))
+
+
+def of_single_runs(results: Results) -> Tables:
+    """Return the requests of one run of each setting, as one table per client and consumer.
+
+    Separate tables fit into 80 columns without line breaks in the names of the runs.
+    """
+    subjects = dict.fromkeys(results.clients, "requests") | dict.fromkeys(results.consumers, "jobs")
+    tables = []
+    for name, what in subjects.items():
+        title = f"{what.capitalize()} of {name}"
+        counts = {what: "started", "in flight": "in_flight"}
+        figures = {"success": "success", "ok/s": "goodput"}
+        figures |= {each: each for each in ("p50", "p95", "p99")}
+        rows = _single_runs(results, name, counts | figures, _value_text, figures.values())
+        tables.append(Table.of(title, rows))
+        if results.trusts:
+            columns = {each: each for each in ("success", "p50", "p95", "p99")}
+            rows = _single_runs(results, name, columns, _range_text)
+            tables.append(Table.of(f"{title}: ranges", rows))
+    notes = [ONLY_SUCCESSFUL, *([FROM_PUBLISHING] if results.consumers else [])]
+    cells = (row[each] for table in tables for row in table.rows for each in table.headings[1:])
+    if any(cell.startswith("*") for cell in cells):
+        notes.append(_MARKED_BY_SIZE)
+    notes.append(_ONE_SEED.format(option="--seeds 20"))
+    return _with_trust(results, Tables(tables, notes=notes))
+
+
+def of_search(found: Found, *, cli: bool = False) -> Tables:
+    """Return the steps of a search and its answer; `cli` selects the remedies."""
+    rows = [
+        {
+            "value": as_text(row["value"]),
+            "metric": metric.name,
+            "estimate": _interval(metric, row["estimate"], row["low"], row["high"]),
+            "range": _range_at(found, row["value"], metric),
+            "runs within limit": f"{row['met']} of {row['runs']}",
+            "verdict": row["verdict"],
+        }
+        for row in found.steps.to_dicts()
+        for metric in found.results.metrics(row["metric"])
+    ]
+    notes = [*found.remarks, "The search assumes that no later value is worse."]
+    if found.too_close:
+        notes.append(f"A larger {'--max-runs' if cli else 'max_runs'} may decide the close cases.")
+    if found.results.trusts:
+        notes.append(MEANING)
+    return Tables([Table.of(found.name, rows)], f"{found.headline}.", notes)
+
+
+def of_check(checked: Checked) -> Tables:
+    """Return a table for each workload with forecast and truth, and the verdict."""
+    by_workload: dict[str, list[dict[str, str]]] = {}
+    for row in checked.table():
+        by_workload.setdefault(row.pop("workload"), []).append(row)
+    tables = [Table.of(title, rows) for title, rows in by_workload.items()]
+    (trust,) = checked.results.trusts
+    notes = [f"The busiest resource in the model is: {trust.busiest_text}."]
+    notes += [f"Collapsed: {trust.collapsed_text}."] if trust.collapsed else []
+    return Tables(tables, checked.headline, [*notes, ONLY_SUCCESSFUL, MEANING, *checked.cautions])
+
+
+def of_effects(effects: pl.DataFrame) -> Tables:
+    """Return the result of `sensitivity` as a table for each metric."""
+    tables = [
+        Table.of(
+            name,
+            (
+                {"setting": row.pop("setting")} | {k: number_text(v) for k, v in row.items()}
+                for row in part.drop("metric").to_dicts()
+            ),
+        )
+        for (name,), part in effects.group_by("metric", maintain_order=True)
+    ]
+    notes = [
+        "effect: the mean size of the change over a setting's range, with its 95 % interval.",
+        "Latencies are in seconds, shares from 0 to 1.",
+    ]
+    return Tables(tables, notes=notes)
+
+
+def estimate_text(metric: Metric, row: dict[str, Any]) -> str:
+    """Return the estimate in a row of `Results.summary`, with its interval."""
+    return _interval(metric, row["estimate"], row["low"], row["high"])
+
+
+def difference_text(metric: Metric, row: dict[str, Any]) -> str:
+    """Return the difference from the baseline with its interval; an empty text if there is none."""
+    if row["difference"] is None:
+        return ""
+    ends = row["difference_low"], row["difference_high"]
+    return _interval(metric, row["difference"], *ends, signed=True)
+
+
+def _single_runs(
+    results: Results,
+    subject: str,
+    columns: dict[str, str],
+    text: Callable[[Metric, Outcome], str],
+    compared: Iterable[str] = (),
+) -> Iterator[dict[str, str]]:
+    """Yield a row for each run that has a client or consumer; `columns` has metrics by heading.
+
+    The `compared` metrics get a mark where they differ much from the first setting.
+    """
+    metrics = results.metrics(*(f"{subject}.{name}" for name in columns.values()))
+    marks: dict[tuple[str, int], str] = {}
+    for name in compared:
+        (metric,) = results.metrics(f"{subject}.{name}")
+        rows = results.summary(metric.name).to_dicts()
+        for place, row in enumerate(rows):
+            marks[metric.name, place] = "* " if is_marked(metric, row, rows[0]) else ""
+
+    for place, runs in enumerate(results.runs):
+        for run in runs.finished:
+            if metrics[0].name in run.figures:
+                cells = (marks.get((each.name, place), "") + text(each, run) for each in metrics)
+                yield {"run": results.labels[place]} | dict(zip(columns, cells, strict=True))
+
+
+def _value_text(metric: Metric, run: Outcome) -> str:
+    return metric.text(metric.value(run))
+
+
+def _range_text(metric: Metric, run: Outcome) -> str:
+    return metric.range_text(*range_of(metric, [run]))
+
+
+def _range_at(found: Found, value: Any, metric: Metric) -> str:
+    """Return the range of a learned model's forecast for a value that a search tried."""
+    for runs in found.results.runs:
+        if runs.basis is not None and runs.setting[found.name] == value:
+            return metric.range_text(*range_of(metric, runs.finished))
+    return ""
+
+
+def _with_trust(results: Results, shown: Tables) -> Tables:
+    """Return tables and notes, and for a learned model how far to trust them."""
+    if not results.trusts:
+        return shown
+    rows = (
+        {"setting": label, "busiest": trust.busiest_text, "collapsed": trust.collapsed_text}
+        for label, trust in zip(results.labels, results.trusts, strict=True)
+    )
+    tables = [*shown.tables, Table.of("Resources and their utilisation", rows)]
+    meanings = [MEANING, *([COLLAPSE_MEANS] if any(t.collapsed for t in results.trusts) else [])]
+    return Tables(tables, shown.headline, [*shown.notes, *meanings, *results.cautions])
+
+
+def _cells(metric: Metric, row: dict[str, Any], baseline: dict[str, Any]) -> dict[str, str]:
+    is_forecast = "range_low" in row
+    shows_runs = row["met"] is None and row["low"] is not None and not is_forecast
+    mark = " *" if is_marked(metric, row, baseline) else ""
+    return {
+        "estimate": estimate_text(metric, row),
+        "range": metric.range_text(row["range_low"], row["range_high"]) if is_forecast else "",
+        "difference": difference_text(metric, row) + mark,
+        "met": "" if row["met"] is None else f"{row['met']} of {row['runs']}",
+        "single runs": metric.range_text(row["lowest"], row["highest"]) if shows_runs else "",
+        "failed": str(row["failed"] or ""),
+        "no value": str(row["missing"] or ""),
+    }
+
+
+def _interval(metric: Metric, *values: float | None, signed: bool = False) -> str:
+    """Return an estimate with its interval, in which the same unit is not repeated."""
+    estimate, *ends = (metric.text(value, signed=signed) for value in values)
+    unit = _unit(estimate)
+    if all(end.endswith(unit) for end in ends):
+        ends = [end.removesuffix(unit).lstrip("+") for end in ends]
+    return estimate if None in values else f"{estimate} [{', '.join(ends)}]"
+
+
+def _unit(text: str) -> str:
+    return " " + text.rpartition(" ")[2]
+
+
+def _escaped(text: str) -> str:
+    """Return a text for a notebook, where MathJax would read dollar signs as a formula."""
+    return html.escape(printable(text)).replace("$", "<span>$</span>")
