@@ -3,9 +3,14 @@
 Public names are listed in `__init__.pyi` and loaded on first use, which keeps the import fast.
 """
 
+import sys
+
+from foundation_lab._former_modules import FormerModules
 from foundation_lab._lazy_names import lazy_names
 
 __version__ = "0.1.0"
+
+sys.meta_path.append(FormerModules())
 
 __getattr__, __dir__, __all__ = lazy_names(
     __name__,

@@ -9,5 +9,9 @@ Start reading at `sweep.py`, then `experiment.py` and `results.py`.
   and the `load` of services, which the `layout` of a scenario names.
 - `forecasts/` adds ranges and cautions if the model was learned from traces.
 
-Worker processes import this package before they can ignore Ctrl-C, so it imports nothing itself.
+Worker processes import this package before they can ignore Ctrl-C, so it loads none of its modules.
 """
+
+from foundation_lab._former_modules import modules_on_first_use
+
+__getattr__ = modules_on_first_use(__name__)

@@ -4,3 +4,7 @@ Start with `recorder`, which writes, and `recording`, which reads; both use `sto
 `traces` derive calls and requests from the events. `aggregates` and `metrics` summarise events
 during a run.
 """
+
+from foundation_lab._former_modules import modules_on_first_use
+
+__getattr__ = modules_on_first_use(__name__)

@@ -1,0 +1,75 @@
+"""Modules that have moved, so that programs can still import them by their released names."""
+
+from __future__ import annotations
+
+import sys
+from importlib import import_module
+from importlib.machinery import ModuleSpec
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from types import ModuleType
+
+_PACKAGE: Final = "foundation_lab."
+
+MOVED: Final = {
+    "alerting.series_rules": "alerting.on_series.rules",
+    "experiments.fingerprint": "experiments.reuse.fingerprint",
+    "experiments.pool": "experiments.running.pool",
+    "experiments.store": "experiments.reuse.store",
+    "experiments.worker": "experiments.running.worker",
+    "recording.batches": "recording.storage.batches",
+    "recording.columns": "recording.storage.columns",
+    "recording.digest": "recording.storage.digest",
+    "recording.forks": "recording.storage.forks",
+    "recording.parquet_folder": "recording.storage.parquet_folder",
+    "recording.parts": "recording.storage.parts",
+    "recording.reader": "recording.recording",
+    "recording.tables": "recording.storage.tables",
+    "reporting.figure": "reporting.figures.figure",
+    "simulation.active_queue_management": "simulation.queues.shedding",
+    "simulation.distributions": "distributions",
+    "simulation.events": "simulation.kernel.events",
+    "simulation.faults": "faults",
+    "simulation.process": "simulation.kernel.process",
+    "simulation.queue_disciplines": "simulation.queues.disciplines",
+    "simulation.resources": "simulation.queues.resources",
+    "simulation.simple_queues": "simulation.queues.recursion",
+    "simulation.slots": "simulation.queues.slots",
+    "simulation.timer": "simulation.kernel.timer",
+    "simulation.workload": "workloads.workload",
+}
+"""The present name of each module by its former one."""
+
+
+class FormerModules:
+    """A finder and loader for the end of `sys.meta_path`; both names give the same module."""
+
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:  # noqa: ARG002  (Python's protocol)
+        """Return the specification of a module that has moved; ``None`` for all others."""
+        has_moved = name.startswith(_PACKAGE) and name.removeprefix(_PACKAGE) in MOVED
+        return ModuleSpec(name, self) if has_moved else None  # type: ignore[arg-type]
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        """Let Python create an empty module, which `exec_module` replaces."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        """Put the present module in the place of the empty one."""
+        present = MOVED[module.__name__.removeprefix(_PACKAGE)]
+        sys.modules[module.__name__] = import_module(_PACKAGE + present)
+
+
+def modules_on_first_use(package: str) -> Callable[[str], ModuleType]:
+    """Return a ``__getattr__`` for a package that imports its present and former modules."""
+
+    def load(name: str) -> ModuleType:
+        module = f"{package}.{name}"
+        try:
+            return import_module(module)
+        except ModuleNotFoundError as error:
+            if error.name != module:
+                raise
+        raise AttributeError(f"module {package!r} has no attribute {name!r}")
+
+    return load

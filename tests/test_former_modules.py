@@ -1,0 +1,33 @@
+"""Modules that have moved can be imported by their former names."""
+
+from importlib import import_module
+
+import pytest
+
+from foundation_lab import experiments, recording, simulation
+from foundation_lab._former_modules import MOVED
+
+
+@pytest.mark.parametrize(("former", "present"), MOVED.items())
+def test_former_name_gives_the_present_module(former, present):
+    module = import_module(f"foundation_lab.{former}")
+    assert module is import_module(f"foundation_lab.{present}")
+    assert module.__name__ == module.__spec__.name == f"foundation_lab.{present}"
+
+
+def test_class_is_imported_from_its_former_module():
+    from foundation_lab.simulation.slots import Slots
+
+    assert Slots is simulation.Slots
+
+
+@pytest.mark.parametrize(("package", "name"), [(recording, "digest"), (experiments, "pool")])
+def test_former_module_is_an_attribute_of_its_package(package, name):
+    assert package.__getattr__(name).__name__.endswith(f".{name}")
+
+
+def test_other_names_are_still_errors():
+    with pytest.raises(ModuleNotFoundError):
+        import_module("foundation_lab.simulation.nothing")
+    with pytest.raises(AttributeError, match="has no attribute 'nothing'"):
+        _ = recording.nothing
