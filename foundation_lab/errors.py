@@ -278,15 +278,14 @@ class EventsNotKept(FoundationLabError, RuntimeError):
 
 
 class MissingExtra(FoundationLabError, ImportError):
-    """An optional dependency is not installed; the message names the extra that installs it."""
+    """An optional dependency is not installed; the message ends with a command to install it."""
 
     @classmethod
     def of(cls, module: str, extra: str) -> MissingExtra:
         """Return the error for a missing `module` that the optional `extra` installs."""
-        return cls(
-            f"this needs the package {module!r}, which is not installed: "
-            f"pip install 'foundation-lab[{extra}]'"
-        )
+        from foundation_lab._installation import missing  # noqa: PLC0415  (rarely needed)
+
+        return cls(f"this needs {missing(module, extra)}")
 
 
 class DeadlockError(FoundationLabError, RuntimeError):

@@ -43,12 +43,12 @@ LEFTOVERS = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b|/work/|/opt/|\.\./shared")
 
 def test_conda_environment_matches_the_dependencies_in_pyproject() -> None:
     wanted = {each.name: each.specifier for each in map(Requirement, PROJECT["dependencies"])}
-    del wanted["tsdownsample"]  # not on conda-forge: pip adds it
+    del wanted["time-machine"], wanted["tsdownsample"]  # pip adds them with the package
     wanted["python"] = SpecifierSet(PROJECT["requires-python"])
     wanted["pip"] = SpecifierSet()  # conda requires it if there is a `pip:` section
     conda, pip = environment()
     assert {name: SpecifierSet(specifier) for name, specifier in map(split, conda)} == wanted
-    assert pip == ["-e .[dev]"]
+    assert pip == ["-e ."]
 
 
 def test_conda_environment_has_valid_match_specs() -> None:

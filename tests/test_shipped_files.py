@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from foundation_lab import lab
+from foundation_lab._installation import missing
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.shipped import scenario_file, shipped
 from tests.cli.test_cli import command_line, refused
@@ -78,15 +79,20 @@ def test_notebooks_command_does_not_overwrite_existing_files(elsewhere: Path) ->
     assert done.stdout.splitlines() == [f"notebooks/{name}" for name in NOTEBOOKS[1:]]
     expected = f"notebooks/{NOTEBOOKS[0]} exists already and is kept\n"
     if find_spec("openai") is None:
-        expected += (
-            "note: notebooks/04_agents_under_failure.ipynb needs openai: "
-            "pip install 'foundation-lab[agent-frameworks]'\n"
-        )
+        advice = missing("openai", "agent-frameworks", alone=True)
+        expected += f"note: notebooks/04_agents_under_failure.ipynb needs {advice}\n"
     assert done.stderr == expected
     assert mine.read_text() == "mine"
     for name in NOTEBOOKS[1:]:
         original = ROOT / "notebooks" / name
         assert (elsewhere / "notebooks" / name).read_bytes() == original.read_bytes()
+
+
+def test_notebooks_command_copies_the_data_of_the_notebooks(elsewhere: Path) -> None:
+    command_line("notebooks", folder=elsewhere)
+    originals = {path.name: path.read_bytes() for path in ROOT.glob("notebooks/data/*")}
+    assert "shop_normal.jsonl.gz" in originals
+    assert {path.name: path.read_bytes() for path in elsewhere.glob("*/data/*")} == originals
 
 
 def test_notebooks_command_rejects_a_file_as_its_target_folder(elsewhere: Path) -> None:

@@ -23,36 +23,33 @@ if TYPE_CHECKING:
     from typer.models import CommandInfo
 
 
-ORDER = (
-    "run",
-    "compare",
-    "sweep",
-    "find",
-    "sensitivity",
-    "list",
-    "new",
-    "validate",
-    "schema",
-    "events",
-    "report",
-)
-"""The first commands in the help; the others follow in the order of their modules."""
+GROUPS: Final = {
+    "Start": ("new", "notebooks", "list"),
+    "Read your telemetry": ("import", "collect"),
+    "See what happened": ("report", "compare", "export", "events"),
+    "Learn a model": ("learn", "check"),
+    "Try a change": ("run", "sweep", "find", "sensitivity", "validate", "schema"),
+    "Keep the alert rule and the test": ("alerts", "audit-sleeps", "reproduce", "replay"),
+}
+"""The commands by the headings of the help, in the order in which they are used."""
 
 
 class Commands(TyperGroup):
     """The group of all commands; handles interrupts and closed pipes."""
 
-    def list_commands(self, ctx: Any) -> list[str]:
-        """Return the names of the commands in the order of the help."""
-        names = super().list_commands(ctx)
-        return [*ORDER, *(name for name in names if name not in ORDER)]
-
     def format_commands(self, ctx: Any, formatter: Any) -> None:
-        """Write the name and the whole first sentence of each command."""
+        """Write the name and the whole first sentence of each command, in groups."""
         names = self.list_commands(ctx)
-        rows = [(name, self.commands[name].get_short_help_str(limit=200)) for name in names]
-        with formatter.section("Commands"):
-            formatter.write_dl(rows)
+        others = tuple(name for name in names if not any(name in each for each in GROUPS.values()))
+        width = max(map(len, names))
+        for heading, members in (GROUPS | {"Other commands": others}).items():
+            rows = [
+                (name.ljust(width), self.commands[name].get_short_help_str(limit=200))
+                for name in members
+            ]
+            if rows:
+                with formatter.section(heading):
+                    formatter.write_dl(rows)
 
     def make_context(self, *arguments: Any, **options: Any) -> Any:
         """Parse the arguments of the command line."""
@@ -91,8 +88,10 @@ app = typer.Typer(
     add_completion=False,
     rich_markup_mode=None,  # importing the modules for it takes longer than everything else
     pretty_exceptions_enable=False,
-    help="Run services and agents in virtual time, and analyse their events as dataframes.",
-    epilog="Begin with: foundation-lab run first_run",
+    help="Read telemetry, see what broke, learn a model, try the cure in virtual time, and keep "
+    "the alert rule and the test.",
+    epilog="\b\nBegin with your own log:  foundation-lab import access.log\n"
+    "or with a simulation:     foundation-lab run first_run",
 )
 
 

@@ -186,14 +186,17 @@ def notebooks(
         Path, typer.Argument(metavar="DIR", help="The target folder; created if necessary.")
     ] = Path("notebooks"),
 ) -> None:
-    """Copy the bundled notebooks into a folder; existing files are kept."""
+    """Copy the bundled notebooks and their data into a folder; existing files are kept."""
+    from foundation_lab._installation import missing
     from foundation_lab.scenario.shipped import shipped
 
-    originals = sorted(shipped("notebooks").glob("*.ipynb"))
+    bundled = shipped("notebooks")
     if folder.exists() and not folder.is_dir():
         refuse(f"{folder} is a file; name a folder for the notebooks")
-    folder.mkdir(parents=True, exist_ok=True)
-    for original in originals:
+    (folder / "data").mkdir(parents=True, exist_ok=True)
+    for original in sorted(bundled.glob("data/*.*")):
+        created(folder / "data" / original.name, original.read_bytes())
+    for original in sorted(bundled.glob("*.ipynb")):
         copy = folder / original.name
         if created(copy, original.read_bytes()):
             show(copy)
@@ -202,4 +205,4 @@ def notebooks(
         text = original.read_text(encoding="utf-8")
         for package, extra in EXTRAS.items():
             if f"import {package}" in text and find_spec(package) is None:
-                say(f"note: {copy} needs {package}: pip install 'foundation-lab[{extra}]'")
+                say(f"note: {copy} needs {missing(package, extra, alone=True)}")

@@ -9,6 +9,7 @@ from typing import Annotated
 
 import typer
 
+from foundation_lab._installation import program
 from foundation_lab.cli.app import app, examples, refuse, show
 from foundation_lab.cli.output_files import created
 
@@ -45,9 +46,9 @@ def new(
     for path in _created_together(folder, contents):
         show(path)
     notebook, scenario, test = (shlex.quote(path.as_posix()) for path in files)
-    show(f"\nRun it:   foundation-lab run {scenario}")
-    show(f"Test it:  pytest {test}")
-    show(f"Next:     jupyter lab {notebook}")
+    show(f"\nRun it:   {program('foundation-lab')} run {scenario}")
+    show(f"Test it:  {program('pytest')} {test}")
+    show(f"Next:     {program('jupyter')} lab {notebook}")
 
 
 def _created_together(folder: Path, contents: dict[Path, bytes]) -> list[Path]:

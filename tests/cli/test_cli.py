@@ -618,10 +618,15 @@ def test_compare_reports_an_unwritable_figure_before_it_runs(varied: Path, tmp_p
 
 def test_help_lists_commands_in_order_of_use(tmp_path: Path) -> None:
     shown = command_line("--help", folder=tmp_path).stdout
-    places = [
-        shown.index(f"\n  {name} ") for name in ("run", "compare", "list", "report", "replay")
+    groups = re.findall(r"^([A-Z]\w+)[\w ]*:\n  ([a-z-]+) ", shown, re.MULTILINE)
+    assert groups[1:] == [
+        ("Start", "new"),
+        ("Read", "import"),
+        ("See", "report"),
+        ("Learn", "learn"),
+        ("Try", "run"),
+        ("Keep", "alerts"),
     ]
-    assert places == sorted(places)
 
 
 @pytest.mark.slow

@@ -102,7 +102,7 @@ def test_exit_code_says_how_runs_ended(run, monkeypatch, command, error, code, t
         ("sweep --vary horizon={", "'{'"),
         ("sweep --precision 5", "0.05"),
         ("sweep --variant faling", "did you mean 'failing'"),
-        ("sweep --scheduler 127.0.0.1:0", "[cluster]"),
+        ("sweep --scheduler 127.0.0.1:0", "extra 'cluster'"),
         (f"find {SLOTS}=1..3", "--at-most"),
     ],
 )

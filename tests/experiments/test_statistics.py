@@ -183,7 +183,7 @@ def test_sensitivity_reports_why_it_has_no_result(monkeypatch):
     with pytest.raises(KeyboardInterrupt):
         sensitivity(lambda seed, a: signal.raise_signal(signal.SIGINT), {"a": (1, 2)})
     monkeypatch.setitem(sys.modules, "SALib.sample", None)
-    with pytest.raises(MissingExtra, match=r"\[sensitivity\]"):
+    with pytest.raises(MissingExtra, match="extra 'sensitivity'"):
         sensitivity(lambda seed, a: a, {"a": (1, 2)})
 
 

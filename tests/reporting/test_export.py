@@ -139,7 +139,7 @@ def test_error_names_the_missing_extra(
     recording: Recording, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setitem(sys.modules, "xlsxwriter", None)
-    with pytest.raises(MissingExtra, match=r"foundation-lab\[excel\]"):
+    with pytest.raises(MissingExtra, match="extra 'excel'"):
         export(recording, tmp_path / "out", "xlsx")
     assert list(tmp_path.iterdir()) == []
 

@@ -115,9 +115,7 @@ def test_fix_shows_a_diff_and_writes_only_with_write(folder: Path) -> None:
 
 def test_fix_without_the_extra_is_refused(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "libcst", None)
-    assert "foundation-lab[fix]" in refused(
-        command_line("audit-sleeps", ".", "--fix", folder=folder)
-    )
+    assert "extra 'fix'" in refused(command_line("audit-sleeps", ".", "--fix", folder=folder))
 
 
 # -- measuring -------------------------------------------------------------------------------------

@@ -201,7 +201,7 @@ def test_missing_libcst_raises_an_error_that_names_the_extra(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setitem(sys.modules, "libcst", None)
-    with pytest.raises(MissingExtra, match=r"foundation-lab\[fix\]"):
+    with pytest.raises(MissingExtra, match="extra 'fix'"):
         changes([tmp_path])
 
 

@@ -157,7 +157,7 @@ def test_ambiguous_number_as_text_in_a_workbook_raises(tmp_path: Path) -> None:
 
 def test_missing_extra_for_workbooks_is_named(book: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "python_calamine", None)
-    with pytest.raises(MissingExtra, match=r"foundation-lab\[excel\]"):
+    with pytest.raises(MissingExtra, match="extra 'excel'"):
         read_table(book, ["time"])
 
 

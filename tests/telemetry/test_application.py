@@ -148,5 +148,5 @@ def test_events_are_forwarded_only_on_request_and_outside_simulations(exported):
 def test_forwarding_without_the_api_names_the_extra(monkeypatch):
     for name in ("opentelemetry.logs", "opentelemetry._logs"):
         monkeypatch.setitem(sys.modules, name, None)
-    with pytest.raises(ImportError, match=r"foundation-lab\[opentelemetry\]"):
+    with pytest.raises(ImportError, match="extra 'opentelemetry'"):
         telemetry.forward_events()

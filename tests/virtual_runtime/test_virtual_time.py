@@ -296,7 +296,7 @@ def test_without_virtual_threads_only_the_main_program_can_sleep(sim: Simulation
         sim.run(until=sim.process(process()))
     assert sim.now == 3.0
     assert problems == [
-        "a real thread cannot sleep in virtual time: install foundation-lab[threads]"
+        "a real thread cannot sleep in virtual time; virtual threads need threads=True"
     ]
 
 

@@ -11,6 +11,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import quote
 
+from foundation_lab._installation import missing
 from foundation_lab.agents.model_server.answers import Answer, ModelAnswer, ModelError
 from foundation_lab.agents.model_server.call import ModelCall
 from foundation_lab.agents.model_server.callers import CALLER, HEADER, Attempts
@@ -204,7 +205,7 @@ class ModelServer:
         try:
             module = import_module(package)
         except ModuleNotFoundError as error:
-            message = f"{error}; pip install {package}, or 'foundation-lab[agent-frameworks]'"
+            message = f"this needs {missing(package, 'agent-frameworks', alone=True)}"
             raise ModuleNotFoundError(message, name=error.name) from None
         import ssl  # noqa: PLC0415  (heavy)
 

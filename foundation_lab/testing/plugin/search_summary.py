@@ -5,6 +5,8 @@ from __future__ import annotations
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from foundation_lab._installation import missing
+
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
@@ -61,7 +63,7 @@ def summary_lines(reports: Iterable[Any], *, names_all: bool) -> Iterator[str]:
             "short timer or connection"
         )
     if find_spec("greenlet") is None:
-        yield "threads were not searched: install foundation-lab[threads]"
+        yield f"threads were not searched: they need {missing('greenlet', 'threads')}"
     problems = sorted((test, one.problem) for test, one in verdicts.items() if one.problem)
     shown = problems if names_all else problems[:MOST_NAMED]
     for test, problem in shown:

@@ -20,6 +20,7 @@ from functools import cache
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
+from foundation_lab._installation import how_to_install
 from foundation_lab.virtual_runtime.clocks.c_functions import Redirection
 from foundation_lab.virtual_runtime.originals import CLOCKS, TOOLS, Aliases, running_thread
 from foundation_lab.virtual_runtime.patches import outermost, replaced, undone_by
@@ -226,7 +227,7 @@ def _require_private_names() -> None:
     if missing := [name for name, exists in found.items() if not exists]:
         message = (
             f"virtual time needs {', '.join(missing)} of time-machine for its dates, which the "
-            f"installed version lacks; install 'time-machine=={_TESTED_VERSION}.*'"
+            f"installed version lacks; {how_to_install(f'time-machine=={_TESTED_VERSION}.*')}"
         )
         raise RuntimeError(message)
 

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import inspect
 from contextlib import ExitStack, contextmanager
+from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
+from foundation_lab._installation import missing
 from foundation_lab.errors import TaskFailed
 from foundation_lab.simulation.asyncio_loop.network.memory import network_of
 from foundation_lab.simulation.asyncio_loop.network.names import canonical
@@ -269,9 +271,10 @@ class _Hosts:
         if cls.active is None or _scheduler() is None or not _scheduler().is_here():
             message = (
                 "a Host needs virtual time with threads: let the test take the fixture "
-                "'virtual_time', or use the block 'with virtual_time(sim):'. Threads need "
-                "foundation-lab[threads]"
+                "'virtual_time', or use the block 'with virtual_time(sim):'"
             )
+            if find_spec("greenlet") is None:
+                message += f". Threads need {missing('greenlet', 'threads')}"
             raise RuntimeError(message)
         return cls.active
 

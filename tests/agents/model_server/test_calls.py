@@ -143,7 +143,7 @@ def test_client_of_an_unknown_or_missing_package_is_refused(sim, monkeypatch):
     with pytest.raises(ValueError, match="give 'openai' or 'anthropic'"):
         model.client("other")
     monkeypatch.setitem(sys.modules, "anthropic", None)
-    with pytest.raises(ModuleNotFoundError, match="pip install anthropic"):
+    with pytest.raises(ModuleNotFoundError, match=r"pip install .*'?anthropic[^ ]*$"):
         model.client("anthropic")
 
 

@@ -168,7 +168,7 @@ def test_figures_of_the_interpreter_and_the_engine_are_in_no_recording() -> None
 def test_figures_of_the_interpreter_name_their_extra(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "psutil", None)
     service: TelemetryService = Simulation(SEED).observe()
-    with pytest.raises(MissingExtra, match=r"foundation-lab\[process\]"):
+    with pytest.raises(MissingExtra, match="extra 'process'"):
         service.observe_runtime()
 
 

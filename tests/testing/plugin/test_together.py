@@ -238,7 +238,7 @@ def test_the_plugin_does_not_affect_other_tests(pytester: Pytester) -> None:
 
 def test_missing_hypothesis_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "hypothesis", None)
-    with pytest.raises(MissingExtra, match=r"foundation-lab\[hypothesis\]"):
+    with pytest.raises(MissingExtra, match="extra 'hypothesis'"):
         lab_schedules()
 
 

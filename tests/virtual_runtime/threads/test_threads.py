@@ -484,7 +484,7 @@ def test_missing_greenlet_raises_an_error_that_names_the_extra(
 ) -> None:
     monkeypatch.setitem(sys.modules, "greenlet", None)
     with (
-        pytest.raises(MissingExtra, match=r"foundation-lab\[threads\]"),
+        pytest.raises(MissingExtra, match="extra 'threads'"),
         virtual_threads(Simulation(SEED)),
     ):
         pass

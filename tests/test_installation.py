@@ -1,0 +1,160 @@
+"""Commands in messages work in the environment that prints them."""
+
+import os
+import re
+import shlex
+import subprocess
+import sys
+import sysconfig
+import tomllib
+import venv
+import zipfile
+from importlib import metadata
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from foundation_lab import _installation
+from foundation_lab._installation import how_to_install, missing, program
+from foundation_lab.errors import MissingExtra
+
+ROOT = Path(__file__).parents[1]
+EXTRAS = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"][
+    "optional-dependencies"
+]
+PYTHON = "/home/my work/.venv/bin/python"
+
+
+@pytest.fixture
+def environment(monkeypatch):
+    """Return a function that pretends an environment with the named modules and programs."""
+
+    def pretend(*present):
+        def find(name):
+            return name if name in present else None
+
+        monkeypatch.setattr(sys, "executable", PYTHON)
+        monkeypatch.setattr(_installation, "find_spec", find)
+        monkeypatch.setattr(_installation, "shutil", SimpleNamespace(which=find))
+
+    return pretend
+
+
+def words(message):
+    return shlex.split(message.partition("run: ")[2])
+
+
+@pytest.mark.parametrize(
+    ("present", "command"),
+    [
+        (("pip", "uv", "ensurepip"), [PYTHON, "-m", "pip", "install"]),
+        (("uv", "ensurepip"), ["uv", "pip", "install", "--python", PYTHON]),
+        (("ensurepip",), [PYTHON, "-m", "ensurepip", "&&", PYTHON, "-m", "pip", "install"]),
+        ((), ["uv", "pip", "install", "--python", PYTHON]),
+    ],
+    ids=["pip", "uv", "ensurepip", "nothing"],
+)
+def test_command_uses_an_installer_that_the_environment_has(environment, present, command):
+    environment(*present)
+    assert words(how_to_install("psutil>=6")) == [*command, "psutil>=6"]
+
+
+def test_command_for_a_notebook_is_a_cell(environment, monkeypatch):
+    environment("uv")
+    shell = SimpleNamespace(kernel=object())
+    monkeypatch.setitem(sys.modules, "IPython", SimpleNamespace(get_ipython=lambda: shell))
+    assert how_to_install("a") == f"run in a cell: !uv pip install --python '{PYTHON}' a"
+    del shell.kernel  # IPython in a terminal
+    assert how_to_install("a").startswith("run: uv ")
+
+
+def test_command_for_windows_has_double_quotes(environment, monkeypatch):
+    environment("pip")
+    monkeypatch.setattr(_installation, "os", SimpleNamespace(name="nt"))
+    monkeypatch.setattr(sys, "executable", r"C:\My Work\python.exe")
+    assert how_to_install("a>=1") == r'run: "C:\My Work\python.exe" -m pip install "a>=1"'
+
+
+@pytest.mark.parametrize("extra", sorted(EXTRAS.keys() - {"dev"}))
+def test_error_names_the_requirements_of_the_extra(environment, extra):
+    environment("pip")
+    assert sorted(words(str(MissingExtra.of("any", extra)))[4:]) == sorted(EXTRAS[extra])
+
+
+def test_one_package_of_a_large_extra_can_be_named_alone(environment):
+    environment("pip")
+    (requirement,) = words(missing("openai", "agent-frameworks", alone=True))[4:]
+    assert requirement.startswith("openai>=")
+
+
+def test_installed_package_takes_the_requirements_from_its_metadata(
+    environment, monkeypatch, tmp_path
+):
+    environment("pip")
+    foreign = tmp_path / "pyproject.toml"  # some wheels put theirs into site-packages
+    foreign.write_text('[project]\nname = "other"\noptional-dependencies = {excel = ["other"]}')
+    monkeypatch.setattr(_installation, "_PYPROJECT", foreign)
+    lines = ["simpy", "a>=1; extra == 'excel'", 'b<2,>=1 ; extra == "excel"', "c; extra == 'fix'"]
+    monkeypatch.setattr(metadata, "requires", {"foundation-lab": lines}.get)
+    assert words(missing("a", "excel"))[4:] == ["a>=1", "b<2,>=1"]
+
+
+def test_sources_without_metadata_name_the_missing_package(environment, monkeypatch, tmp_path):
+    def requires(name):
+        raise metadata.PackageNotFoundError(name)
+
+    environment("pip")
+    monkeypatch.setattr(_installation, "_PYPROJECT", tmp_path / "pyproject.toml")
+    monkeypatch.setattr(metadata, "requires", requires)
+    assert words(missing("psutil", "process"))[4:] == ["psutil"]
+
+
+def test_program_has_its_path_unless_its_name_finds_it(tmp_path, monkeypatch):
+    for folder in ("my env", "other"):
+        (tmp_path / folder).mkdir()
+        (tmp_path / folder / "pytest").touch(0o755)
+    own = tmp_path / "my env"
+    monkeypatch.setattr(sysconfig, "get_path", lambda name: str(own))
+    monkeypatch.setenv("PATH", str(own))
+    assert program("pytest") == "pytest"
+    for path in (tmp_path / "other", tmp_path):
+        monkeypatch.setenv("PATH", str(path))
+        assert shlex.split(program("pytest")) == [str(own / "pytest")]
+    assert program("jupyter") == "jupyter"
+
+
+def test_no_message_or_page_asks_an_index_for_this_package():
+    patterns = ("README.md", "docs/**/*.md", "notebooks/*.ipynb", "foundation_lab/**/*.py")
+    files = [path for pattern in patterns for path in ROOT.glob(pattern)]
+    by_name = re.compile(
+        r"""install ['"]?foundation-lab(?![\w\[\],-]* @ )|foundation-lab\[\S+\](?! @ )"""
+    )
+    assert [path.name for path in files if by_name.search(path.read_text("utf-8"))] == []
+
+
+@pytest.mark.slow
+def test_command_installs_into_an_environment_without_pip_and_with_a_space(tmp_path):
+    uv = pytest.importorskip("uv")
+    venv.create(tmp_path / "my env", symlinks=True)
+    python = tmp_path / "my env" / "bin" / "python"
+    with zipfile.ZipFile(tmp_path / "psutil-99-py3-none-any.whl", "w") as wheel:
+        wheel.writestr("psutil.py", "print('installed')")
+        about = "psutil-99.dist-info"
+        wheel.writestr(f"{about}/METADATA", "Metadata-Version: 2.1\nName: psutil\nVersion: 99\n")
+        wheel.writestr(f"{about}/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\n")
+        wheel.writestr(f"{about}/RECORD", "")
+    variables = {
+        "PATH": f"{Path(uv.find_uv_bin()).parent}{os.pathsep}{os.defpath}",
+        "PYTHONPATH": str(ROOT),
+        "UV_FIND_LINKS": str(tmp_path),
+        "UV_OFFLINE": "1",
+        "UV_NO_CACHE": "1",
+    }
+
+    def run(command, **options):
+        return subprocess.check_output(command, env=variables, cwd=tmp_path, text=True, **options)
+
+    hint = "from foundation_lab.errors import MissingExtra as M; print(M.of('psutil', 'process'))"
+    run(run([python, "-c", hint]).partition("run: ")[2], shell=True)
+    assert run([python, "-c", "import psutil"]) == "installed\n"
