@@ -29,7 +29,7 @@ GROUPS: Final = {
     "See what happened": ("report", "compare", "export", "events"),
     "Learn a model": ("learn", "check"),
     "Try a change": ("run", "sweep", "find", "sensitivity", "validate", "schema"),
-    "Keep the alert rule and the test": ("alerts", "audit-sleeps", "reproduce", "replay"),
+    "Keep the alert rule and the test": ("alerts", "gate", "audit-sleeps", "reproduce", "replay"),
 }
 """The commands by the headings of the help, in the order in which they are used."""
 
@@ -65,7 +65,7 @@ class Commands(TyperGroup):
             finally:
                 sys.stdout.flush()
         except BrokenPipeError:
-            os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+            discard_output()
             raise typer.Exit(OK) from None
 
 
@@ -289,6 +289,11 @@ def escaped_json(json: bytes) -> str:
     "\u202e"
     """
     return _CONTROLS.sub(lambda found: f"\\u{ord(found[0]):04x}", json.decode())
+
+
+def discard_output() -> None:
+    """Send all further output nowhere, after its reader has closed the pipe."""
+    os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
 def say(message: str) -> None:

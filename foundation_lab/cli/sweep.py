@@ -1,8 +1,9 @@
-"""``foundation-lab sweep``, ``find`` and ``sensitivity``."""
+"""``foundation-lab sweep``, ``find``, ``sensitivity`` and ``gate``."""
 
 from __future__ import annotations
 
 import re
+import sys
 import warnings
 from collections import Counter
 from contextlib import contextmanager
@@ -22,6 +23,7 @@ from foundation_lab.cli.app import (
     Seed,
     Until,
     app,
+    discard_output,
     examples,
     print_json,
     print_table,
@@ -259,6 +261,73 @@ def sensitivity(
     else:
         print_table(render_tables(tables.of_effects(effects)))
     _exit_for(problems)
+
+
+@app.command(
+    epilog=examples(
+        "gate first_run --until 10s --seeds 5 --at-least success=0.99 --junit gate.xml",
+    )
+)
+def gate(
+    context: typer.Context,
+    scenario: ScenarioFile,
+    seeds: Annotated[int, typer.Option(min=1, metavar="N", help="The number of runs.")] = 20,
+    at_most: AtMost = None,
+    at_least: AtLeast = None,
+    variant: Annotated[str | None, typer.Option(help="One of the scenario's variants.")] = None,
+    seed: Seed = None,
+    until: Until = None,
+    overrides: Overrides = None,
+    markdown: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="Write a summary as Markdown.")
+    ] = None,
+    junit: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="Write the verdicts as JUnit XML.")
+    ] = None,
+    workers: Workers = None,
+    scheduler: Scheduler = None,
+) -> None:
+    """Require a scenario's objectives in every run of several seeds, as a check in CI.
+
+    The exit code is 0 if all are met, 1 if one is not, 2 if there is no objective or limit, and 3
+    if a run ended with an error. Summaries of an earlier gate are replaced.
+    """
+    from foundation_lab import lab
+    from foundation_lab.cli.printing.sweep_tables import render_tables
+    from foundation_lab.output.ownership import GATE_SUMMARY
+    from foundation_lab.output.reservation import reserved
+
+    if markdown is not None and markdown == junit:
+        refuse(f"--markdown and --junit are both {junit}; give each its own file")
+    outputs = {
+        text_of: context.with_resource(reserved(path, GATE_SUMMARY))
+        for text_of, path in ((lab.Verdicts.markdown, markdown), (lab.Verdicts.junit, junit))
+        if path is not None
+    }
+    options = execution(context, scenario, overrides, seed, until, workers, scheduler)
+    with reported():
+        verdicts = lab.gate(
+            scenario,
+            seeds=seeds,
+            at_most=_pairs("--at-most", at_most),
+            at_least=_pairs("--at-least", at_least),
+            variant=variant,
+            **options | {"out": None},
+        )
+    for text_of, output in outputs.items():
+        with output.written() as file:
+            file.write_bytes(text_of(verdicts).encode())
+
+    # A reader that closes the pipe, such as `head`, must not turn a failure into a success.
+    try:
+        print_table(render_tables(verdicts.tables()))
+        sys.stdout.flush()
+    except BrokenPipeError:
+        discard_output()
+    if verdicts.results.interrupted:
+        raise typer.Exit(INTERRUPTED)
+    if not verdicts:
+        raise typer.Exit(FAILED if verdicts.errors else MISSED)
 
 
 # -- Shared with compare ---------------------------------------------------------------------------

@@ -8,6 +8,7 @@ Start reading at `sweep.py`, then `experiment.py` and `results.py`.
   `intervals`; `plot` and `comparison/` draw them. The outcome includes the jobs of `consumers`
   and the `load` of services, which the `layout` of a scenario names.
 - `forecasts/` adds ranges and cautions if the model was learned from traces.
+- `gating/` turns the runs of one setting into a verdict for CI.
 
 Worker processes import this package before they can ignore Ctrl-C, so it loads none of its modules.
 """

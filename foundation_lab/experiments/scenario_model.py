@@ -71,7 +71,7 @@ class ScenarioSource:
     @cached_property
     def baseline(self) -> Scenario:
         """The scenario without a variant or varied values."""
-        return self._with({})
+        return self.with_setting({})
 
     def declared(self) -> list[Setting]:
         """Return the settings that the scenario declares: its variants and those of its sweep.
@@ -96,7 +96,7 @@ class ScenarioSource:
         Raises:
             InvalidFile: The scenario is invalid or too large with this setting.
         """
-        scenario = self._with(setting)
+        scenario = self.with_setting(setting)
         refuse_excessive_load(scenario)
         return ScenarioModel(
             # Finished runs remain valid when only the plan of experiments changes.
@@ -109,11 +109,8 @@ class ScenarioSource:
             basis=basis_of(scenario),
         )
 
-    @cached_property
-    def _document(self) -> Document:
-        return _document_of(cast("str | Path | Scenario", self.scenario))
-
-    def _with(self, setting: Setting) -> Scenario:
+    def with_setting(self, setting: Setting) -> Scenario:
+        """Return the scenario with the variant and the values of a setting."""
         variant = setting.get(VARIANT)
         common = list(self.overrides)
         if self.until is not None:
@@ -135,6 +132,10 @@ class ScenarioSource:
             place = document.place(("sweep", "vary", path)) if in_file else Place(change)
             document = document.overridden(change, at=place)
         return complete_scenario(document, None, ())
+
+    @cached_property
+    def _document(self) -> Document:
+        return _document_of(cast("str | Path | Scenario", self.scenario))
 
     def _declared_values(self, path: str) -> list[str]:
         block = self.baseline.sweep

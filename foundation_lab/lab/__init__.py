@@ -5,6 +5,7 @@
 3. `learn` a `Model` of the system, and `check` it against another period.
 4. `run` the model or a scenario; `sweep`, `find` and `sensitivity` try many settings and seeds.
 5. `backtest` the rules of `read_rules`; `reproduce` and `replay` a recorded run.
+6. `gate` a change in CI: the objectives must hold with several seeds.
 
 The names are listed in `__init__.pyi` and loaded on first use. Start reading at `running`.
 """

@@ -4,6 +4,7 @@ from foundation_lab.alerting import AlertHistory as AlertHistory, backtest as ba
 from foundation_lab.analytics import Investigation as Investigation, investigate as investigate
 from foundation_lab.collecting import Collected as Collected, collect as collect
 from foundation_lab.experiments.forecasts.checked import Checked as Checked
+from foundation_lab.experiments.gating.gate import Verdicts as Verdicts, gate as gate
 from foundation_lab.experiments.results import Results as Results
 from foundation_lab.experiments.search import Found as Found, find as find
 from foundation_lab.experiments.sensitivity import sensitivity as sensitivity

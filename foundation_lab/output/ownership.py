@@ -17,6 +17,9 @@ if TYPE_CHECKING:
 MANIFEST: Final = "manifest.json"
 REPORT_NAME: Final = "report.html"
 EXPORT_SUFFIXES: Final = (".parquet", ".csv", ".ndjson", ".json", ".jsonl", ".xlsx")
+GATE_MARK: Final = "<!-- foundation-lab gate -->"
+"""One of the first two lines of a gate's summary, in Markdown and in XML."""
+
 SEARCHED_BYTES: Final = 16_000_000
 """The number of bytes of a page that are searched for its mark, which may follow plotly.js."""
 
@@ -106,6 +109,15 @@ def _no_page(file: Path, what: str, mark: bytes) -> str | None:
     return None if is_page or not text else objection
 
 
+def _no_gate_summary(file: Path) -> str | None:
+    objection = "is not the summary of a gate, so it will not be replaced"
+    if not file.is_file():
+        return objection
+    with file.open("rb") as opened:
+        lines = opened.read(SEARCHED_BYTES).splitlines()[:2]
+    return None if GATE_MARK.encode() in lines or not lines else objection
+
+
 def _no_export(folder: Path, names: Collection[str]) -> str | None:
     if not folder.is_dir():
         return "is not an export, so it will not be replaced"
@@ -141,6 +153,7 @@ def _page(what: str, mark: bytes, *, by_force: bool) -> Kind:
 
 RECORDING: Final = Kind("folder", _no_recording)
 AGGREGATES: Final = Kind("file", _no_aggregates)
+GATE_SUMMARY: Final = Kind("file", _no_gate_summary, by_force=False)
 REPORT: Final = _page("report", b'<meta name="generator" content="foundation-lab">', by_force=False)
 AUDIT: Final = _page(
     "audit of sleeps", b"<title>Sleeps</title>\n<style>\nbody { font: ", by_force=False

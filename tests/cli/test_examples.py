@@ -36,6 +36,7 @@ BEFORE_OPTIONS = {
     "sweep": "first_run --seeds 2",
     "find": "first_run horizon=2 --at-most p50=1",
     "sensitivity": "first_run services.db_pool.size=2..8 --trajectories 2",
+    "gate": "first_run --seeds 2 --at-most p50=1",
     "validate": "first_run",
     "import": "access.csv --no-report --set duration=ms",
     "check": "model.yaml first_run --seeds 1",

@@ -1,0 +1,309 @@
+"""A gate: run a model with several seeds, and require its objectives and limits in every run."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import dataclass
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+
+from foundation_lab.experiments.comparison.tables import Table, Tables
+from foundation_lab.experiments.forecasts.ranges import MEANING, SLOWER
+from foundation_lab.experiments.gating import summaries
+from foundation_lab.experiments.intervals import wilson
+from foundation_lab.experiments.metrics import MET, limits_of, metric_named, too_few_succeeded
+from foundation_lab.experiments.settings import SEEDS, VARIANT, printable
+from foundation_lab.experiments.sweep import sweep
+from foundation_lab.quantities import seconds
+from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL
+from foundation_lab.reporting.units import count_text
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+    from datetime import timedelta
+
+    from foundation_lab.experiments.experiment import Source
+    from foundation_lab.experiments.metrics import Limit, Limits
+    from foundation_lab.experiments.outcome import Outcome
+    from foundation_lab.experiments.results import Results
+    from foundation_lab.reporting.summary.objectives import Verdict
+
+_MOST_SEEDS: Final = 5
+"""The seeds that are named in a cell or a sentence; one is enough to repeat a run."""
+
+_MOST_ERRORS: Final = 3
+"""The different errors that are named."""
+
+_CONFIDENCE: Final = 0.95
+
+
+def gate(
+    model: Source,
+    *,
+    seeds: int | Iterable[int] = SEEDS,
+    at_most: Limits | None = None,
+    at_least: Limits | None = None,
+    variant: str | None = None,
+    overrides: Sequence[str] = (),
+    until: float | str | timedelta | None = None,
+    **options: Any,
+) -> Verdicts:
+    """Return whether every run of several seeds meets the objectives of a scenario, and limits.
+
+    A run has the same verdicts as `run` gives with its seed. The scenario's `sweep` block does not
+    add settings or seeds. Nothing is written, so a gate can be repeated.
+
+    Args:
+        model: A scenario or a function, as for `sweep`.
+        seeds: The seeds, or their number. They count up from the seed of the scenario.
+        at_most: Upper limits for each run, beside the objectives: ``{"p99": "200ms"}``.
+        at_least: Lower limits: ``{"success": 0.99}``.
+        variant: One of the scenario's variants, which is run instead of the scenario itself.
+        overrides: Changes to the scenario, such as ``services.db.concurrency=8``.
+        until: Replaces the scenario's horizon.
+        **options: Further arguments of `sweep`, such as `workers` and `measure`.
+
+    Raises:
+        ValueError: There is neither an objective nor a limit, or `sweep` refuses an argument.
+        TypeError: `options` ask for several settings.
+
+    Examples:
+        >>> from foundation_lab import lab
+        >>> verdicts = lab.gate("first_run", seeds=3, until=2, at_least={"success": 0.9})
+        >>> assert verdicts, str(verdicts)  # the message has the seeds that missed
+        >>> verdicts.headline
+        'first_run passed: 1 objective met in 3 runs.'
+    """
+    for name in ("vary", "variants"):
+        if name in options:
+            raise TypeError(f"a gate runs one setting; replace {name} by overrides or variant")
+    setting = {} if variant is None else {VARIANT: variant}
+    has_objectives = False
+    if not callable(model):
+        from foundation_lab.experiments.scenario_model import ScenarioSource  # noqa: PLC0415  (slow)
+
+        horizon = None if until is None else seconds(until, "until")
+        scenario = ScenarioSource(model, overrides, horizon).with_setting(setting)
+        has_objectives = bool(scenario.objectives)
+        # A sweep would keep aggregates, whose percentiles can be on the other side of a limit.
+        options = {"keep": scenario.keep} | options
+    if not (has_objectives or limits_of(at_most, at_least)):
+        raise ValueError(
+            "the gate has nothing to check; add objectives to the scenario, or give a limit: "
+            "--at-least success=0.99, or at_least={'success': 0.99} in Python"
+        )
+    results = sweep(
+        model,
+        [setting],
+        seeds=seeds,
+        at_most=at_most,
+        at_least=at_least,
+        overrides=overrides,
+        until=until,
+        **options,
+    )
+    return Verdicts(results)
+
+
+class Observation(NamedTuple):
+    """The value of an objective in one run.
+
+    Attributes:
+        value: The value; ``None`` if the run has no verdict.
+        text: The value with its unit, or the reason why there is none.
+        met: Whether the run met the objective.
+    """
+
+    value: float | None
+    text: str
+    met: bool
+
+
+class Objective(NamedTuple):
+    """An objective of the scenario or a limit, with its observations in complete runs by seed."""
+
+    name: str
+    observations: dict[int, Observation]
+
+    @property
+    def misses(self) -> dict[int, Observation]:
+        """The observations of the runs that did not meet it."""
+        return {seed: each for seed, each in self.observations.items() if not each.met}
+
+    @property
+    def verdict(self) -> Literal["met", "missed", "no verdict"]:
+        """Met if all runs met it; no verdict if the other runs have no value."""
+        if not self.misses:
+            return "met"
+        has_value = any(each.value is not None for each in self.misses.values())
+        return "missed" if has_value else "no verdict"
+
+    @property
+    def observed(self) -> str:
+        """The lowest and highest value, and the first reason why a run has none."""
+        every = self.observations.values()
+        texts = {each.value: each.text for each in every if each.value is not None}
+        ends = dict.fromkeys([texts[min(texts)], texts[max(texts)]] if texts else [])
+        reasons = [each.text for each in every if each.value is None]
+        return "; ".join(filter(None, [" to ".join(ends), *reasons[:1]]))
+
+
+@dataclass(repr=False, eq=False)
+class Verdicts:
+    """The result of `gate`, which is true if all runs completed and met all objectives.
+
+    Attributes:
+        results: The runs; ``results.recording({"seed": 3})`` repeats one with all events.
+    """
+
+    results: Results
+
+    @property
+    def name(self) -> str:
+        """The name of the model, with its variant."""
+        variant = self.results.runs[0].setting.get(VARIANT)
+        return self.results.name if variant is None else f"{self.results.name} ({variant})"
+
+    @cached_property
+    def objectives(self) -> list[Objective]:
+        """The objectives of the scenario, and then the limits; none if no run completed."""
+        if not self._complete:
+            return []
+        by_objective = zip(*(each.verdicts for each in self._complete.values()), strict=True)
+        declared = [self._of_verdicts(verdicts) for verdicts in by_objective]
+        return declared + [self._of_limit(limit) for limit in self.results.limits]
+
+    @cached_property
+    def errors(self) -> list[str]:
+        """Why runs did not complete: the first errors with their seeds, and an interrupt."""
+        (runs,) = self.results.runs
+        seeds_of = defaultdict(list)
+        for seed in runs.seeds:
+            if seed in runs.outcomes and (error := runs.outcomes[seed].error):
+                seeds_of[error].append(seed)
+        lines = [
+            f"{'seeds' if seeds[1:] else 'seed'} {_listed(seeds)}: {error}"
+            for error, seeds in seeds_of.items()
+        ]
+        if others := lines[_MOST_ERRORS:]:
+            lines = [*lines[:_MOST_ERRORS], f"and {count_text(len(others), 'other error')}"]
+        if self.results.interrupted:
+            lines.append(f"interrupted after {count_text(len(runs.outcomes), 'run')}")
+        return lines
+
+    @property
+    def conclusion(self) -> str:
+        """Whether the gate passed and why, as the rest of a sentence that begins with `name`."""
+        planned, complete = len(self.results.runs[0].seeds), len(self._complete)
+        objectives = count_text(len(self.objectives), "objective")
+        if self:
+            return f"passed: {objectives} met in {count_text(planned, 'run')}."
+        reasons = []
+        if self.errors:
+            reasons.append(f"{planned - complete} of {count_text(planned, 'run')} did not complete")
+        if unmet := sum(each.verdict != "met" for each in self.objectives):
+            reasons.append(f"{unmet} of {objectives} not met in every run")
+        return f"failed: {'; '.join(reasons)}."
+
+    @property
+    def headline(self) -> str:
+        """The result in a sentence."""
+        return printable(f"{self.name} {self.conclusion}")
+
+    @property
+    def notes(self) -> list[str]:
+        """What the result rests on."""
+        notes = [self._reach()] if self else []
+        if any(each.clients for each in self._complete.values()):
+            notes.append(ONLY_SUCCESSFUL)
+        if self and (missed := self._misses_with_slower_work()):
+            runs = count_text(missed, "run")
+            notes.append(f"{MEANING} At the slower end, {runs} would not pass.")
+        return [*notes, *self.results.cautions]
+
+    def tables(self) -> Tables:
+        """Return the texts for a terminal or a notebook, with a row for each objective."""
+        rows = (
+            {
+                "objective": each.name,
+                "verdict": each.verdict,
+                "runs met": f"{len(each.observations) - len(each.misses)} of {len(self._complete)}",
+                "observed": each.observed,
+                "seeds not met": _listed(list(each.misses)),
+            }
+            for each in self.objectives
+        )
+        tables = [Table.of("Objectives", rows)] if self.objectives else []
+        return Tables(tables, self.headline, [*self.errors, *self.notes])
+
+    def markdown(self) -> str:
+        """Return a summary in GitHub's Markdown."""
+        return summaries.markdown(self)
+
+    def junit(self) -> str:
+        """Return JUnit XML: a test case for each objective, and one for the runs' completion."""
+        return summaries.junit(self)
+
+    def __bool__(self) -> bool:
+        all_met = all(each.verdict == "met" for each in self.objectives)
+        return bool(self.objectives) and all_met and not self.errors
+
+    def __repr__(self) -> str:
+        lines = [self.headline]
+        for each in self.objectives:
+            seeds = f" (seeds not met: {_listed(list(each.misses))})" if each.misses else ""
+            lines.append(f"{each.name}: {each.verdict}, {each.observed}{seeds}")
+        return printable("\n".join([*lines, *self.errors, *self.notes]))
+
+    def _repr_html_(self) -> str:
+        return self.tables().html()
+
+    # -- Private -------------------------------------------------------------------------------
+
+    @cached_property
+    def _complete(self) -> dict[int, Outcome]:
+        (runs,) = self.results.runs
+        ended = (seed for seed in runs.seeds if seed in runs.outcomes)
+        return {seed: runs.outcomes[seed] for seed in ended if not runs.outcomes[seed].error}
+
+    def _of_verdicts(self, verdicts: Sequence[Verdict]) -> Objective:
+        observations = [
+            Observation(each.observed, each.observed_text, each.met) for each in verdicts
+        ]
+        return Objective(
+            verdicts[0].objective, dict(zip(self._complete, observations, strict=True))
+        )
+
+    def _of_limit(self, limit: Limit) -> Objective:
+        metric = metric_named(limit.metric, list(self._complete.values()))
+
+        def observation(outcome: Outcome) -> Observation:
+            if too_few_succeeded(metric, outcome):
+                return Observation(None, "too few requests succeeded", met=False)
+            value = metric.value(outcome)
+            if value is None:
+                return Observation(None, "no value", met=False)
+            return Observation(value, metric.text(value), limit.allows(value))
+
+        observations = {seed: observation(each) for seed, each in self._complete.items()}
+        return Objective(limit.text(metric), observations)
+
+    def _reach(self) -> str:
+        """Return how many other seeds may miss an objective, although these did not."""
+        highest = wilson(0, len(self._complete), _CONFIDENCE).high or 0.0
+        return (
+            f"Up to {100 * highest:.2g} % of other seeds may miss an objective "
+            f"({100 * _CONFIDENCE:g} % confidence); more seeds lower this bound."
+        )
+
+    def _misses_with_slower_work(self) -> int:
+        """Return the runs of a learned model that do not pass at the slower end of its range."""
+        slower = [each.ends[SLOWER] for each in self._complete.values() if each.ends]
+        (met,) = self.results.metrics(MET)
+        return sum(not met.value(each) for each in slower)
+
+
+def _listed(seeds: Sequence[int]) -> str:
+    named = ", ".join(map(str, seeds[:_MOST_SEEDS]))
+    others = seeds[_MOST_SEEDS:]
+    return f"{named} and {len(others)} more" if others else named

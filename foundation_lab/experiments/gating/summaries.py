@@ -1,0 +1,95 @@
+"""The verdicts of a gate as Markdown and as JUnit XML, in which users' text stays text."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from typing import TYPE_CHECKING, Final
+from xml.etree import ElementTree as ET
+
+from foundation_lab.experiments.settings import printable
+from foundation_lab.output.ownership import GATE_MARK
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from foundation_lab.experiments.gating.gate import Verdicts
+
+_NOT_IN_XML: Final = {0xFFFE: r"\ufffe", 0xFFFF: r"\uffff"}
+"""The characters that XML forbids and that `printable` keeps, with their escapes."""
+
+
+def markdown(verdicts: Verdicts) -> str:
+    """Return a heading, a table of the objectives, and the errors and notes.
+
+    Names and errors are code, because escapes would not keep GitHub from making links and mentions.
+    """
+    blocks = [GATE_MARK, f"### {_code(verdicts.name)} {verdicts.conclusion}"]
+    for table in verdicts.tables().tables:
+        lines = [_row(table.headings), _row("---" for _ in table.headings)]
+        for row in table.rows:
+            verdict = row["verdict"] if row["verdict"] == "met" else f"**{row['verdict']}**"
+            marked = row | {"objective": _code(row["objective"]), "verdict": verdict}
+            lines.append(_row(marked.values()))
+        blocks.append("\n".join(lines))
+    if text := printable("\n".join([*verdicts.errors, *verdicts.notes])):
+        fence = "``" + _more_backticks_than_in(text)
+        blocks.append(f"{fence}text\n{text}\n{fence}")
+    return "\n\n".join(blocks) + "\n"
+
+
+def junit(verdicts: Verdicts) -> str:
+    """Return a suite in which a missed objective is a failure, and a failed run is an error."""
+    root = ET.Element("testsuites")
+    suite = _element(root, "testsuite", name=verdicts.name)
+    uses: Counter[str] = Counter()
+    for objective in verdicts.objectives:
+        uses[objective.name] += 1  # readers merge cases with the same name
+        number = f" ({uses[objective.name]})" if uses[objective.name] > 1 else ""
+        case = _element(suite, "testcase", classname=verdicts.name, name=objective.name + number)
+        if misses := objective.misses:
+            share = f"{len(misses)} of {len(objective.observations)} runs"
+            message = f"not met in {share}; observed: {objective.observed}"
+            details = "\n".join(f"seed {seed}: {each.text}" for seed, each in misses.items())
+            _element(case, "failure", details, type=objective.verdict, message=message)
+
+    case = _element(suite, "testcase", classname=verdicts.name, name="all runs complete")
+    if errors := verdicts.errors:
+        _element(case, "error", "\n".join(errors), type="incomplete", message=errors[0])
+    _element(suite, "system-out", str(verdicts))
+
+    counted = {"tests": "testcase", "failures": "testcase/failure", "errors": "testcase/error"}
+    counts = {name: str(len(suite.findall(path))) for name, path in counted.items()}
+    root.attrib.update(counts)
+    suite.attrib.update(counts)
+    ET.indent(root)
+    body = ET.tostring(root, encoding="unicode")
+    return f'<?xml version="1.0" encoding="utf-8"?>\n{GATE_MARK}\n{body}\n'
+
+
+def _row(cells: Iterable[str]) -> str:
+    escaped = (cell.replace("|", r"\|") for cell in cells)  # also within code
+    return f"| {' | '.join(escaped)} |"
+
+
+def _code(text: str) -> str:
+    """Return a text as a code span of one line."""
+    line = printable(text).replace("\n", " ")
+    backticks = _more_backticks_than_in(line)
+    space = " " if "`" in line else ""
+    return f"{backticks}{space}{line}{space}{backticks}"
+
+
+def _more_backticks_than_in(text: str) -> str:
+    return "`" + max(re.findall("`+", text), default="")
+
+
+def _element(parent: ET.Element, tag: str, text: str = "", **attributes: str) -> ET.Element:
+    allowed = {name: _for_xml(value) for name, value in attributes.items()}
+    element = ET.SubElement(parent, tag, allowed)
+    element.text = _for_xml(text)
+    return element
+
+
+def _for_xml(text: str) -> str:
+    return printable(text).translate(_NOT_IN_XML)
