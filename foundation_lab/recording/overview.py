@@ -3,21 +3,31 @@
 from __future__ import annotations
 
 import html
+from importlib import import_module
 from typing import TYPE_CHECKING
 
 from foundation_lab.clock import Clock
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
+    from types import ModuleType
 
     from foundation_lab.recording.schema import Facts
+
+
+def cells() -> ModuleType:
+    """Return `foundation_lab.reporting.cells`, which is loaded only when a notebook shows a value.
+
+    A notebook asks the value itself for its HTML, so this is the one way up to `reporting`.
+    """
+    return import_module("foundation_lab.reporting.cells")
 
 
 def line(kind: str, facts: Facts, events: int) -> str:
     """Return one line: name, seed, number of events, duration and status; or an import's period."""
     if facts.files:
         sample = f", {sample_text(facts)}" if facts.sample_rate else ""
-        return f"<{kind} {facts.name!r}: {events:,} events {_period(facts)}{sample}>"
+        return f"<{kind} {facts.name!r}: {events:,} events {period_text(facts)}{sample}>"
     return (
         f"<{kind} {facts.name!r} seed={facts.seed}: {events:,} events in "
         f"{facts.until:g} virtual seconds, {facts.status}>"
@@ -48,7 +58,7 @@ def page(
     numbers: Sequence[str],
     rows: Iterable[tuple[str, Sequence[int]]],
 ) -> str:
-    """Return the content of `line` as HTML, with a table of event names.
+    """Return the content of `line` for a run as HTML, with a table of event names.
 
     `rows` has each name with its values under the headings `numbers`.
     """
@@ -59,17 +69,17 @@ def page(
         + "</tr>"
         for name, counted in rows
     )
-    notes = "".join(f"<br>{html.escape(text)}" for text in understood(facts))
     about = [f"seed {facts.seed}", f"{events:,} events", f"{facts.until:g} virtual seconds"]
-    about = [f"{events:,} events {_period(facts)}"] if facts.files else [*about, facts.status]
+    about.append(facts.status)
     return (
         f"<div><b>{kind}</b> {' &middot; '.join(map(html.escape, [facts.name, *about]))}"
-        f"{notes}<table><thead><tr><th style='text-align:left'>event</th>{headings}</tr></thead>"
+        f"<table><thead><tr><th style='text-align:left'>event</th>{headings}</tr></thead>"
         f"<tbody>{body}</tbody></table></div>"
     )
 
 
-def _period(facts: Facts) -> str:
+def period_text(facts: Facts) -> str:
+    """Return the period of an import, or its length if it has no dates."""
     if facts.start is None:
         return f"in {facts.until:g} seconds"
     return f"from {Clock.of(facts.start, facts.until).period(0, facts.until, date=True)}"

@@ -482,8 +482,7 @@ class Recording:
         return overview.line("Recording", self.facts, len(self))
 
     def _repr_html_(self) -> str:
-        rows = ((name, (count,)) for name, count in self.counts.items())
-        return overview.page("Recording", self.facts, len(self), ("count",), rows)
+        return str(overview.cells().recording_cell(self))
 
     # -- Private -------------------------------------------------------------------------------
 

@@ -62,6 +62,8 @@ def tables(summary: Summary) -> tuple[Table, ...]:
         others = (f"{summary.failures.other_groups:,} other groups", None, None)
         last = (*others, summary.failures.other_count, None, None)
         found = [t._replace(rows=(*t.rows, last)) if t.name == "errors" else t for t in found]
+    if summary.run.is_imported and not summary.requests.started:
+        found = [_without_starts(t) if t.name == "clients" else t for t in found]
     if summary.events:
         columns = (Column("event", "text"), Column("count", "count"))
         found.append(Table("events", "Events", columns, tuple(summary.events.items())))
@@ -73,6 +75,13 @@ def _table(name: str, entries: tuple[Any, ...]) -> Table:
     columns = columns_of(type(entries[0]), about.columns)
     rows = tuple(tuple(get(entry) for _, get in columns) for entry in entries)
     return Table(name, about.title, tuple(column for column, _ in columns), rows, about.note)
+
+
+def _without_starts(table: Table) -> Table:
+    """Return the table of clients without the columns that need the starts of requests."""
+    kept = [n for n, each in enumerate(table.columns) if each.name not in {"started", "in flight"}]
+    rows = tuple(tuple(row[place] for place in kept) for row in table.rows)
+    return table._replace(columns=tuple(table.columns[place] for place in kept), rows=rows)
 
 
 def descriptions(summary: Summary) -> dict[tuple[str, str], tuple[str | None, list[str]]]:

@@ -216,5 +216,5 @@ def test_repr_is_one_line_and_html_is_escaped() -> None:
     for page in (sim.recording._repr_html_(), sim._repr_html_()):
         assert "<script>" not in page
         assert "&lt;script&gt;" in page
-    assert "<code>shop.order.placed</code></td><td>1</td>" in sim.recording._repr_html_()
+    assert re.search(r">shop.order.placed</td><td[^>]*>1</td>", sim.recording._repr_html_())
     assert repr(sim) == "<Simulation '<script>alert(1)</script>' seed=21 t=60 s, 1 events>"

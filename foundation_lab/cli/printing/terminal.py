@@ -65,6 +65,10 @@ def render_aggregates(summary: AggregateSummary) -> RenderableType:
 
 def _headline(summary: Summary | AggregateSummary) -> Text:
     run = summary.run
+    if run.is_imported:
+        period = Clock.of(run.start, run.end).period(run.begin, run.end, date=True)
+        length = duration_text(run.end - run.begin)
+        return Text.assemble((run.name, "bold"), f" · {period}" * bool(run.start), f" · {length}")
     text = Text.assemble(
         (run.name, "bold"),
         f" · seed {run.seed} · {duration_text(run.end - run.begin)} of virtual time · "
@@ -77,12 +81,15 @@ def _headline(summary: Summary | AggregateSummary) -> Text:
 
 
 def _requests(summary: Summary | AggregateSummary) -> Table:
-    columns = ("sent", "ok", "error", "timeout", "rejected", "in flight", "success")
-    table = plain_table("Requests", ("client",), columns)
+    outcomes = ("ok", "error", "timeout", "rejected")
+    has_starts = not summary.run.is_imported or summary.requests.started > 0
+    columns = ("sent", *outcomes, "in flight") if has_starts else ("requests", *outcomes)
+    table = plain_table("Requests", ("client",), (*columns, "success"))
     for client in _clients(summary):
         failed = client.error + client.cancelled
-        counts = (client.started, client.ok, failed, client.timeout, client.rejected)
-        numbers = (f"{count:,}" for count in (*counts, client.in_flight))
+        ended = (client.ok, failed, client.timeout, client.rejected)
+        counts = (client.started, *ended, client.in_flight)
+        numbers = (f"{count:,}" for count in (counts if has_starts else (client.finished, *ended)))
         table.add_row(Text(client.name), *numbers, share_text(client.success))
     return table
 

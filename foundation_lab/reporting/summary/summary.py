@@ -229,6 +229,7 @@ def run_of(source: Recording | Aggregates, begin: float, end: float) -> Run:
         end=end,
         events=len(source),
         digest=source.digest,
+        is_imported=bool(facts.files),
     )
 
 
@@ -267,6 +268,7 @@ class Run(msgspec.Struct, frozen=True):
         end: The end of the recording, in virtual seconds.
         events: Number of events.
         digest: The digest of the recording or the aggregates.
+        is_imported: Whether the events were read from files; seed and status then mean nothing.
     """
 
     name: str
@@ -278,6 +280,7 @@ class Run(msgspec.Struct, frozen=True):
     end: float
     events: int
     digest: str
+    is_imported: bool = False
 
 
 # -- Sessions of agents, per protocol --------------------------------------------------------------

@@ -1,0 +1,214 @@
+"""What a notebook shows for a recording, and for the frames that analyses return.
+
+The HTML has no script and no colours of its own except one bar, so it follows the theme and
+survives in notebooks that are not trusted. Values are written as in the terminal and the report.
+"""
+
+from __future__ import annotations
+
+import html
+from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakKeyDictionary
+
+from foundation_lab.recording import overview
+from foundation_lab.reporting.answer import Answer, answer
+from foundation_lab.reporting.evidence import Evidence
+from foundation_lab.reporting.palette import GREEN, RED
+from foundation_lab.reporting.summary.description import Column, cell_text
+from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL, total
+from foundation_lab.reporting.summary.summary import summarise
+from foundation_lab.reporting.tables import Table, tables
+from foundation_lab.reporting.units import duration_text, event_text, number_text, share_text
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping, Sequence
+
+    import polars as pl
+
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.reporting.summary.description import Kind
+    from foundation_lab.reporting.summary.requests import Client
+    from foundation_lab.reporting.summary.summary import Summary
+
+MOST_EVENTS: Final = 500_000
+"""The answer for more events takes several seconds, which is too long for showing a variable."""
+
+MOST_REQUESTS: Final = 5_000_000
+"""The figures of more requests take seconds, and hundreds of megabytes."""
+
+_MOST_ROWS: Final = 24
+"""Of a longer frame, the first and the last rows are shown."""
+
+_MAIN_ROWS: Final = 5
+_MAIN_COLUMNS: Final = {
+    "objectives": None,
+    "routes": ("route", "service", "requests", "error rate", "p50", "p99"),
+    "clients": ("client", "finished", "success", "per second", "p50", "p99"),
+}
+"""The tables that a recording shows, with their columns; ``None`` for all of them."""
+
+_LONGEST_TEXT: Final = 120
+_SOFT: Final = "opacity:0.75;font-size:90%"
+_NO_FORMULAS: Final = "tex2jax_ignore mathjax_ignore"
+"""The classes that keep notebooks from reading the text between two dollar signs as TeX."""
+
+_SHOWN: Final[WeakKeyDictionary[Recording, str]] = WeakKeyDictionary()
+
+
+def recording_cell(recording: Recording) -> str:
+    """Return the answer and the main figures of a recording as HTML; an error becomes a note."""
+    if recording not in _SHOWN:
+        try:
+            findings = _findings(recording)
+        except Exception as error:  # noqa: BLE001  (a damaged recording must still show its name)
+            findings = [_note(f"No summary: {type(error).__name__}: {error}")]
+        parts = [_headline(recording), *findings, *_origin(recording)]
+        _SHOWN[recording] = f'<div class="{_NO_FORMULAS}">{"".join(parts)}</div>'
+    return _SHOWN[recording]
+
+
+def frame_cell(frame: pl.DataFrame, kinds: Mapping[str, Kind]) -> str:
+    """Return a frame as an HTML table; `kinds` has the columns with seconds and with shares."""
+    columns = [
+        Column(name, kinds.get(name, "number") if dtype.is_float() else "text")
+        for name, dtype in frame.schema.items()
+    ]
+    rows: list[Sequence[Any] | None] = [*frame.head(_MOST_ROWS).rows()]
+    if len(frame) > _MOST_ROWS:
+        half = _MOST_ROWS // 2
+        rows = [*rows[:half], None, *frame.tail(half).rows()]
+    held = {"seconds": "durations in seconds", "share": "shares from 0 to 1"}
+    units = [text for kind, text in held.items() if any(each.kind == kind for each in columns)]
+    size = f"{len(frame):,} × {frame.width}"
+    note = f"{size}; the frame holds {' and '.join(units)}" if units else size
+    numeric = {name for name, dtype in frame.schema.items() if dtype.is_numeric()}
+    return f'<div class="{_NO_FORMULAS}">{_grid(columns, rows, numeric)}{_note(note)}</div>'
+
+
+# -- The parts of a recording's cell ---------------------------------------------------------------
+
+
+def _headline(recording: Recording) -> str:
+    facts = recording.facts
+    if facts.files:
+        about = [overview.period_text(facts), *filter(None, [overview.sample_text(facts)])]
+    else:
+        length = duration_text(facts.until - facts.since)
+        about = [f"seed {facts.seed}", f"{length} of virtual time", facts.status]
+    return f"<div><b>{_safe(facts.name)}</b> · {' · '.join(map(_safe, about))}</div>"
+
+
+def _findings(recording: Recording) -> list[str]:
+    """Return the answer, the figures and the main tables, as far as they are quick to compute."""
+    if len(recording) > MOST_EVENTS:
+        is_quick = recording.counts.get("foundation.request.finished", 0) <= MOST_REQUESTS
+        hint = (
+            f"With {len(recording):,} events, the answer takes a while: "
+            "lab.investigate(recording) says what went wrong."
+        )
+        return [_figures(total(recording)) if is_quick else "", _note(hint)]
+    summary = summarise(recording)
+    found = answer(Evidence(recording), summary)
+    return [_answer(found), _figures(summary.requests), *_main_tables(summary)]
+
+
+def _answer(found: Answer) -> str:
+    bar = f"border-left:4px solid {RED if found.is_trouble else GREEN}"
+    style = f"{bar};padding:2px 10px;margin:8px 0;max-width:60em;font-size:110%"
+    return f'<div style="{style}">{_safe(found.sentence)}</div>'
+
+
+def _figures(requests: Client) -> str:
+    if not requests.finished:
+        return ""
+    figures = {
+        "requests": number_text(requests.finished),
+        "succeeded": share_text(requests.success),
+        "per second": number_text(requests.throughput),
+    }
+    if requests.latency.p50 is not None:
+        figures["p50"] = duration_text(requests.latency.p50)
+        figures["p99"] = duration_text(requests.latency.p99)
+    tiles = "".join(
+        '<div style="display:inline-block;margin:4px 28px 4px 0">'
+        f'<div style="font-size:140%">{_safe(value)}</div>{_note(name)}</div>'
+        for name, value in figures.items()
+    )
+    return f"<div>{tiles}</div>{_note(ONLY_SUCCESSFUL) if 'p50' in figures else ''}"
+
+
+def _main_tables(summary: Summary) -> list[str]:
+    """Return the objectives, and the routes and the clients if there are several."""
+    return [
+        _table(table, _MAIN_COLUMNS[table.name])
+        for table in tables(summary)
+        if table.name in _MAIN_COLUMNS and (len(table.rows) > 1 or table.name == "objectives")
+    ]
+
+
+def _origin(recording: Recording) -> list[str]:
+    """Return what was not understood of files; folded, what was, or the events of a run."""
+    facts = recording.facts
+    if not facts.files:
+        counts = [(event_text(name), count) for name, count in recording.counts.items()]
+        grid = _grid([Column("event", "text"), Column("count", "count")], counts, {"count"})
+        error = [] if facts.error is None else [_note(facts.error)]
+        return [*error, _folded(f"{len(recording):,} events", grid)]
+    texts = overview.understood(facts)
+    warnings = [text for text in texts if text in facts.doubts or text.startswith("not read:")]
+    others = "".join(_note(text) for text in texts if text not in warnings)
+    folded = [_folded("What was read", others)] if others else []
+    return [*(f"<div>⚠ {_safe(text)}</div>" for text in warnings), *folded]
+
+
+# -- HTML ------------------------------------------------------------------------------------------
+
+
+def _table(table: Table, names: Sequence[str] | None) -> str:
+    places = [
+        place for place, each in enumerate(table.columns) if names is None or each.name in names
+    ]
+    columns = [table.columns[place] for place in places]
+    rows = table.rows if names is None else table.rows[:_MAIN_ROWS]
+    numeric = {each.name for each in columns if each.kind != "text"}
+    grid = _grid(columns, ([row[place] for place in places] for row in rows), numeric)
+    hidden = len(table.rows) - len(rows)
+    return grid + (_note(f"and {hidden:,} more in the report") if hidden else "")
+
+
+def _grid(columns: Sequence[Column], rows: Iterable[Sequence[Any] | None], right: set[str]) -> str:
+    """Return a table; the columns in `right` are aligned to the right, and ``None`` is a gap."""
+    styles = [
+        "text-align:right;white-space:nowrap" if each.name in right else "text-align:left"
+        for each in columns
+    ]
+
+    def line(tag: str, texts: Iterable[str]) -> str:
+        cells = zip(styles, texts, strict=True)
+        return "".join(f'<{tag} style="{style}">{_safe(text)}</{tag}>' for style, text in cells)
+
+    head = line("th", (each.name for each in columns))
+    texts = (["…"] * len(columns) if row is None else map(_text, row, columns) for row in rows)
+    body = "".join(f"<tr>{line('td', each)}</tr>" for each in texts)
+    return (
+        '<div style="overflow-x:auto"><table style="margin:8px 0 4px;table-layout:auto">'
+        f"<thead><tr>{head}</tr></thead><tbody>{body}</tbody></table></div>"
+    )
+
+
+def _text(value: Any, column: Column) -> str:
+    text = cell_text(value, column.kind)
+    return text if len(text) <= _LONGEST_TEXT else f"{text[: _LONGEST_TEXT - 1]}…"
+
+
+def _folded(heading: str, content: str) -> str:
+    style = f"{_SOFT};cursor:pointer;margin-top:6px"
+    return f'<details><summary style="{style}">{heading}</summary>{content}</details>'
+
+
+def _note(text: str) -> str:
+    return f'<div style="{_SOFT}">{_safe(text)}</div>'
+
+
+def _safe(text: str) -> str:
+    return html.escape("".join(each if each.isprintable() else repr(each)[1:-1] for each in text))

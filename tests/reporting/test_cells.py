@@ -1,0 +1,81 @@
+"""A recording in a notebook shows its answer and main figures, as the terminal writes them."""
+
+import html
+import re
+
+import polars as pl
+import pytest
+from rich.console import Console
+
+from foundation_lab import Simulation, formats, lab
+from foundation_lab.cli.printing.terminal import render
+from foundation_lab.recording.recording import Recording
+from foundation_lab.reporting import cells, summarise, tables
+
+
+def text_of(value):
+    return " ".join(html.unescape(re.sub(r"<[^>]+>", " ", value._repr_html_())).split())
+
+
+def log(path="/cart"):
+    """Return 400 requests in 100 s, of which every fourth fails; the others take 250 ms."""
+    rows = {
+        "time": [1_772_445_600.25 + n * 99.75 / 399 for n in range(400)],
+        "duration_ms": 250,
+        "path": [path, path, "/users/17", "/pay"] * 100,
+        "status": [200, 200, 200, 500] * 100,
+    }
+    return formats.read_calls(pl.DataFrame(rows))
+
+
+def test_an_import_shows_its_answer_figures_and_routes():
+    text = text_of(log())
+    assert "25 % of 400 requests failed" in text
+    assert "400 requests 75 % succeeded 4 per second 250 ms p50 250 ms p99" in text
+    assert re.search(r"/users/\{id\} \S+ 100 0 % 250 ms 250 ms", text)
+
+
+def test_an_import_shows_nothing_that_only_a_simulation_has():
+    recording, console = log(), Console(width=120, record=True)
+    summary = summarise(recording)
+    console.print(render(summary))
+    terminal = console.export_text()
+    headings = " ".join(column.name for table in tables(summary) for column in table.columns)
+    for text in (text_of(recording), terminal, headings):
+        assert not re.search(r"seed|virtual|complete|in flight|\bsent|started", text)
+    assert "2026-03-02 10:00:00 to 10:01:40 UTC" in terminal
+    assert re.search(r"400 +300 +100 +0 +0 +75 %", terminal)
+
+
+@pytest.mark.slow
+def test_a_run_names_the_cause():
+    text = text_of(lab.run("breaker_flapping", until=120))
+    assert "the cause is probably search" in text
+    assert "120 s of virtual time" in text
+
+
+def test_text_from_files_stays_text():
+    page = log("/<script>$x$</script>")._repr_html_()
+    assert "<script>" not in page
+    assert "/&lt;script&gt;$x$" in page
+
+
+def test_a_large_recording_is_not_investigated(monkeypatch):
+    monkeypatch.setattr(cells, "MOST_EVENTS", 399)
+    monkeypatch.delattr(cells, "summarise")
+    text = text_of(log())
+    assert "75 % succeeded" in text
+    assert "lab.investigate(recording)" in text
+    monkeypatch.setattr(cells, "MOST_REQUESTS", 399)
+    assert "succeeded" not in text_of(log())
+
+
+def test_a_damaged_recording_shows_the_error_instead_of_raising(tmp_path):
+    folder = log().save(tmp_path / "log")
+    recording = Recording.load(folder)
+    (folder / "spine.parquet").write_bytes(b"cut")
+    assert "No summary: InvalidRecording" in text_of(recording)
+
+
+def test_an_empty_recording_says_so():
+    assert "No request ended in this recording." in text_of(Simulation().recording)
