@@ -412,6 +412,7 @@ ELSEWHERE = {
     failure_detector: "agents/protocols/test_failure_detector.py",
     fenced_lease: "agents/protocols/test_fenced_lease.py",
     two_phase_commit: "agents/protocols/test_two_phase_commit.py",
+    events.simpy: "simulation/simpy_models/test_watch.py",
     events.agent: "agents/test_taxonomy.py",
     events.alert: "alerting/test_live.py",
     events.coordination: "agents/test_taxonomy.py",

@@ -39,6 +39,7 @@ from foundation_lab.analytics.queues.queueing import (
     priority_waits,
     processor_sharing,
 )
+from foundation_lab.analytics.queues.resource_usage import resource_usage
 from foundation_lab.analytics.queues.sojourn_times import LittlesLaw, littles_law
 from foundation_lab.analytics.queues.steady_state import (
     ConfidenceInterval,
@@ -127,6 +128,7 @@ __all__ = [
     "quantile_difference",
     "red_metrics",
     "requests",
+    "resource_usage",
     "run_length",
     "self_times",
     "service_map",

@@ -6,7 +6,8 @@ Start reading at `sweep.py`, then `experiment.py` and `results.py`.
 - An `experiment` takes each run from its folder (`reuse/`) or has it made (`running/`).
 - A run returns a small `outcome`. `results` turns outcomes into tables, with `metrics` and
   `intervals`; `plot` and `comparison/` draw them. The outcome includes the jobs of `consumers`
-  and the `load` of services, which the `layout` of a scenario names.
+  and the `load` of services, which the `layout` of a scenario names, and the `resources` of a
+  SimPy model.
 - `forecasts/` adds ranges and cautions if the model was learned from traces.
 - `gating/` turns the runs of one setting into a verdict for CI.
 

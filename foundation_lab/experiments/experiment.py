@@ -10,7 +10,7 @@ from contextlib import ExitStack, suppress
 from copy import deepcopy
 from dataclasses import KW_ONLY, dataclass, field
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeAlias, cast
 
 import numpy as np
 
@@ -24,6 +24,7 @@ from foundation_lab.experiments.reuse.fingerprint import Fingerprint, fingerprin
 from foundation_lab.experiments.reuse.inputs import Input
 from foundation_lab.experiments.reuse.installation import packages_digest, product_digest
 from foundation_lab.experiments.running.pool import Job, Pool, Task
+from foundation_lab.experiments.running.seeding import seeded
 from foundation_lab.experiments.settings import INT64, labels, printable
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import expanded, uninterrupted
@@ -32,6 +33,7 @@ from foundation_lab.quantities import seconds
 from foundation_lab.recording.storage.parquet_folder import versions
 from foundation_lab.reporting.units import count_text
 from foundation_lab.simulation.arguments import whole_or_none
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -52,9 +54,16 @@ if TYPE_CHECKING:
 Source: TypeAlias = "str | Path | Scenario | LearnedModel | Callable[..., Any]"
 """A scenario, its file or name, a learned model, or a function of a seed and a setting."""
 
+_CALLER_OF_SWEEP: Final = 4
+"""The stack level of the user's code, from a method that `Experiment.__exit__` calls."""
+
 
 class TableNotWritten(RuntimeWarning):
     """The disk had no room for the table of results; the runs are saved and returned."""
+
+
+class SameRuns(RuntimeWarning):
+    """All seeds of a function gave the same run, so its intervals have no width."""
 
 
 class _Entry(NamedTuple):
@@ -195,7 +204,19 @@ class Experiment:
             self.results.interrupted = kind is KeyboardInterrupt
             if self._store is not None and kind is None:
                 self._write_table(self._store)
+        if kind is None and self.scenario is None:
+            self._warn_of_same_runs()
         return self.results.interrupted
+
+    def _warn_of_same_runs(self) -> None:
+        repeated = [runs.finished for runs in self._entries if len(runs.finished) > 1]
+        if repeated and all(_are_the_same_run(outcomes) for outcomes in repeated):
+            message = (
+                f"all seeds gave the same run of {self.name}, so the intervals have no width. If "
+                "the model sets a seed of its own, as in random.seed(42), remove it or use the "
+                "argument `seed`; if it is not random, give seeds=1"
+            )
+            warnings.warn(printable(message), SameRuns, stacklevel=_CALLER_OF_SWEEP)
 
     # -- The model -----------------------------------------------------------------------------
 
@@ -307,6 +328,17 @@ class Experiment:
             warnings.warn(f"{error}; the runs are saved", TableNotWritten, stacklevel=1)
 
 
+def _are_the_same_run(outcomes: Sequence[Outcome]) -> bool:
+    """Return whether outcomes are equal in a way that different runs are not by chance.
+
+    Flags, counts and shares of 0 or 1 may well be the same in all of them.
+    """
+    first = outcomes[0]
+    has_fraction = any(isinstance(each, float) and each % 1 > 0 for each in first.figures.values())
+    is_telling = has_fraction or is_simpy_model(first.events)
+    return is_telling and first.error is None and all(each == first for each in outcomes)
+
+
 def next_seeds(runs: Runs, count: int, skip: int = 0) -> list[int]:
     """Return the seeds with which a setting reaches `count` runs; they wrap around at 64 bits."""
     first = runs.model.first_seed + skip
@@ -342,7 +374,8 @@ class _Function:
         setting = self.setting
         with suppress(TypeError):  # as in a worker, a run must not change the values of the next
             setting = deepcopy(setting)
-        return self._call(self.function, seed, setting)
+        with seeded(seed):
+            return self._call(self.function, seed, setting)
 
     def _call(self, function: Callable[..., Any], seed: int, setting: Setting) -> Any:
         named = inspect.signature(self.function).parameters.get("seed")

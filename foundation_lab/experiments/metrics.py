@@ -10,11 +10,13 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments import intervals
 from foundation_lab.experiments.outcome import LATENCY
+from foundation_lab.experiments.resources import is_further
 from foundation_lab.instants import equal
 from foundation_lab.quantities import as_seconds
 from foundation_lab.reporting.summary.objectives import LATENCIES, LEAST_SUCCESS
 from foundation_lab.reporting.units import duration_text, number_text, share_text
 from foundation_lab.telemetry import catalogue
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -30,7 +32,7 @@ MET: Final = "met"
 """The name of the metric that says whether a run met its objectives and limits."""
 
 _PERCENTILE: Final = re.compile(r"(?:(?P<of>.+)\.)?p(?P<digits>\d\d|99\d+)")
-_SHARES: Final = ("success", "share")
+_SHARES: Final = ("success", "share", ".utilisation")
 """The endings of the names of metrics that are shares, if all their values are from 0 to 1."""
 
 
@@ -157,6 +159,8 @@ def usual_metrics(outcomes: Sequence[Outcome]) -> list[str]:
         measured.append(name)
         if _last_key(name) == "in_flight":
             measured.clear()
+    known = set(names)
+    measured = [name for name in measured if not is_further(name, known)]
     if any(each.clients for each in outcomes):
         return ["success", "mean", "p99", *measured]
     events = {name.removeprefix("foundation.") for each in outcomes for name in each.events}
@@ -170,7 +174,7 @@ def _percentile(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
     q = float(f"0.{match['digits']}")
     latencies = f"{match['of']}.{LATENCY}" if match["of"] else LATENCY
     if any(latencies in each.samples for each in outcomes):
-        return Metric(name, "percentile", latencies, q, is_latency=_are_simulations(outcomes))
+        return Metric(name, "percentile", latencies, q, is_latency=_are_in_seconds(outcomes))
     returned_list = match["of"] or "value"
     if any(returned_list in each.samples for each in outcomes):
         return Metric(name, "percentile", returned_list, q)
@@ -189,7 +193,7 @@ def _figure(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
         return None
     are_from_0_to_1 = all(0 <= value <= 1 for value in values)
     is_share = name.endswith(_SHARES) and are_from_0_to_1
-    is_latency = _are_simulations(outcomes) and _last_key(name) in LATENCIES
+    is_latency = _are_in_seconds(outcomes) and _last_key(name) in LATENCIES
     return Metric(name, "share" if is_share else "mean", name, is_latency=is_latency)
 
 
@@ -205,6 +209,10 @@ def _event(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
 
 def _are_simulations(outcomes: Sequence[Outcome]) -> bool:
     return any(each.digest for each in outcomes)
+
+
+def _are_in_seconds(outcomes: Sequence[Outcome]) -> bool:
+    return any(each.digest and not is_simpy_model(each.events) for each in outcomes)
 
 
 def _last_key(name: str) -> str:

@@ -13,10 +13,12 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
 import msgspec
 import numpy as np
+import simpy
 
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.consumers import consumer_name, consumers_of, has_consumers
 from foundation_lab.experiments.load import Load, load_of
+from foundation_lab.experiments.resources import resource_figures
 from foundation_lab.experiments.settings import scalar
 from foundation_lab.output.reservation import interrupts
 from foundation_lab.recording.aggregates.aggregates import Aggregates
@@ -24,6 +26,8 @@ from foundation_lab.recording.aggregates.sketch import Sketch
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.summary import aggregate_summary, objectives, requests, spans
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.simpy_models.block import Recordings
+from foundation_lab.telemetry.events.simpy import ResourceChanged, is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -176,6 +180,11 @@ def without_requests(clients: Sequence[str], consumers: Iterable[str] = ()) -> O
 
 def result_of(returned: Any) -> Any:
     """Return the recording or the aggregates of a simulation, and any other value unchanged."""
+    if isinstance(returned, Recordings):
+        if len(returned) != 1:
+            message = f"the function ran {len(returned)} environments; return one, such as runs[0]"
+            raise TypeError(message)
+        return returned[0]
     if isinstance(returned, Simulation):
         return returned.recording if returned.keep == "events" else returned.aggregates
     return returned
@@ -186,6 +195,13 @@ def _add(outcome: Outcome, result: Any) -> None:
         _add_aggregates(outcome, result)
     elif isinstance(result, Recording):
         _add_recording(outcome, result)
+        if ResourceChanged.event_name in result.counts:
+            outcome.figures |= resource_figures(result)
+    elif isinstance(result, simpy.Environment):
+        raise TypeError(
+            "the function returned a SimPy environment; create and run it within "
+            "`with lab.record() as runs`, and return runs[0]"
+        )
     elif result is None:
         raise TypeError("the function returned nothing; return a number, a dict or the simulation")
     else:
@@ -231,6 +247,9 @@ def _add_aggregates(outcome: Outcome, aggregates: Aggregates) -> None:
 
 
 def _add_recording(outcome: Outcome, recording: Recording) -> None:
+    if is_simpy_model(recording.counts):  # it has no requests, and its times are not seconds
+        outcome.digest, outcome.events = recording.digest, recording.counts
+        return
     outcome.clients = requests.clients(recording)
     verdicts = objectives.objectives(recording)
     _add_requests(outcome, recording, requests.total(recording), verdicts)

@@ -4,6 +4,7 @@
 2. `investigate` what broke, and which service explains it.
 3. `learn` a `Model` of the system, and `check` it against another period.
 4. `run` the model or a scenario; `sweep`, `find` and `sensitivity` try many settings and seeds.
+   `record` makes a recording of any SimPy model.
 5. `backtest` the rules of `read_rules`; `reproduce` and `replay` a recorded run.
 6. `gate` a change in CI: the objectives must hold with several seeds.
 

@@ -5,6 +5,7 @@ The scenario modules are imported on first use because their models are slow to 
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.errors import EventsNotKept
@@ -14,7 +15,6 @@ from foundation_lab.recording.retention import require_events
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from datetime import timedelta
-    from pathlib import Path
 
     from foundation_lab.alerting import Notifier, Recipients
     from foundation_lab.learning.model import Model
@@ -38,15 +38,20 @@ def run(
     live: bool = False,
     notify: bool = False,
     recipients: Recipients | None = None,
+    arguments: Sequence[str] = (),
+    warm_up: float | None = None,
 ) -> Recording:
-    """Run a scenario to its horizon and return the recording.
+    """Run a scenario to its horizon, or a SimPy script to its end, and return the recording.
+
+    A script runs as with ``python model.py``, but in this process and within `record`, with the
+    seed 0 by default. If it runs several environments, the recording is that of the last one.
 
     The first Ctrl-C stops the run between two events and returns the recording so far, with the
     status ``interrupted``.
 
     Args:
-        scenario: A scenario, the path of its YAML file, the name of a bundled scenario, or the
-            result of `learn`.
+        scenario: A scenario, the path of its YAML file, the name of a bundled scenario, the
+            result of `learn`, or the path of a script that ends in ``.py``.
         variant: The name of a variant in the file. Without it, the baseline runs.
         overrides: Changes to the file, such as ``services.db.concurrency=8``.
         seed: Replaces the scenario's seed.
@@ -62,12 +67,15 @@ def run(
         notify: Whether the notifiers of the scenario send notifications after the run.
         recipients: Replaces the scenario's routes, inhibitions and silences and, if it has
             notifiers, those of the scenario.
+        arguments: The command-line arguments of a script.
+        warm_up: The time from which the figures of a script's resources count.
 
     Raises:
         InvalidFile: The scenario is invalid or too large; the message lists every problem.
         ValueError: Two notifiers have the same name, or `overrides` or `variant` is given for a
-            scenario that is not a file.
-        EventsNotKept: The scenario keeps aggregates only; run it with `aggregate`.
+            scenario that is not a file, or an option does not apply to a script or a scenario.
+        EventsNotKept: The scenario keeps aggregates only, and needs `aggregate`; or the script ran
+            no environment.
         SimulationFailed: The model raised an exception; it carries the recording so far.
 
     Examples:
@@ -75,6 +83,22 @@ def run(
         >>> lab.run("first_run", until="1s").counts["foundation.request.finished"]
         54
     """
+    if isinstance(scenario, str | Path) and str(scenario).endswith(".py"):
+        from foundation_lab.lab.models import script_recording
+
+        _refuse_options(
+            "a scenario; a script sets this itself",
+            variant=variant,
+            overrides=overrides or None,
+            until=until,
+            row_limit=row_limit,
+            notifiers=notifiers or None,
+            live=live or None,
+            notify=notify or None,
+            recipients=recipients,
+        )
+        return script_recording(scenario, seed, arguments, warm_up)
+    _refuse_options("a script that ends in .py", arguments=arguments or None, warm_up=warm_up)
     chosen = _chosen(scenario, variant, overrides, seed, until)
     if chosen.keep != "events":
         message = (
@@ -170,6 +194,12 @@ def finish(
         before_seal=before_seal,
     )
     return sim.recording
+
+
+def _refuse_options(owner: str, **options: object) -> None:
+    for name, value in options.items():
+        if value is not None:
+            raise ValueError(f"{name}={value!r} is an option for {owner}")
 
 
 def _chosen(

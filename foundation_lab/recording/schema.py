@@ -89,6 +89,7 @@ class Facts(msgspec.Struct, frozen=True):
         sample_rate: The share of all traces that the recording has, if it is known to be below 1.
         revision: The `REVISION` of the events of a run; 0 if the recording does not state it.
         since: The time at which a result of `Recording.between` begins, in seconds.
+        warm_up: The time from which the figures of a SimPy model's resources count, if one was set.
     """
 
     name: str = "simulation"
@@ -107,6 +108,7 @@ class Facts(msgspec.Struct, frozen=True):
     sample_rate: float | None = None
     revision: int = 0
     since: float = 0.0
+    warm_up: float | None = None
 
     @property
     def doubts(self) -> tuple[str, ...]:

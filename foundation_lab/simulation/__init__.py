@@ -5,7 +5,7 @@ an `Environment` (`environment`); start with these two. `kernel` has the event q
 and the processes, and `queues` the resources and slots for which processes wait.
 
 `asyncio_loop` runs coroutines on the same clock; `coroutines` connects it to the simulation.
-`disturbances` is the interface to a search for bugs.
+`disturbances` is the interface to a search for bugs. `simpy_models` records plain SimPy models.
 
 Public names are listed in `__init__.pyi` and loaded on first use, so that importing one module of
 the engine does not load the others.

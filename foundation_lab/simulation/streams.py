@@ -28,6 +28,10 @@ _TELEMETRY: Final = (
 )
 """Modules whose draws depend on earlier runs and on real servers; they would shift all others."""
 
+SEED_BITS: Final = 128
+_STANDARD_LIBRARY: Final = os.path.dirname(random.__file__) + os.sep  # noqa: PTH120  (pathlib is slow to import)
+_MODEL_SEEDS: Final = [0]
+
 
 class Streams:
     """The random streams of one seed."""
@@ -103,6 +107,63 @@ class Streams:
             self._shared_state = random.getstate()
             random.setstate(outer)
 
+    @contextmanager
+    def for_model(self) -> Iterator[None]:
+        """Seed the functions of `random`, and generators that are created without a seed.
+
+        Unlike `shared`, it also replaces a seed that the program has set before the block. A
+        simulation in the block still gives libraries its own stream.
+        """
+        plain_seed = random.Random.seed
+
+        def seed(generator: random.Random, a: Any = None, version: int = 2) -> None:
+            plain_seed(generator, self.entropy(SEED_BITS) if a is None else a, version)
+
+        outer, state = random.getstate(), self.new("model.random").getstate()
+        random.setstate(state)
+        _SEQUENCES.append(_Unseeded(state))
+        _MODEL_SEEDS.append(self.seed)
+        try:
+            with replaced(random.Random, "seed", seed):
+                yield
+        finally:
+            _MODEL_SEEDS.pop()
+            _SEQUENCES.pop()
+            random.setstate(outer)
+
+    def entropy(self, bits: int) -> int:
+        """Return the seed for a generator that the calling code creates without one.
+
+        Each installed module has a stream of its own, so that a generator which it creates only
+        once in a process does not shift the model's. The standard library, which names temporary
+        files with such a generator, gets the entropy of the system.
+        """
+        frame = sys._getframe(1)
+        while frame.f_back and frame.f_globals.get("__name__") in {__name__, "random"}:
+            frame = frame.f_back
+        module, file = frame.f_globals.get("__name__"), frame.f_code.co_filename
+        if "site-packages" in file or "dist-packages" in file:
+            return self(f"model.entropy.{module}").getrandbits(bits)
+        if file.startswith(_STANDARD_LIBRARY):
+            return random.SystemRandom().getrandbits(bits)
+        return self("model.entropy").getrandbits(bits)
+
+
+def model_seed() -> int:
+    """Return the seed of the innermost block of `Streams.for_model`; 0 outside of any."""
+    return _MODEL_SEEDS[-1]
+
+
+@contextmanager
+def replaced(owner: object, name: str, value: object) -> Iterator[None]:
+    """Replace an attribute of a module or class in the block."""
+    original = vars(owner)[name]
+    setattr(owner, name, value)
+    try:
+        yield
+    finally:
+        setattr(owner, name, original)
+
 
 def stream_seed(seed: int, name: str) -> int:
     """Return the seed of one stream: 128 bits of BLAKE2b over seed and name."""
@@ -152,7 +213,7 @@ class _Unseeded:
 def _next_blocks(state: Any) -> random.Random:
     """Return a generator that begins with the block after that of a state."""
     version, words, _ = state
-    generator = random.Random()
+    generator = random.Random(0)
     generator.setstate((version, (*words[:-1], 624), None))
     return generator
 

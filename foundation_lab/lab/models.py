@@ -1,0 +1,93 @@
+"""Record SimPy models that were not written for foundation_lab."""
+
+from __future__ import annotations
+
+import math
+from contextlib import contextmanager, nullcontext
+from numbers import Real
+from typing import TYPE_CHECKING
+
+from foundation_lab.experiments.running.seeding import seeded
+from foundation_lab.simulation.simpy_models.block import recorded
+from foundation_lab.simulation.simpy_models.script import run_script
+from foundation_lab.simulation.streams import model_seed
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+    from pathlib import Path
+
+    from foundation_lab.recording.recording import Recording
+
+
+@contextmanager
+def record(
+    seed: int | None = None, *, warm_up: float | None = None, name: str = "model"
+) -> Iterator[Sequence[Recording]]:
+    """Record the SimPy models that are created and run in a ``with`` block.
+
+    A model needs no change, and behaves as it does without the block. It may run on a
+    `simpy.Environment` or on a `Simulation`, and use any resource, store or container of SimPy or
+    of this package, and their subclasses. `analytics.resource_usage` gives their figures.
+
+    A resource is named after its attribute `name`, or else after the variable that holds it, such
+    as ``nurse``, ``triage.staff`` or ``lanes[2].till``. A process is named after its generator
+    function. Times are the model's own numbers, whatever its unit.
+
+    A capacity that the model assigns is recorded at once. Items that it adds to ``store.items``
+    during the run are noticed at the next put or get. The block also records the models of other
+    threads, but not those of other processes.
+
+    Args:
+        seed: Seeds `random`, `numpy.random`, and generators of both that are created without a
+            seed, until the block ends. A seed that the model sets itself has precedence. By
+            default nothing is seeded; `sweep` does that for each of its runs.
+        warm_up: The time of the model from which figures count, in reports and sweeps, too.
+        name: The name of the recordings of plain environments.
+
+    Yields:
+        The recordings, one for each environment, in the order of their first use. If the model
+        raises an exception, they hold the events up to it.
+
+    Raises:
+        ValueError: `warm_up` is not a finite number.
+
+    Examples:
+        >>> import simpy
+        >>> from foundation_lab import analytics, lab
+        >>> def customer(env, till):
+        ...     with till.request() as turn:
+        ...         yield turn
+        ...         yield env.timeout(3)
+        >>> with lab.record() as runs:
+        ...     env = simpy.Environment()
+        ...     till = simpy.Resource(env)
+        ...     customers = [env.process(customer(env, till)) for _ in range(2)]
+        ...     env.run(until=10)
+        >>> analytics.resource_usage(runs[0]).select("resource", "utilisation", "mean_wait").row(0)
+        ('till', 0.6, 1.5)
+    """
+    warm_up = _checked(warm_up)
+    with (
+        nullcontext() if seed is None else seeded(seed),
+        recorded(name, model_seed(), warm_up) as recordings,
+    ):
+        yield recordings
+
+
+def script_recording(
+    path: str | Path, seed: int | None, arguments: Sequence[str], warm_up: float | None
+) -> Recording:
+    """Run a script with seeded generators, and return its recording; see `lab.run`."""
+    if isinstance(arguments, str):
+        raise TypeError(f"arguments={arguments!r}; give a list, such as {arguments.split()!r}")
+    seed = model_seed() if seed is None else seed
+    with seeded(seed):
+        return run_script(path, seed, [str(each) for each in arguments], _checked(warm_up))
+
+
+def _checked(warm_up: object) -> float | None:
+    if warm_up is None:
+        return None
+    if isinstance(warm_up, bool) or not isinstance(warm_up, Real) or not math.isfinite(warm_up):
+        raise ValueError(f"warm_up={warm_up!r}; give a number in the model's own unit of time")
+    return float(warm_up)

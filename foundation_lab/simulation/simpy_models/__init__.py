@@ -1,0 +1,7 @@
+"""Recording of SimPy models that were not written for this package.
+
+The model keeps its own environment and nothing is scheduled, so it behaves as without recording.
+Start with `block`, which notices new resources and processes. `run` holds the recording of one
+environment, `watch` turns the changes of one resource into events, and `names` finds the variable
+that holds it. `script` runs a model that is a file.
+"""

@@ -1,0 +1,184 @@
+"""The block in which new resources and processes of SimPy are recorded.
+
+While a block is open, the constructors of SimPy's classes are wrapped, in all threads. Afterwards
+the classes are as before.
+"""
+
+from __future__ import annotations
+
+import sys
+import warnings
+from collections.abc import Sequence
+from contextlib import ExitStack, contextmanager
+from functools import partial, wraps
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+import simpy
+from simpy.resources.base import BaseResource
+
+from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.simpy_models.run import NotRecorded, Run
+from foundation_lab.simulation.streams import replaced
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from foundation_lab.recording.recording import Recording
+
+KINDS: Final = {simpy.Resource: "resource", simpy.Store: "store", simpy.Container: "container"}
+
+_PACKAGE_FOLDER: Final = str(Path(__file__).parents[2] / "_")[:-1]
+
+
+class Recordings(Sequence["Recording"]):
+    """A recording for each environment of a block, in the order of their first use.
+
+    Within the block, these are the recordings so far.
+    """
+
+    def __init__(self, name: str, seed: int, warm_up: float | None) -> None:
+        self._new_run = partial(Run, name=name, seed=seed, warm_up=warm_up)
+        self._runs: list[Run] = []
+        self._final: list[Recording] | None = None
+
+    def __len__(self) -> int:
+        return len(self._runs if self._final is None else self._final)
+
+    def __getitem__(self, index: Any) -> Any:
+        if isinstance(index, slice):
+            return [self[place] for place in range(len(self))[index]]
+        if not len(self):
+            raise IndexError("no SimPy model was recorded; create and run it within the block")
+        return self._runs[index].recording() if self._final is None else self._final[index]
+
+    def __repr__(self) -> str:
+        return repr(list(self))
+
+
+_BLOCKS: Final[list[Recordings]] = []
+"""The open blocks, the innermost last."""
+
+_RUNS: Final[dict[int, Run]] = {}
+"""The run of each environment of the open blocks, by the id of the environment."""
+
+_WRAPPERS: Final = ExitStack()
+
+
+@contextmanager
+def recorded(name: str, seed: int, warm_up: float | None) -> Iterator[Recordings]:
+    """Record the SimPy models that are created in the block; see `foundation_lab.lab.record`."""
+    block = Recordings(name, seed, warm_up)
+    outer = set(_RUNS)
+    if not _BLOCKS:
+        _wrap_classes()
+    _BLOCKS.append(block)
+    try:
+        yield block
+    finally:
+        _BLOCKS.remove(block)
+        if not _BLOCKS:
+            _WRAPPERS.close()
+        own = [_RUNS.pop(key) for key in list(_RUNS) if key not in outer]
+        for run in own:
+            run.finish()
+        block._final, block._runs = list(block), []
+
+
+def _run_of(env: Any) -> Run | None:
+    """Return the run of an environment; ``None`` if it keeps no events."""
+    run = _RUNS.get(id(env))
+    if run is None and _BLOCKS and (not isinstance(env, Simulation) or env.keep == "events"):
+        run = _RUNS[id(env)] = _BLOCKS[-1]._new_run(env)
+        for block in _BLOCKS:
+            block._runs.append(run)
+    return run
+
+
+def _wrap_classes() -> None:
+    wrappers: list[tuple[type, str, Callable[[Any], Any]]] = [
+        *((cls, "__init__", partial(_watching, kind=kind)) for cls, kind in KINDS.items()),
+        (BaseResource, "__init__", partial(_watching, kind="other")),
+        (simpy.Process, "__init__", _starting),
+        (Simulation, "process", _starting_in_simulation),
+        (simpy.Environment, "run", _running),
+        (Simulation, "run", _running),
+    ]
+    for cls, name, wrapper in wrappers:
+        original = vars(cls)[name]
+        _WRAPPERS.enter_context(replaced(cls, name, wraps(original)(wrapper(original))))
+    for cls, name in (
+        (BaseResource, "_capacity"),
+        (simpy.Container, "_level"),
+        (simpy.Store, "items"),
+    ):
+        setattr(cls, name, _Assignments(name))
+        _WRAPPERS.callback(delattr, cls, name)
+
+
+def _watching(construct: Callable[..., None], kind: str) -> Callable[..., None]:
+    def constructor(resource: Any, *arguments: Any, **options: Any) -> None:
+        construct(resource, *arguments, **options)
+        is_incomplete = kind == "other" and isinstance(resource, tuple(KINDS))
+        if not is_incomplete and (run := _run_of(resource._env)):
+            run.watch(resource, kind)
+
+    return constructor
+
+
+def _starting(construct: Callable[..., None]) -> Callable[..., None]:
+    def constructor(process: Any, env: Any, generator: Any) -> None:
+        construct(process, env, generator)
+        if run := _RUNS.get(id(env)) or _run_of(env):
+            run.process_started(process)
+
+    return constructor
+
+
+def _starting_in_simulation(start: Callable[..., Any]) -> Callable[..., Any]:
+    def process(sim: Simulation, generator: Any, **options: Any) -> Any:
+        started = start(sim, generator, **options)
+        # The processes of services and workloads have events of their own.
+        is_of_model = not sys._getframe(1).f_code.co_filename.startswith(_PACKAGE_FOLDER)
+        if is_of_model and (run := _run_of(sim)):
+            run.process_started(started)
+        return started
+
+    return process
+
+
+def _running(run_model: Callable[..., Any]) -> Callable[..., Any]:
+    def run(env: Any, *arguments: Any, **options: Any) -> Any:
+        has_parts = env.resources if isinstance(env, Simulation) else env._queue
+        if id(env) not in _RUNS and has_parts and getattr(env, "keep", "events") == "events":
+            message = (
+                "the resources and processes of this environment are not recorded, because they "
+                "were created before lab.record(); create the model within the block"
+            )
+            warnings.warn(message, NotRecorded, stacklevel=2)
+        recorder = _run_of(env)
+        if recorder is None:
+            return run_model(env, *arguments, **options)
+        recorder.begin()
+        try:
+            return run_model(env, *arguments, **options)
+        except BaseException as error:
+            recorder.fail(error)
+            raise
+
+    return run
+
+
+class _Assignments:
+    """Notices that a model assigns an attribute. It has no `__get__`, so reading stays fast."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def __set__(self, resource: Any, value: Any) -> None:
+        is_of_simpy = self._name == "_level" and sys._getframe(1).f_code.co_name.startswith("_do_")
+        run = _RUNS.get(id(vars(resource).get("_env")))
+        if run is None or is_of_simpy:
+            vars(resource)[self._name] = value
+        else:
+            run.assign(resource, self._name, value)

@@ -1,0 +1,181 @@
+"""The recording of one environment."""
+
+from __future__ import annotations
+
+import math
+import warnings
+from functools import partial
+from itertools import count
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+
+from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.simpy_models.names import Names, Origin
+from foundation_lab.simulation.simpy_models.watch import SlotWatch, Watch
+from foundation_lab.telemetry.events.simpy import ProcessChanged, ResourceChanged
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from foundation_lab.recording.recording import Recording
+
+
+class NotRecorded(RuntimeWarning):
+    """A part of a SimPy model is missing from its recording."""
+
+
+class Run:
+    """Records the resources and processes of one environment.
+
+    A resource is named at its first use, because no variable holds it while it is constructed.
+    Uses during the setup of the model, such as filling a store, are held back until it runs.
+
+    Attributes:
+        env: The environment of the model.
+        sim: The simulation that records: the environment itself, if it is one.
+        request_numbers: The numbers of further requests.
+    """
+
+    def __init__(self, env: Any, name: str, seed: int, warm_up: float | None) -> None:
+        self.env = env
+        self._start = float(env._now)
+        is_simulation = isinstance(env, Simulation)
+        self.sim: Simulation = (
+            env if is_simulation else Simulation(seed, name=name, initial_time=self._start)
+        )
+        self.sim.warm_up = warm_up
+        self.request_numbers = count(1)
+        self._process_numbers = count(1)
+        self._names = Names()
+        self._watches: dict[int, Watch] = {}
+        self._unnamed: dict[Watch, Origin] = {}
+        self._held_back: list[tuple[Watch, tuple[Any, ...]]] = []
+        self._first_states: dict[Watch, tuple[float, float]] = {}
+        self._living: dict[Any, tuple[str, int, float]] = {}
+        self._emit_process: Callable[..., object] = self.sim.telemetry.emitting(ProcessChanged)
+        self._ended = self._process_ended
+        self._has_begun = False
+        self._final: Recording | None = None
+
+    # -- Resources -----------------------------------------------------------------------------
+
+    def watch(self, resource: Any, kind: str) -> None:
+        """Record a new resource from now on."""
+        watch = (SlotWatch if kind == "resource" else Watch)(self, resource, kind)
+        self._watches[id(resource)] = watch
+        self._unnamed[watch] = Origin(resource, kind)
+
+    def assign(self, resource: Any, name: str, value: Any) -> None:
+        """Set the capacity, level or items of a resource on behalf of the model."""
+        watch = self._watches.get(id(resource))
+        if watch in self._unnamed and float(self.env._now) != watch.created:
+            self.name_resources()
+        vars(resource)[name] = value
+        if watch is not None and (watch.name is not None or watch in self._first_states):
+            watch.adjusted()
+
+    def emit_before_name(self, watch: Watch, *fields: Any) -> None:
+        """Emit a change of a resource that has no name yet."""
+        self._first_states.setdefault(watch, (watch.level(), watch.resource._capacity))
+        self._held_back.append((watch, fields))
+        is_setup = not self._has_begun and self.env._active_proc is None
+        if not is_setup or float(self.env._now) != self._start:
+            self.name_resources(len(self._held_back) - 1)
+
+    def name_resources(self, from_setup: int | None = None) -> None:
+        """Name the new resources, and emit their creation and the changes that were held back.
+
+        Args:
+            from_setup: How many of these changes are from the setup; all by default.
+        """
+        unnamed, self._unnamed = self._unnamed, {}
+        changes, self._held_back = self._held_back, []
+        if not unnamed:
+            return
+        emit = self.sim.telemetry.emitting(ResourceChanged)
+        now = self._now()
+        self.sim._now = self._start if changes[:from_setup] and self.sim is not self.env else now
+        for watch, name in zip(unnamed, self._names.of(list(unnamed.values())), strict=True):
+            watch.name, watch.emit = name, partial(emit, name)
+            state = (watch.level(), watch.resource._capacity)
+            level, capacity = self._first_states.pop(watch, state)
+            age = max(self.sim._now - watch.created, 0.0)
+            watch.emit("created", watch.kind, None, 0, age, level, 0, capacity)
+        for place, (watch, fields) in enumerate(changes):
+            if place == from_setup:
+                self.sim._now = now
+            watch.emit(*fields)
+        self.sim._now = now
+
+    # -- Processes -----------------------------------------------------------------------------
+
+    def process_started(self, process: Any) -> None:
+        """Record a new process."""
+        now = float(self.env._now)
+        if self._held_back and now != self._start:
+            self.name_resources()
+        name, number = process.name, next(self._process_numbers)
+        self._living[process] = name, number, now
+        self.sim._now = now
+        self._emit_process(name, "started", number, 0.0)
+        process.callbacks.append(self._ended)
+
+    def _process_ended(self, process: Any) -> None:
+        if self._held_back:
+            self.name_resources()
+        name, number, began = self._living.pop(process)
+        now = self.sim._now = float(self.env._now)
+        self._emit_process(name, "ended" if process._ok else "failed", number, now - began)
+
+    # -- The run -------------------------------------------------------------------------------
+
+    def begin(self) -> None:
+        """End the setup of the model."""
+        self._has_begun = True
+        if self.sim is not self.env:  # the model has handled the exception of an earlier `run`
+            self.sim.failure, self.sim.stopped = None, False
+        self.name_resources()
+
+    def recording(self) -> Recording:
+        """Return the recording so far, or the final one."""
+        if self._final is not None:
+            return self._final
+        self.name_resources()
+        self.sim._now = self._now()
+        recording = self.sim.recording
+        if self.sim is not self.env:
+            recording.facts = msgspec.structs.replace(recording.facts, since=self._start)
+        return recording
+
+    def fail(self, error: BaseException) -> None:
+        """Mark the recording as partial, because an exception ended the model."""
+        if isinstance(error, KeyboardInterrupt):
+            self.sim.stopped = True
+        elif not isinstance(error, SystemExit):
+            self.sim.failure = f"{type(error).__name__}: {error}"
+
+    def finish(self) -> None:
+        """Stop recording; the model may continue."""
+        if self._final is not None:
+            return
+        self._final = self.recording()
+        self._emit_process = _ignore
+        for watch in self._watches.values():
+            watch.emit = _ignore
+        if lost := [str(each.name) for each in self._watches.values() if each.has_lost_a_list]:
+            message = (
+                f"the figures of {', '.join(lost[:3])} are wrong: the model replaced the list of "
+                "users or a queue; change the list in place, or set the class attribute PutQueue"
+            )
+            warnings.warn(message, NotRecorded, stacklevel=1)
+            self._final.facts = msgspec.structs.replace(self._final.facts, notes=(message,))
+
+    def _now(self) -> float:
+        """Return the time; that of the last event, if the model ran to an infinite timeout."""
+        now = float(self.env._now)
+        return now if math.isfinite(now) else self.sim._now
+
+
+def _ignore(*_fields: object) -> None:
+    """Emit nothing: the block has ended."""

@@ -1,0 +1,77 @@
+"""Events of SimPy models; they are emitted only within `foundation_lab.lab.record`.
+
+A SimPy model does not state its unit of time, so times and durations are the model's own numbers.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Annotated, ClassVar, Final
+
+from foundation_lab.telemetry.event import (
+    NAMESPACE,
+    Count,
+    Event,
+    Label,
+    Measurement,
+    OptionalLabel,
+    Ratio,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+PREFIX: Final = "foundation.simpy."
+"""The beginning of the names of these events."""
+
+ModelTime = Annotated[float, Measurement("{time}")]
+
+
+class ResourceChanged(Event, frozen=True):
+    """A resource, store or container of a SimPy model changed.
+
+    `change` is ``requested``, ``granted`` or ``withdrawn``, with the wait as `duration`; or
+    ``released`` or ``preempted``, with the time for which the slot was held. `action` is then
+    ``request``, ``put`` or ``get``, `owner` is the process that asked, and `request` numbers the
+    requests of the run from 1.
+
+    The first change of a resource is ``created``, with its age as `duration` and its kind as
+    `action`. ``adjusted`` means that the model assigned a capacity, a level or items.
+
+    `level` (slots in use, items or amount), `waiting` and `capacity` hold after the change.
+    """
+
+    event_name: ClassVar[str] = "foundation.simpy.resource"
+
+    resource: Label
+    change: Label
+    action: Label
+    owner: OptionalLabel
+    request: Count
+    duration: ModelTime
+    level: Ratio
+    waiting: Count
+    capacity: Ratio
+
+
+class ProcessChanged(Event, frozen=True):
+    """A process of a SimPy model started, ended or failed.
+
+    `name` is that of its generator function, `number` counts the processes of the run from 1, and
+    `duration` is its lifetime so far.
+    """
+
+    event_name: ClassVar[str] = "foundation.simpy.process"
+
+    name: Label
+    change: Label
+    number: Count
+    duration: ModelTime
+
+
+def is_simpy_model(event_names: Iterable[str]) -> bool:
+    """Return whether a run with these events is a SimPy model, whose unit of time is unknown.
+
+    A run that also has services or workloads of this package counts in seconds.
+    """
+    own = [name for name in event_names if name.startswith(f"{NAMESPACE}.")]
+    return bool(own) and all(name.startswith(PREFIX) for name in own)

@@ -1,0 +1,65 @@
+"""Periods and inputs of `resource_usage`; tests/simulation/simpy_models checks its figures."""
+
+import pandas as pd
+import pytest
+import simpy
+
+from foundation_lab import analytics, lab
+from foundation_lab.recording.recording import Recording
+
+
+def recorded(**options):
+    """Customers arrive at 0, 1 and 6, and are served from 0 to 4, 4 to 8 and 8 to 12."""
+
+    def customer(at):
+        yield env.timeout(at)
+        with desk.request() as turn:
+            yield turn
+            yield env.timeout(4)
+
+    with lab.record(**options) as runs:
+        env = simpy.Environment()
+        desk = simpy.Resource(env)
+        for at in (0, 1, 6):
+            env.process(customer(at))
+        env.run(until=18)
+    return runs
+
+
+def figures(usage):
+    return usage.select("requests", "utilisation", "mean_queue", "mean_wait", "still_waiting").row(
+        0
+    )
+
+
+def test_warm_up_cuts_levels_at_its_end_and_leaves_out_earlier_requests(tmp_path):
+    expected = (1, 10 / 16, 4 / 16, 2, 0)
+    assert figures(analytics.resource_usage(recorded()[0], start=2)) == expected
+    saved = Recording.load(recorded(warm_up=2)[0].save(tmp_path / "run"))
+    assert figures(analytics.resource_usage(saved)) == expected
+    assert figures(analytics.resource_usage(saved, start=0))[0] == 3
+
+
+def test_end_leaves_later_grants_waiting():
+    assert figures(analytics.resource_usage(recorded()[0], end=7)) == (3, 1, 4 / 7, 1.5, 1)
+
+
+def test_frame_of_pandas_gives_a_frame_of_pandas():
+    usage = analytics.resource_usage(recorded()[0].frame("simpy.resource").to_pandas(), end=24)
+    assert isinstance(usage, pd.DataFrame)
+    assert usage["utilisation"].tolist() == [0.5]
+
+
+def test_recording_without_a_model_has_no_rows():
+    usage = analytics.resource_usage(lab.run("first_run", until=0.1))
+    assert (usage.height, usage.columns) == (0, analytics.resource_usage(recorded()[0]).columns)
+
+
+def test_mistakes_name_their_remedy():
+    runs = recorded()
+    with pytest.raises(TypeError, match=r"runs\[0\]"):
+        analytics.resource_usage(runs)
+    with pytest.raises(ValueError, match="no time is left"):
+        analytics.resource_usage(runs[0], start=18)
+    with pytest.raises(ValueError, match="own unit of time"):
+        analytics.resource_usage(runs[0], start="5m")

@@ -1,0 +1,130 @@
+"""Sweeps of SimPy models: seeds, metrics and the warning about equal runs."""
+
+# ruff: noqa: NPY002  (models use the global generator of numpy)
+import random
+import tempfile
+import warnings
+
+import numpy as np
+import pytest
+import simpy
+
+from foundation_lab import Simulation, analytics, lab
+from foundation_lab.experiments.experiment import SameRuns
+
+
+def bank(seed, tellers=2, until=30, warm_up=10, own_seed=None):
+    def customer():
+        with counter.request() as turn:
+            yield turn
+            yield env.timeout(random.expovariate(1))
+
+    def door():
+        while True:
+            yield env.timeout(random.expovariate(1.2))
+            env.process(customer())
+
+    if own_seed is not None:
+        random.seed(own_seed)
+    with lab.record(warm_up=warm_up) as runs:
+        env = simpy.Environment()
+        counter = simpy.Resource(env, tellers)
+        env.process(door())
+        env.run(until=until)
+    return runs[0]
+
+
+def draws(seed):
+    return {
+        "random": random.random(),
+        "numpy": np.random.random(),
+        "generator": np.random.default_rng().random(),
+        "instance": random.Random().random(),
+    }
+
+
+def sweep(model, vary=None, **options):
+    return lab.sweep(model, vary, **{"seeds": 3, "workers": 0, "progress": False, **options})
+
+
+def test_seed_decides_every_generator_and_those_of_the_caller_continue():
+    first = sweep(draws).frame
+    random.random(), np.random.random()
+    states = random.getstate(), np.random.get_state()[1].tolist(), np.random.get_state()[2]
+    assert sweep(draws).frame.equals(first)
+    assert states == (
+        random.getstate(),
+        np.random.get_state()[1].tolist(),
+        np.random.get_state()[2],
+    )
+    assert len({value for name in draws(0) for value in first[name]}) == 12
+    assert draws(0)["generator"] not in first["generator"]
+
+
+def test_generator_of_the_standard_library_does_not_shift_those_of_the_model():
+    def with_temporary_name(seed):
+        next(tempfile._RandomNameSequence())
+        return draws(seed)
+
+    assert sweep(with_temporary_name).frame.equals(sweep(draws).frame)
+
+
+def test_simulation_keeps_its_own_stream_for_libraries():
+    def model(seed):
+        with Simulation(seed).stream.shared():
+            return random.random()
+
+    expected = [Simulation(seed).stream("random").random() for seed in range(3)]
+    assert sweep(model).frame["value"].to_list() == expected
+
+
+@pytest.mark.slow
+def test_workers_draw_the_same_numbers():
+    assert sweep(draws, workers=1).digest == sweep(draws).digest
+
+
+def test_metrics_are_the_figures_after_the_warm_up():
+    results = sweep(bank)
+    recording = results.recording(1)
+    usage = analytics.resource_usage(recording, start=10)
+    assert results.frame["counter.mean_wait"][1] == usage["mean_wait"].item()
+    assert recording.facts.seed == 1
+    assert results.summary()["metric"].to_list() == [
+        "counter.utilisation", "counter.mean_wait", "counter.p95_wait", "counter.still_waiting",
+    ]  # fmt: skip
+    assert "success" not in results.frame.columns
+
+
+def test_run_that_ends_within_its_warm_up_fails():
+    assert "within its warm-up of 40" in sweep(bank, {"warm_up": [40]}).frame["error"][0]
+
+
+@pytest.mark.slow
+def test_intervals_hold_the_values_of_erlangs_formula():
+    results = sweep(bank, {"until": [3000], "warm_up": [100]}, seeds=10)
+    # M/M/2 at a load of 1.2: 45 % wait, for 1 / (2 - 1.2) on average.
+    expected = {
+        "counter.mean_wait": 0.5625,
+        "counter.utilisation": 0.6,
+        "counter.mean_queue": 0.675,
+    }
+    for row in results.summary(*expected, confidence=0.99).to_dicts():
+        assert row["low"] < expected[row["metric"]] < row["high"] < 1.3 * row["low"]
+
+
+@pytest.mark.parametrize(
+    "model",
+    [lambda seed: bank(seed, own_seed=42), lambda _: np.random.default_rng(1).random()],
+    ids=["recording", "number"],
+)
+def test_model_with_its_own_seed_gives_a_warning(model):
+    with pytest.warns(SameRuns, match="remove it") as caught:
+        sweep(model)
+    assert caught[0].filename == __file__
+
+
+@pytest.mark.parametrize("model", [bank, lambda _: {"lost": 0, "share": 1.0, "met": True}])
+def test_different_runs_and_equal_counts_give_no_warning(model):
+    with warnings.catch_warnings():
+        warnings.simplefilter("error")
+        assert sweep(model).frame["error"].null_count() == 3

@@ -1,0 +1,95 @@
+"""`lab.run` runs a SimPy script as Python does."""
+
+import sys
+
+import pytest
+
+from foundation_lab import analytics, lab
+from foundation_lab.errors import EventsNotKept, SimulationFailed
+
+MODEL = """
+import random, sys
+import simpy
+from shop_settings import TILLS
+
+def customer(env, till):
+    with till.request() as turn:
+        yield turn
+        yield env.timeout(1 + random.random())
+    if "fail" in sys.argv:
+        raise KeyError("change")
+
+def main(tills):
+    env = simpy.Environment()
+    till = simpy.Resource(env, tills)
+    env.process(customer(env, till))
+    env.run(until=4)
+
+if __name__ == "__main__":
+    main(TILLS)
+    if "again" in sys.argv:
+        main(9)
+    sys.exit(5 if "exit" in sys.argv else 0)
+"""
+
+
+@pytest.fixture
+def script(tmp_path):
+    (tmp_path / "shop_settings.py").write_text("TILLS = 2")
+    (tmp_path / "shop.py").write_text(MODEL)
+    return tmp_path / "shop.py"
+
+
+def capacity(recording):
+    return analytics.resource_usage(recording).filter(resource="till")["capacity"].item()
+
+
+def test_script_runs_as_main_and_leaves_the_interpreter_as_it_was(script):
+    before = list(sys.argv), list(sys.path), sys.modules["__main__"]
+    recording = lab.run(script, seed=3, warm_up=1)
+    facts = recording.facts
+    assert (facts.name, facts.seed, facts.warm_up, facts.status) == ("shop", 3, 1, "complete")
+    assert capacity(recording) == 2
+    assert (sys.argv, sys.path, sys.modules["__main__"]) == before
+
+
+def test_seed_decides_the_run(script):
+    first, again, other = (lab.run(script, seed=seed).digest for seed in (1, 1, 2))
+    assert first == again != other
+
+
+def test_next_run_sees_an_edited_sibling(script):
+    lab.run(script)
+    script.with_name("shop_settings.py").write_text("TILLS = 300")
+    assert capacity(lab.run(script)) == 300
+
+
+def test_last_environment_is_returned_with_a_note(script):
+    with lab.record() as runs:
+        last = lab.run(script, arguments=["again"])
+    assert capacity(last) == 9
+    assert "ran 2 environments" in last.facts.notes[0]
+    assert [capacity(each) for each in runs] == [2, 9]
+
+
+@pytest.mark.parametrize(
+    ("argument", "text"),
+    [("fail", r"KeyError: 'change' \(shop.py, line 11\)"), ("exit", r"sys.exit\(5\)")],
+)
+def test_failure_carries_the_recording(script, argument, text):
+    with pytest.raises(SimulationFailed, match=text) as failure:
+        lab.run(script, arguments=[argument])
+    assert failure.value.recording.facts.status == "failed"
+    assert capacity(failure.value.recording) == 2
+
+
+def test_script_without_a_model_is_refused(script):
+    with pytest.raises(EventsNotKept, match="ran no SimPy environment"):
+        lab.run(script.with_name("shop_settings.py"))
+
+
+def test_options_of_the_other_kind_of_model_are_refused(script):
+    with pytest.raises(ValueError, match="until=5 is an option for a scenario"):
+        lab.run(script, until=5)
+    with pytest.raises(ValueError, match="warm_up=5 is an option for a script"):
+        lab.run("first_run", warm_up=5)
