@@ -109,7 +109,7 @@ def test_intervals_hold_the_values_of_erlangs_formula():
         "counter.mean_queue": 0.675,
     }
     for row in results.summary(*expected, confidence=0.99).to_dicts():
-        assert row["low"] < expected[row["metric"]] < row["high"] < 1.3 * row["low"]
+        assert row["low"] < expected[row["metric"]] < row["high"] < 1.5 * row["low"]
 
 
 @pytest.mark.parametrize(

@@ -11,13 +11,13 @@ import warnings
 from collections.abc import Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial, wraps
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import simpy
 from simpy.resources.base import BaseResource
 
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.simpy_models.names import is_of_model
 from foundation_lab.simulation.simpy_models.run import NotRecorded, Run
 from foundation_lab.simulation.streams import replaced
 
@@ -27,8 +27,6 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
 KINDS: Final = {simpy.Resource: "resource", simpy.Store: "store", simpy.Container: "container"}
-
-_PACKAGE_FOLDER: Final = str(Path(__file__).parents[2] / "_")[:-1]
 
 
 class Recordings(Sequence["Recording"]):
@@ -139,8 +137,7 @@ def _starting_in_simulation(start: Callable[..., Any]) -> Callable[..., Any]:
     def process(sim: Simulation, generator: Any, **options: Any) -> Any:
         started = start(sim, generator, **options)
         # The processes of services and workloads have events of their own.
-        is_of_model = not sys._getframe(1).f_code.co_filename.startswith(_PACKAGE_FOLDER)
-        if is_of_model and (run := _run_of(sim)):
+        if is_of_model(sys._getframe(1).f_code) and (run := _run_of(sim)):
             run.process_started(started)
         return started
 
@@ -149,8 +146,7 @@ def _starting_in_simulation(start: Callable[..., Any]) -> Callable[..., Any]:
 
 def _running(run_model: Callable[..., Any]) -> Callable[..., Any]:
     def run(env: Any, *arguments: Any, **options: Any) -> Any:
-        has_parts = env.resources if isinstance(env, Simulation) else env._queue
-        if id(env) not in _RUNS and has_parts and getattr(env, "keep", "events") == "events":
+        if id(env) not in _RUNS and _has_parts_to_record(env):
             message = (
                 "the resources and processes of this environment are not recorded, because they "
                 "were created before lab.record(); create the model within the block"
@@ -167,6 +163,13 @@ def _running(run_model: Callable[..., Any]) -> Callable[..., Any]:
             raise
 
     return run
+
+
+def _has_parts_to_record(env: Any) -> bool:
+    if not isinstance(env, Simulation):
+        return any(entry[-1].callbacks for entry in env._queue)
+    codes = (getattr(process.generator, "gi_code", None) for process in env.living())
+    return env.keep == "events" and any(code and is_of_model(code) for code in codes)
 
 
 class _Assignments:

@@ -5,12 +5,15 @@ The search only reads variables, attributes and built-in collections; it runs no
 
 from __future__ import annotations
 
+import os
 import sys
 from collections import Counter, defaultdict, deque
 from contextlib import suppress
 from enum import Enum
+from functools import lru_cache
 from itertools import islice
 from numbers import Real
+from pathlib import Path
 from types import FunctionType, MemberDescriptorType, MethodType, ModuleType
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
@@ -18,7 +21,7 @@ import simpy
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping, Sequence
-    from types import FrameType
+    from types import CodeType, FrameType
 
 Route: TypeAlias = tuple[str, ...]
 """The way from a variable to an object, such as ``("clinic", "wards[2]", "beds")``."""
@@ -40,6 +43,7 @@ MOST_SEARCHES: Final = 50
 spend its time here; later resources of that line get the name of the last one, with a number."""
 
 _PACKAGE: Final = __name__.partition(".")[0]
+_ENGINES: Final = (f"{Path(__file__).parents[2]}{os.sep}", f"{Path(simpy.__file__).parent}{os.sep}")
 _WITHOUT_RESOURCES: Final = (
     str, bytes, int, float, type(None), ModuleType, FunctionType, MethodType, simpy.Event,
 )  # fmt: skip
@@ -50,14 +54,17 @@ class Origin:
 
     Attributes:
         frames: The calls that led to it, the innermost first.
-        lines: The file and line of each.
+        calls: The file and the position in it of each.
     """
 
     def __init__(self, resource: object, kind: str) -> None:
         self.resource = resource
         self.kind = kind
         self.frames = list(islice(_frames_of_model(resource), MOST_FRAMES))
-        self.lines = tuple((frame.f_code.co_filename, frame.f_lineno) for frame in self.frames)
+        self.calls = tuple(
+            (each.f_code.co_filename, _position(each.f_code, each.f_lasti)) for each in self.frames
+        )
+        self._line = self.frames[0].f_lineno if self.frames else None
 
     @property
     def place(self) -> str:
@@ -66,7 +73,7 @@ class Origin:
             return self.kind
         code = self.frames[0].f_code
         function = "" if code.co_name.startswith("<") else f" of {code.co_name}"
-        return f"{self.kind} in line {self.lines[0][1]}{function}"
+        return f"{self.kind} in line {self._line}{function}"
 
 
 class Names:
@@ -83,32 +90,38 @@ class Names:
         A name is the resource's attribute `name`, or else the shortest end of a route that leads
         to no other new resource: ``nurse``, ``triage.staff``, ``lanes[2].till``.
         """
-        self._searches.update({origin.lines for origin in origins})
-        sought = [each for each in origins if self._searches[each.lines] <= MOST_SEARCHES]
+        self._searches.update({origin.calls for origin in origins})
+        sought = [each for each in origins if self._searches[each.calls] <= MOST_SEARCHES]
         found = _variables(sought)
         names = []
         for origin in origins:
             own = dict(_attributes(origin.resource)).get("name")
             name = own if isinstance(own, str) and own else found.get(origin)
-            name = self._last[origin.lines] = name or self._last.get(origin.lines, origin.place)
+            name = self._last[origin.calls] = name or self._last.get(origin.calls, origin.place)
             self._given[name] += 1
             names.append(name if self._given[name] == 1 else f"{name} #{self._given[name]}")
         return names
 
 
+def is_of_model(code: CodeType) -> bool:
+    """Return whether code belongs neither to this package nor to SimPy."""
+    return not code.co_filename.startswith(_ENGINES)
+
+
 def _frames_of_model(resource: object) -> Iterator[FrameType]:
     """Yield the callers of a resource's constructors, up to the code that runs the model."""
     frame: FrameType | None = sys._getframe(1)
-    while frame and (_is_of_engine(frame) or _constructs(frame, resource)):
+    while frame and (not is_of_model(frame.f_code) or _constructs(frame, resource)):
         frame = frame.f_back
-    while frame and not _is_of_engine(frame):
+    while frame and is_of_model(frame.f_code):
         yield frame
-        frame = frame.f_back
+        frame = None if frame.f_code.co_name == "<module>" else frame.f_back
 
 
-def _is_of_engine(frame: FrameType) -> bool:
-    module = str(frame.f_globals.get("__name__"))
-    return module.partition(".")[0] in {_PACKAGE, "simpy", "runpy"}
+@lru_cache(maxsize=256)
+def _position(code: CodeType, offset: int) -> object:
+    """Return the lines and columns of an instruction, which has two bytes."""
+    return next(islice(code.co_positions(), offset // 2, None), None)
 
 
 def _constructs(frame: FrameType, resource: object) -> bool:
@@ -123,7 +136,7 @@ def _variables(origins: Sequence[Origin]) -> dict[Origin, str]:
     """Return the best name of each resource that a variable leads to."""
     wanted = {id(origin.resource) for origin in origins}
     in_frame: dict[FrameType, dict[int, list[Route]]] = {}
-    made_at = Counter(origin.lines for origin in origins)
+    made_at = Counter(origin.calls for origin in origins)
     choices: dict[Origin, list[str]] = {}
     for origin in origins:
         routes = []
@@ -134,7 +147,7 @@ def _variables(origins: Sequence[Origin]) -> dict[Origin, str]:
             routes += in_frame[frame][id(origin.resource)]
         if not routes and origin.frames:
             routes = _routes(origin.frames[0].f_globals, wanted)[id(origin.resource)]
-        if made_at[origin.lines] > 1:  # the variable of the loop still holds the last one
+        if made_at[origin.calls] > 1:  # the variable of the loop still holds the last one
             routes.sort(key=lambda route: not _has_index(route))
         choices[origin] = list(dict.fromkeys(name for route in routes for name in _ends(route)))
     claims = Counter(name for names in choices.values() for name in names)

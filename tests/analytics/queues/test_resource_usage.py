@@ -4,7 +4,7 @@ import pandas as pd
 import pytest
 import simpy
 
-from foundation_lab import analytics, lab
+from foundation_lab import Simulation, analytics, lab
 from foundation_lab.recording.recording import Recording
 
 
@@ -51,7 +51,7 @@ def test_frame_of_pandas_gives_a_frame_of_pandas():
 
 
 def test_recording_without_a_model_has_no_rows():
-    usage = analytics.resource_usage(lab.run("first_run", until=0.1))
+    usage = analytics.resource_usage(Simulation().recording)
     assert (usage.height, usage.columns) == (0, analytics.resource_usage(recorded()[0]).columns)
 
 

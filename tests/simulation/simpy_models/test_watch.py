@@ -134,7 +134,8 @@ def test_custom_queue_and_edits_of_the_queue_are_followed():
         env = simpy.Environment()
         tray = LastFirst(env)
         for at in range(4):
-            env.process(use(env, tray, at, 5))
+            env.process(later(env, at, tray.request))
+        env.process(later(env, 5, lambda: tray.release(tray.users[0])))
         env.process(later(env, 4, lambda: copy.copy(tray.queue).clear()))
         env.process(later(env, 6, tray.queue.pop))
         env.process(later(env, 7, tray.queue.clear))
@@ -219,6 +220,7 @@ def test_classes_are_restored_and_nothing_is_recorded_after_the_block():
     assert len(sim.recording) == len(runs[0]) == 2
 
 
+@pytest.mark.slow
 def test_scenario_has_the_same_digest_in_the_block():
     with lab.record():
         inside = lab.run("first_run", until=1)
