@@ -142,18 +142,21 @@ def import_files(
 
 
 def report_and_answer(recording: Recording, path: Path) -> None:
-    """Write the report of imported telemetry; if it shows a change, print that with its clues."""
-    from foundation_lab.reporting import write_report
+    """Write the report of imported telemetry, and print its answer; a change with its clues."""
+    from foundation_lab.reporting import summarise, write_report
+    from foundation_lab.reporting.answer import answer
     from foundation_lab.reporting.evidence import Evidence
 
-    evidence = Evidence(recording)
+    evidence, summary = Evidence(recording), summarise(recording)
     try:
-        say(f"report   {write_report(recording, path, evidence=evidence)}")
+        say(f"report   {write_report(recording, path, summary=summary, evidence=evidence)}")
     except FileExistsError as error:
         say(f"note: no report: {error}")
     if evidence.found.start is not None:
         for line in str(evidence.found).splitlines():
             say(line)
+    elif len(evidence.requests):
+        say(answer(evidence, summary).sentence)
 
 
 def read_files(

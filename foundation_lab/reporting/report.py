@@ -20,6 +20,7 @@ from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.reporting.answer import USUAL_FAILURES, answer, reasons
+from foundation_lab.reporting.imported_tables import for_imports
 from foundation_lab.reporting.summary.objectives import LEAST_SUCCESS
 from foundation_lab.reporting.summary.summary import summarise
 from foundation_lab.reporting.tables import cell_text, tables
@@ -45,6 +46,9 @@ _BYTES_OF_REQUEST, _BYTES_OF_CALL = 400, 1500
 FIRST_ROUTES = 12
 """The number of routes above the views; a click shows the others."""
 
+_KEY_FIGURES = ("chart-latency", "chart-throughput")
+"""The charts that stand above the routes and the views."""
+
 MAX_EMBEDDED = 1_000
 """The largest number of entries of a list in the embedded summary."""
 
@@ -67,9 +71,10 @@ def write_report(
     unusual". It says "No period stands out" instead if faults were injected, and "Too few requests"
     if there were too few to detect a change.
 
-    Next come key figures, objectives, routes, `views.playback`, `views.explore`, the distribution
-    of latencies, charts and tables. The page is readable without JavaScript. To see a chart's
-    values, hover over it or use the arrow keys. To zoom, drag or press ``+`` and ``-``.
+    Next come key figures, objectives, latency and throughput over time, routes, `views.playback`,
+    `views.explore`, the distribution of latencies, further charts and tables. The page is readable
+    without JavaScript. To see a chart's values, hover over it or use the arrow keys. To zoom, drag
+    or press ``+`` and ``-``; all time axes follow, and so does the period of `views.explore`.
 
     Imported metrics get one chart each, at most 24; counters show their increase per second.
 
@@ -180,16 +185,17 @@ def render(
     body = environment.get_template("report.html.j2").render(
         title=title,
         run=summary.run,
-        period=recording.clock.period(*recording.horizon, date=True),
+        period=_period(recording),
         question=str((facts.scenario or {}).get("description", "")).strip(),
         answer=answer(evidence, summary),
         reasons=reasons(evidence, summary),
         cards=_cards(evidence, summary),
         views=_views(evidence),
-        figures=figures,
+        key_figures=[each for each in figures if each.id in _KEY_FIGURES],
+        figures=[each for each in figures if each.id not in _KEY_FIGURES],
         chart_colours=theme_rules(),
         missing=missing,
-        tables=tables(summary),
+        tables=for_imports(tables(summary), summary) if facts.files else tables(summary),
         most_rows=MAX_ROWS,
         first_routes=FIRST_ROUTES,
         command="foundation-lab reproduce RECORDING" if command is None else command,
@@ -222,6 +228,15 @@ class Section(NamedTuple):
     title: str
     html: str
     subtitle: str = ""
+
+
+def _period(recording: Recording) -> str:
+    """Return the period; of an import, the line with which `foundation-lab import` states it."""
+    facts = recording.facts
+    totals = [note for note in facts.notes if note not in facts.doubts][:1]
+    if facts.files and totals and totals[0][0].isdigit():  # an excerpt has no totals
+        return totals[0]
+    return recording.clock.period(*recording.horizon, date=True)
 
 
 def _within_memory(recording: Recording) -> Recording:

@@ -92,11 +92,13 @@ def test_page_shows_the_run_and_its_key_figures(shop: Recording, page: Page) -> 
     assert "80.76 %" in page.text
 
 
-def test_page_shows_the_answer_then_views_then_charts(page: Page) -> None:
+def test_page_shows_the_answer_latency_and_throughput_before_the_views(page: Page) -> None:
     sections = [a["id"] for tag, a in page.elements if tag == "section"]
     without_data = ("replicas", "queue_depth", "hit_ratio")
     charts = [f"chart-{name.replace('_', '-')}" for name in CHARTS if name not in without_data]
-    assert sections[: 4 + len(charts)] == ["answer", "playback", "explore", "distribution", *charts]
+    views = ["playback", "explore", "distribution"]
+    first = ["answer", "chart-latency", "chart-throughput"]
+    assert sections[: 4 + len(charts)] == [*first, *views, *charts[2:]]
 
 
 @pytest.mark.slow

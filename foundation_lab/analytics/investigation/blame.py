@@ -305,7 +305,7 @@ def _time_text(row: dict[str, Any]) -> str:
     if is_outbound and row["persistence"] > _QUEUED:
         wait = duration_text(_added(row, "outbound"))
         return f"requests waited {wait} longer before it began them, as in a full accept queue"
-    return f"the transit to and from it took {figures('transit')}"
+    return f"a request spent {figures('transit', unit='')} in transit between it and its callers"
 
 
 def _with_expected(calls: pl.DataFrame) -> pl.DataFrame:

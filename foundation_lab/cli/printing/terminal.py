@@ -17,7 +17,6 @@ from foundation_lab.reporting.tables import descriptions
 from foundation_lab.reporting.units import (
     duration_text,
     event_text,
-    moment_text,
     number_text,
     share_text,
 )
@@ -81,13 +80,14 @@ def _headline(summary: Summary | AggregateSummary) -> Text:
 
 
 def _requests(summary: Summary | AggregateSummary) -> Table:
-    outcomes = ("ok", "error", "timeout", "rejected")
+    outcomes = ["ok", "error", "timeout", "rejected"]
+    if summary.requests.cancelled:  # they are rare, and the table must fit into 80 columns
+        outcomes.append("cancelled")
     has_starts = not summary.run.is_imported or summary.requests.started > 0
     columns = ("sent", *outcomes, "in flight") if has_starts else ("requests", *outcomes)
     table = plain_table("Requests", ("client",), (*columns, "success"))
     for client in _clients(summary):
-        failed = client.error + client.cancelled
-        ended = (client.ok, failed, client.timeout, client.rejected)
+        ended = [getattr(client, outcome) for outcome in outcomes]
         counts = (client.started, *ended, client.in_flight)
         numbers = (f"{count:,}" for count in (counts if has_starts else (client.finished, *ended)))
         table.add_row(Text(client.name), *numbers, share_text(client.success))
@@ -142,9 +142,8 @@ def _periods(summary: Summary) -> Table:
 
 
 def _moment(summary: Summary, seconds: float) -> str:
-    """Return a time on the wall clock, if the run has one."""
-    run = summary.run
-    return Clock.of(run.start, run.end).text(seconds) if run.start else moment_text(seconds)
+    """Return a time as the answer and the report write it."""
+    return Clock.of(summary.run.start, summary.run.end).text(seconds)
 
 
 def _clients(summary: Summary | AggregateSummary) -> list[Client]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import TYPE_CHECKING
 
 import polars as pl
@@ -39,7 +40,7 @@ def comparison(
     """Return goodput and latency over time, with one line per run.
 
     The upper panel shows successful requests per second, the lower one the 99th percentile of
-    their latency. The time axis and the faults are those of the first run.
+    their latency. Each line ends with its run. The clock and the faults are those of the first run.
 
     For variants and sweeps, `Results.view` also says which change helped.
 
@@ -67,9 +68,12 @@ def comparison(
     if all(frame.is_empty() for frame in finished.values()):
         return empty_chart(title, "No request finished in these recordings.")
     timeline = Timeline(next(iter(recordings.values())))
+    timelines = {name: Timeline(each) for name, each in recordings.items()}
+    timeline.begin = min(each.begin for each in timelines.values())
+    timeline.end = max(each.end for each in timelines.values())
     width = timeline.window(width)
     runs = {
-        name: windows_of(requests.filter(outcome="ok"), timeline, width, "duration")
+        name: windows_of(requests.filter(outcome="ok"), timelines[name], width, "duration")
         for name, requests in finished.items()
     }
     longest = pl.concat(windows["p99"] for windows in runs.values()).max()
@@ -118,9 +122,21 @@ def finished_by(recording: Recording, client: str | None) -> pl.DataFrame:
 def windows_of(
     frame: pl.DataFrame, timeline: Timeline, width: float, column: str | None = None
 ) -> pl.DataFrame:
-    """Return tumbling windows with their `middle`; the last one includes the recording's end."""
+    """Return tumbling windows with their `middle`; the last one includes the recording's end.
+
+    A remainder of less than half a window belongs to the window before it. On its own it is often
+    empty by chance, and would look like an outage.
+    """
     begin, end = timeline.begin, timeline.begin + timeline.span
-    last = end - min(width, timeline.span) * 1e-6
-    inside = frame.with_columns(time=pl.min_horizontal("time", pl.lit(last)))
-    windows = tumbling(inside, width, column, start=begin, end=end, q=QUANTILES)
-    return windows.with_columns(middle=(pl.col("start") + pl.col("end")) / 2)
+    count = max(math.floor(timeline.span / width + 0.5), 1)
+    last_start = begin + (count - 1) * width
+    within_last = last_start + min(width, end - last_start) / 2
+    inside = frame.with_columns(time=pl.min_horizontal("time", pl.lit(within_last)))
+    regular_end = min(end, last_start + width)
+    windows = tumbling(inside, width, column, start=begin, end=regular_end, q=QUANTILES)
+
+    is_last = pl.col("window") == count - 1
+    return windows.with_columns(
+        end=pl.when(is_last).then(end).otherwise("end"),
+        rate=pl.when(is_last).then(pl.col("count") / (end - last_start)).otherwise("rate"),
+    ).with_columns(middle=(pl.col("start") + pl.col("end")) / 2)

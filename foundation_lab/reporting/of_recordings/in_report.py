@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.reporting.imported_tables import IMPORTED_EVENTS
 from foundation_lab.reporting.of_recordings import bars, levels, line_charts
 from foundation_lab.reporting.of_recordings.imported_metrics import imported_metrics
 
@@ -42,7 +43,9 @@ def charts_in_report(recording: Recording, metrics: Sequence[Metric]) -> dict[st
     """Return the usual charts, then those of declared metrics and of imported ones."""
     # The report labels the timeline itself, so the charts need no dates.
     charts = {name: draw(recording, wall_clock=False) for name, draw in CHARTS.items()}
-    if recording.counts.keys() == {SAMPLE}:  # their rate is only that of the scrapes
+    # The rate of samples is only that of the scrapes, and calls have a chart of their own.
+    is_imported_calls = recording.facts.files and recording.counts.keys() <= IMPORTED_EVENTS
+    if recording.counts.keys() == {SAMPLE} or is_imported_calls:
         del charts["event_rates"]
     for number, metric in enumerate(metrics):
         charts[f"metric_{number}"] = bars.metric(recording, metric, wall_clock=False)

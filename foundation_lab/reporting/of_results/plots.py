@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
@@ -15,8 +15,10 @@ from foundation_lab.reporting.of_recordings.investigation_chart import investiga
 from foundation_lab.reporting.of_results import (
     change_plots,
     distribution_plots,
+    last_window,
     relation_plots,
     series_plots,
+    service_map,
 )
 
 if TYPE_CHECKING:
@@ -25,7 +27,7 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.drawing.chart import Chart
 
 _BY_COLUMNS: Final[dict[str, Callable[[pl.DataFrame, list[str]], Chart]]] = {
-    "caller service errors": relation_plots.service_map,
+    "caller service errors": service_map.service_map,
     "first second lag": relation_plots.correlations,
     "lag pearson": relation_plots.lags,
     "time dropped mean low high effective": distribution_plots.means,
@@ -100,6 +102,14 @@ def _of_frame(
     rows, _ = as_polars(result)
     if rows.is_empty() and series is None:
         return empty_chart("Result", "The result has no rows.")
+    rows, notes = last_window.without_doubtful_rate(rows, column)
+    chart = _of_rows(rows, series, column, by, time)
+    return replace(chart, notes=(*chart.notes, *notes))
+
+
+def _of_rows(
+    rows: pl.DataFrame, series: Any, column: str | None, by: str | Sequence[str] | None, time: str
+) -> Chart:
     names = set(rows.columns)
     if names - {"operation"} == _STEPS:
         return relation_plots.critical_path(rows)

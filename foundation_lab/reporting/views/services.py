@@ -98,12 +98,6 @@ _FRAME_HEIGHT: Final = 165  # the slider, the axis, the legend and the note
 _PADDING: Final = 20
 _OUTLINE: Final = 2
 
-_KEYS: Final = (
-    ("var(--busy)", "in progress"),
-    ("var(--wait)", "in a queue"),
-    ("var(--bad)", "failed calls (stronger: more)"),
-)
-
 
 def playback(recording: Recording, at: Moment | None = None) -> View:
     """Return the services over time: busy workers, queues, failed calls and faults.
@@ -178,7 +172,7 @@ def playback_of(
     body = (
         f"{_slider(clock, now)}{picture}"
         f'<div class="lanes" style="--now:{cursor:.1f}%">{lanes}<span></span>{windows.axis()}</div>'
-        f"{legend([*_KEYS, *fault_legend(faults)])}"
+        f"{legend([*_keys(found), *fault_legend(faults)])}"
         f'<p class="soft">{_note(found, shown, windows)}</p>'
     )
     height = map_height + _LANE_HEIGHT * len(shown.lanes) + _FRAME_HEIGHT
@@ -352,6 +346,13 @@ def _slider(clock: list[str], now: int) -> str:
         f'<input class="control" type="range" max="{len(clock) - 1}" value="{now}" '
         'aria-label="time"/></div>'
     )
+
+
+def _keys(found: Activity) -> list[tuple[str, str]]:
+    """Return the entries of the legend. Imported calls have no queues."""
+    has_queues = any(each.waiting.any() for each in found.services)
+    queue = [("var(--wait)", "in a queue")] if has_queues else []
+    return [("var(--busy)", "in progress"), *queue, ("var(--bad)", "failed calls (stronger: more)")]
 
 
 def _note(found: Activity, shown: _Shown, windows: Windows) -> str:

@@ -73,8 +73,9 @@ def test_cells_of_a_heat_map_begin_at_the_start_of_their_window():
 def test_crowded_map_writes_only_the_figures_of_failing_calls():
     pairs = pl.DataFrame({"service": list("abcdefghijklm"), "errors": [0.5] + [0.0] * 12})
     figure = charts.plot(pairs.with_columns(caller=pl.lit("web"), count=10, p50=0.1))
-    assert [each.text for each in figure.layout.annotations if each.text] == ["10 · 50 % · 100 ms"]
-    assert [each.hovertext for each in figure.data[:-1]] == ["10 · 0 % · 100 ms"] * 12
+    assert [each.text for each in figure.layout.annotations if each.text] == ["10 · 50 %<br>100 ms"]
+    tooltips = [f"web → {name}<br>10 · 0 %<br>100 ms" for name in "bcdefghijklm"]
+    assert [each.hovertext for each in figure.data[:-1]] == tooltips
 
 
 @pytest.mark.slow

@@ -1,0 +1,59 @@
+"""The tables of a report on imported files, without what only a simulation has.
+
+Files have no clients, and their readers do not know the events in which a recording stores calls.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.reporting.summary.description import Column
+from foundation_lab.reporting.units import event_text
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from foundation_lab.reporting.summary.summary import Summary
+    from foundation_lab.reporting.tables import Table
+
+_WORDS: Final = {"foundation.request.finished": "requests", "call.finished": "calls in requests"}
+
+IMPORTED_EVENTS: Final = frozenset({*_WORDS, SAMPLE})
+"""The events for calls and samples, which a report describes without these names."""
+
+
+def for_imports(tables: Iterable[Table], summary: Summary) -> list[Table]:
+    """Return the tables of a summary as the report of an import shows them."""
+    shown = []
+    for table in tables:
+        if table.name == "events" and summary.events.keys() <= IMPORTED_EVENTS:
+            continue
+        if table.name == "clients" and not summary.requests.started:
+            shown.append(_of_receivers(table))
+        elif table.name == "durations":
+            shown.append(_in_words(table)._replace(note="Failed calls count, too."))
+        else:
+            shown.append(_in_words(table) if table.name == "errors" else table)
+    return shown
+
+
+def _of_receivers(clients: Table) -> Table:
+    """Return the table of clients; an imported request counts for the service that received it."""
+    table = _renamed(clients, {"client": "received by", "finished": "requests"})
+    return table._replace(title="Requests by service")
+
+
+def _in_words(table: Table) -> Table:
+    place = [column.name for column in table.columns].index("event")
+    rows = []
+    for row in table.rows:
+        event = row[place]
+        words = event and _WORDS.get(event, event_text(event))
+        rows.append((*row[:place], words, *row[place + 1 :]))
+    return _renamed(table._replace(rows=tuple(rows)), {"event": "of", "emitter": "service"})
+
+
+def _renamed(table: Table, names: dict[str, str]) -> Table:
+    columns = (Column(names.get(name, name), kind) for name, kind in table.columns)
+    return table._replace(columns=tuple(columns))

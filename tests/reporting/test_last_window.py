@@ -1,0 +1,70 @@
+"""Steady traffic stays level to the end of every chart, wherever the recording ends."""
+
+import numpy as np
+import polars as pl
+import pytest
+
+from foundation_lab import analytics
+from foundation_lab.reporting import charts
+from foundation_lab.reporting.of_recordings.comparison import comparison
+from foundation_lab.reporting.of_recordings.line_charts import event_rates, throughput
+from foundation_lab.reporting.of_results.plots import plot
+from foundation_lab.telemetry import events as e
+from tests.reporting.worlds import play
+
+
+def steady(until):
+    """Return one request in the middle of every second."""
+    times = np.arange(0.5, until).tolist()
+    return play([(time, e.request.Finished("web", "ok", None, 0.1)) for time in times], until=until)
+
+
+def calls(last, *, dated=False):
+    rows = pl.DataFrame({"time": np.arange(last) + 0.5}).with_columns(
+        duration=1, outcome=pl.lit("ok")
+    )
+    return rows.with_columns(pl.from_epoch(pl.col("time").cast(int))) if dated else rows
+
+
+@pytest.mark.parametrize(
+    ("until", "last_width"), [(30, 10), (30.01, 10.01), (34, 14), (36, 6), (3, 3)]
+)
+def test_short_remainder_belongs_to_the_window_before_it(until, last_width):
+    (bars,) = throughput(steady(until), width=10).marks
+    assert bars.lengths == pytest.approx(1, abs=0.01)
+    assert (bars.width[-1], bars.width.sum()) == pytest.approx((last_width, until))
+    for chart in (event_rates(steady(until), width=10), comparison({"a": steady(until)}, width=10)):
+        assert chart.marks[0].y == pytest.approx(1, abs=0.01)
+
+
+@pytest.mark.parametrize("ends", [(20, 40), (40, 20)])
+def test_each_line_of_a_comparison_ends_with_its_run(ends):
+    chart = comparison({str(end): steady(end) for end in ends}, width=10)
+    rates = {line.name: line.y.tolist() for line in chart.marks if line.panel == 0}
+    assert rates == {"20": [1, 1], "40": [1, 1, 1, 1]}
+    assert chart.panels[0].x.range == (0, 40)
+
+
+@pytest.mark.parametrize(
+    "result",
+    [
+        lambda: analytics.red_metrics(calls(31), window=10),
+        lambda: analytics.red_metrics(calls(31, dated=True), window=10),
+        lambda: analytics.tumbling(calls(31), 10),
+        lambda: analytics.tumbling(calls(31, dated=True), 10, "duration"),
+        lambda: analytics.tumbling(calls(30), 10, end=30.2),
+    ],
+    ids=["red", "red with dates", "counts", "values with dates", "short"],
+)
+def test_plot_leaves_out_the_count_of_a_last_window_that_may_be_incomplete(result):
+    chart = plot(result())
+    drawn = np.array(chart.marks[0].y)
+    assert drawn[~np.isnan(drawn)].tolist() in ([1] * 3, [10] * 3)
+    assert "the last window may be incomplete" in chart.subtitle
+
+
+@pytest.mark.parametrize(("last", "end", "rates"), [(30, None, [1, 1, 1]), (20, 30, [1, 1, 0])])
+def test_plot_keeps_a_last_window_that_is_whole(last, end, rates):
+    figure = charts.plot(analytics.tumbling(calls(last), 10, end=end), column="rate")
+    assert figure.data[0].y.tolist() == rates
+    assert not figure.layout.title.subtitle.text
