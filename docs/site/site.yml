@@ -12,6 +12,7 @@ nav:
       - start/alert_rule.md
       - start/running_application.md
       - start/installation.md
+      - evidence.md
       - glossary.md
   - Recipes:
       - gallery.md

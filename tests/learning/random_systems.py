@@ -1,6 +1,6 @@
 """Random systems whose truth is known, and how well the learned models predict them.
 
-``python -m tests.learning.random_systems 1 21`` prints the figures of docs/learning.md for the
+``python -m tests.learning.random_systems 1 21`` prints the figures of docs/evidence.md for the
 seeds 1 to 20.
 """
 
