@@ -1,4 +1,4 @@
-"""Examples in `docs/` run, services and events are documented, and links resolve."""
+"""The manual equals its sources, stays short, and its links resolve; tests/manual runs it."""
 
 from __future__ import annotations
 
@@ -9,46 +9,19 @@ import pytest
 
 from docs.site import generated
 from foundation_lab import services
-from foundation_lab.scenario.build import build
-from foundation_lab.scenario.load import load_scenario
 from foundation_lab.services import Service
 
-DOCS = Path(__file__).parents[1] / "docs"
+DOCS = Path(__file__).resolve().parents[1] / "docs"
 PAGES = {page: page.read_text(encoding="utf-8") for page in sorted(DOCS.rglob("*.md"))}
-BLOCKS = [
-    pytest.param(block, id=f"{page.parent.stem}-{page.stem}-{number}")
-    for page, text in PAGES.items()
-    if page.parent.name != "start"
-    for number, block in enumerate(re.findall(r"```python\n(.*?)```", text, re.DOTALL), 1)
-]
-SCENARIOS = [
-    pytest.param(block, id=f"{page.parent.stem}-{page.stem}-{number}")
-    for page, text in PAGES.items()
-    for number, block in enumerate(re.findall(r"```yaml\n(.*?)```", text, re.DOTALL), 1)
-    if re.search(r"^(services|agents):", block, re.MULTILINE) and "recording:" not in block
-]
+WRITTEN = {page: text for page, text in PAGES.items() if not text.startswith(generated.NOTICE)}
+MOST_WORDS = 42_000
+"""The limit for all pages with their examples, counted as by `wc -w`, without the lookup tables."""
+
 SERVICES = sorted(
     name
     for name in services.__all__
     if isinstance(one := getattr(services, name), type) and issubclass(one, Service)
 )
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("block", BLOCKS)
-def test_python_example_in_the_docs_runs(block: str) -> None:
-    exec(compile(block, "docs", "exec", dont_inherit=True), {"__name__": "docs"})
-
-
-@pytest.mark.parametrize("block", SCENARIOS)
-def test_scenario_example_in_the_docs_runs(tmp_path: Path, block: str) -> None:
-    whole = "" if "seed:" in block else "name: docs\ndescription: A block.\nseed: 1\nhorizon: 20\n"
-    path = tmp_path / "docs.yaml"
-    path.write_text(whole + block, encoding="utf-8")
-    for variant in (None, *load_scenario(path).variants):
-        sim = build(load_scenario(path, variant=variant, until=20))
-        sim.run(until=20)
-        sim.check_invariants()
 
 
 @pytest.mark.slow
@@ -73,8 +46,32 @@ def test_no_comment_stands_for_text_that_a_code_host_would_not_show() -> None:
 
 @pytest.mark.parametrize("name", [name for name in SERVICES if name != "Service"])
 def test_every_service_has_a_page(name: str) -> None:
-    written = [text for page, text in PAGES.items() if generated.REFERENCE not in page.parents]
-    assert any(f"`{name}`" in text for text in written)
+    assert any(f"`{name}`" in text for text in WRITTEN.values())
+
+
+def test_manual_stays_short() -> None:
+    assert sum(len(text.split()) for text in WRITTEN.values()) < MOST_WORDS
+
+
+def links(page: Path) -> list[tuple[Path, str]]:
+    """Return the files and anchors that a page links to."""
+    prose = re.sub(r"```.*?```", "", PAGES[page], flags=re.DOTALL)
+    targets = [each.partition("#") for each in re.findall(r"\]\((?!https?:)([^)\s]+)\)", prose)]
+    return [
+        ((page.parent / path).resolve() if path else page, anchor) for path, _, anchor in targets
+    ]
+
+
+def test_every_page_is_at_most_two_links_from_the_index() -> None:
+    index = DOCS / "README.md"
+    near = {file for file, _ in links(index)} & PAGES.keys()
+    further = {file for page in near for file, _ in links(page)}
+    assert PAGES.keys() - {index} - near - further == set()
+
+
+def test_pages_describe_the_present() -> None:
+    history = re.compile(r"not tried\)|older (versions?|name)|old format|no longer|formerly")
+    assert [page.name for page, text in WRITTEN.items() if history.search(text)] == []
 
 
 def headings(text: str) -> set[str]:
@@ -83,12 +80,8 @@ def headings(text: str) -> set[str]:
     return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in titles}
 
 
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(DOCS)))
-def test_links_between_pages_resolve(page: Path) -> None:
-    prose = re.sub(r"```.*?```", "", PAGES[page], flags=re.DOTALL)
-    for target in re.findall(r"\]\((?!https?:)([^)\s]+)\)", prose):
-        path, _, anchor = target.partition("#")
-        other = (page.parent / path).resolve() if path else page
-        assert other.exists(), target
-        if anchor:
-            assert anchor in headings(other.read_text(encoding="utf-8")), target
+def test_links_between_pages_resolve() -> None:
+    for page in PAGES:
+        for file, anchor in links(page):
+            assert file.exists(), page
+            assert not anchor or anchor in headings(file.read_text(encoding="utf-8")), page

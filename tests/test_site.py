@@ -1,10 +1,7 @@
-"""The tutorials work as written, and the site builds."""
+"""The site builds, lists every page and public name, and answers questions."""
 
 import inspect
 import re
-import shlex
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -12,55 +9,10 @@ from ruamel.yaml import YAML
 
 import foundation_lab
 from docs.site import reference
-from docs.site.__main__ import build, stage
-from tests.cli.test_cli import command_line
+from docs.site.__main__ import build, path_in_site, stage
 from tests.reporting.test_browser import CHROMIUM, FLAGS
 
 ROOT = Path(__file__).parents[1]
-
-
-def blocks(tutorial, language):
-    text = (ROOT / "docs" / "start" / f"{tutorial}.md").read_text(encoding="utf-8")
-    return re.findall(rf"```{language}\n(.*?)```", text, re.DOTALL)
-
-
-@pytest.mark.slow
-def test_outage_tutorial_finds_the_database_and_a_better_setting():
-    *steps, comparison = "".join(blocks("outage", "python")).rpartition("\n[")
-    names = {}
-    exec(steps[0], names)
-    before, after = eval(f"[{comparison}", names)
-    assert before < after
-
-
-@pytest.mark.slow
-def test_tests_of_the_tutorial_pass(tmp_path):
-    (tmp_path / "test_client.py").write_text("\n\n".join(blocks("test_without_sleep", "python")))
-    command = [sys.executable, "-m", "pytest", "-q", "test_client.py"]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert "2 passed" in done.stdout, done.stdout
-
-
-@pytest.mark.slow
-def test_race_of_the_tutorial_is_found_and_mended(tmp_path):
-    def search(program):
-        (tmp_path / "test_pool.py").write_text(program)
-        command = [sys.executable, "-m", "pytest", "-q", "--lab-search=100", "test_pool.py"]
-        return subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
-
-    [program], [cure] = blocks("find_a_race", "python"), blocks("find_a_race", "text")
-
-    assert "(test_pool.py:35) expires early just after it was woken" in search(program).stdout
-    assert search(program.replace("        return await waiter\n", cure)).returncode == 0
-
-
-@pytest.mark.slow
-def test_commands_of_the_alert_tutorial_run(tmp_path):
-    (tmp_path / "rules.yaml").write_text(blocks("alert_rule", "yaml")[0])
-    for line in blocks("alert_rule", "sh"):
-        done = command_line(*shlex.split(line)[1:], folder=tmp_path)
-        assert done.returncode == 0, done.stderr
-    assert "HighErrorRatio" in done.stdout
 
 
 def test_reference_has_every_public_class_and_function():
@@ -81,7 +33,7 @@ def test_most_public_names_have_an_example():
 def test_every_page_is_in_the_navigation(tmp_path):
     stage(tmp_path)
     navigation = str(YAML(typ="safe").load(tmp_path / "mkdocs.yml")["nav"])
-    pages = [page.relative_to(ROOT / "docs").as_posix() for page in ROOT.glob("docs/**/*.md")]
+    pages = [path_in_site(page) for page in ROOT.glob("docs/**/*.md")]
     assert [page for page in pages if f"'{page}'" not in navigation] == []
 
 
@@ -94,10 +46,12 @@ def test_reference_lists_the_methods_of_base_classes_without_a_page() -> None:
 
 QUESTIONS = {
     "how do I test a retry with my own client?": "start/test_without_sleep/",
-    "which service made p99 worse?": "start/outage/",
+    "what broke?": "start/what_broke/",
+    "did the deployment make an endpoint slower?": "start/slower_endpoint/",
+    "would this rule have paged?": "start/alert_rule/",
     "how do I write a nightly batch?": "workloads/",
     "what does half_open_rule do?": "services/circuit_breaker/",
-    "what would two more replicas bring?": "services/autoscaling/",
+    "how many replicas?": "start/replicas/",
     "can I import nginx logs from our kiosks?": "telemetry_files/",  # no page has all these words
     "why does my test hang?": "testing/virtual_time/",
     "bulkhaed": "services/bulkhead/",

@@ -46,11 +46,12 @@ def stage(folder: Path) -> None:
     links = _links(names)
     pages = dict(reference.pages(names))
     files = {ROOT / "docs/site/site.css"}
-    for page in [*ROOT.glob("*.md"), ROOT / "benchmarks/results.md", *ROOT.glob("docs/**/*.md")]:
+    linked = [ROOT / "benchmarks/results.md", ROOT / "notebooks/data/README.md"]
+    for page in [*ROOT.glob("*.md"), *linked, *ROOT.glob("docs/**/*.md")]:
         text = page.read_text(encoding="utf-8").removeprefix(f"{NOTICE}\n\n")
-        pages[_path_in_site(page)] = _linked(text, page, links, files)
+        pages[path_in_site(page)] = _linked(text, page, links, files)
     contents = {path: text.encode() for path, text in pages.items()}
-    contents |= {_path_in_site(file): file.read_bytes() for file in files if file.suffix != ".md"}
+    contents |= {path_in_site(file): file.read_bytes() for file in files if file.suffix != ".md"}
     for path, content in contents.items():
         (target / path).parent.mkdir(parents=True, exist_ok=True)
         (target / path).write_bytes(content)
@@ -61,16 +62,18 @@ def stage(folder: Path) -> None:
     packages = [f"reference/{package}/index.md" for package in reference.PACKAGES]
     keys = sorted(page for page in pages if page.startswith("reference/keys/"))
     sections["Reference"] += [{"Keys of scenario files": keys}, {"Python": packages}]
-    sections["Explanation"].append(
-        {"Services": sorted(p for p in pages if p.startswith("services/"))}
-    )
+    services = sorted(page for page in pages if page.startswith("services/"))
+    sections["Models"].append({"Services": services})
     yaml.dump(settings, folder / "mkdocs.yml")
 
 
-def _path_in_site(file: Path) -> str:
+def path_in_site(file: Path) -> str:
+    """Return the path below the site's pages for a file of the project."""
     path = file.relative_to(ROOT).as_posix()
     if path == "README.md":
         return "index.md"
+    if path == "docs/README.md":
+        return "manual.md"
     return path.removeprefix("docs/") if path.startswith("docs/") else f"project/{path}"
 
 
@@ -84,16 +87,14 @@ def _links(names: list[reference.Name]) -> dict[str, str]:
 
 def _linked(text: str, page: Path, links: dict[str, str], files: set[Path]) -> str:
     """Return a page with links for the site; add the files that it links to `files`."""
-    here = posixpath.dirname(_path_in_site(page)) or "."
+    here = posixpath.dirname(path_in_site(page)) or "."
     unused = dict(links)
 
     def replace(found: re.Match[str]) -> str:
         if found["target"] and not re.match("https?:|#", found["target"]):
             path, mark, anchor = found["target"].partition("#")
             files.add(file := (page.parent / path).resolve())
-            return (
-                f"[{found['text']}]({posixpath.relpath(_path_in_site(file), here)}{mark}{anchor})"
-            )
+            return f"[{found['text']}]({posixpath.relpath(path_in_site(file), here)}{mark}{anchor})"
         target = unused.pop((found["name"] or "").partition("(")[0], None)  # its first mention
         return f"[{found[0]}]({posixpath.relpath(target, here)})" if target else found[0]
 

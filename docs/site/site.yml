@@ -6,58 +6,65 @@ extra: {generator: false}
 nav:
   - Start:
       - index.md
-      - start/outage.md
-      - start/test_without_sleep.md
-      - start/find_a_race.md
-      - start/alert_rule.md
-      - start/running_application.md
       - start/installation.md
+      - manual.md
       - evidence.md
       - glossary.md
-  - Recipes:
-      - gallery.md
-      - alerting.md
-      - agents.md
-      - telemetry_files.md
-      - servers.md
-      - learning.md
-      - experiments.md
-      - replay.md
-      - cluster.md
-      - Tests:
-          - testing/README.md
-          - testing/pytest.md
-          - testing/assertions.md
-          - testing/waits.md
-          - testing/properties.md
-          - testing/sleeps.md
-  - Explanation:
-      - systems.md
-      - workloads.md
-      - faults.md
-      - objectives.md
-      - analytics.md
-      - views.md
-      - metrics.md
-      - notifications.md
-      - testing/virtual_time.md
-      - testing/asyncio.md
-      - testing/hosts.md
+  - Questions:
+      - start/slower_endpoint.md
+      - start/what_broke.md
+      - start/replicas.md
+      - start/alert_rule.md
+      - start/find_a_race.md
       - simpy.md
-      - speed.md
+      - start/test_without_sleep.md
+      - start/running_application.md
+  - Telemetry:
+      - telemetry_files.md
       - large_files.md
-  - Reference:
+      - servers.md
+      - views.md
+      - analytics.md
+  - Models:
+      - learning.md
       - scenarios.md
       - scenarios_workloads.md
       - scenarios_faults.md
-      - tables.md
+      - systems.md
+      - workloads.md
+      - faults.md
+  - Experiments:
+      - gallery.md
+      - experiments.md
+      - replay.md
+      - cluster.md
+  - Alerts:
+      - alerting.md
+      - metrics.md
       - promql.md
-      - output.md
+      - notifications.md
+  - Tests:
+      - testing/README.md
+      - testing/pytest.md
+      - testing/assertions.md
+      - testing/waits.md
+      - testing/properties.md
+      - testing/virtual_time.md
+      - testing/asyncio.md
+      - testing/hosts.md
+      - testing/sleeps.md
+      - objectives.md
+      - agents.md
+  - Reference:
       - reference/commands.md
       - reference/events.md
+      - tables.md
+      - output.md
+      - speed.md
   - Project:
       - project/CHANGELOG.md
       - project/benchmarks/results.md
+      - project/notebooks/data/README.md
       - project/ARCHITECTURE.md
       - project/CONTRIBUTING.md
 theme:

@@ -1,0 +1,103 @@
+"""The fenced blocks of the manual's pages, and how to run them."""
+
+import doctest
+import re
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+from typing import NamedTuple
+
+from tests.cli.test_cli import command_line
+
+ROOT = Path(__file__).parents[2]
+FENCE = re.compile(
+    r"(?:as `(?P<file>[\w./]+)`:\n\n)?^ *```(?P<language>\w*)\n(?P<text>.*?)^ *```$",
+    re.DOTALL | re.MULTILINE,
+)
+COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n", re.MULTILINE)
+LOOSELY = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE
+
+
+class Block(NamedTuple):
+    """A fenced block; `file` is set if the text before it ends with "as `FILE`:"."""
+
+    page: str
+    number: int
+    language: str
+    text: str
+    file: str | None
+
+    def __str__(self):
+        return f"{self.page}-{self.number}"
+
+
+def blocks_of(page):
+    """Return the blocks of a page, such as "start/replicas"."""
+    text = (ROOT / "docs" / f"{page}.md").read_text(encoding="utf-8")
+    return [
+        Block(page, number, found["language"], found["text"], found["file"])
+        for number, found in enumerate(FENCE.finditer(text), 1)
+    ]
+
+
+PAGES = sorted(
+    page.relative_to(ROOT / "docs").with_suffix("").as_posix() for page in ROOT.glob("docs/**/*.md")
+)
+BLOCKS = [block for page in PAGES for block in blocks_of(page)]
+RECIPES = sorted({block.page for block in BLOCKS if block.language == "console"})
+"""The pages that show a terminal. Their blocks build on each other, so they run in order."""
+
+
+def shell_lines(block):
+    """Return the commands of an `sh` block, each in one line and without its comment."""
+    lines = re.sub(r" *\\\n *", " ", block.text).splitlines()
+    return [re.sub(r" +# .*", "", line).strip() for line in lines]
+
+
+def run_python(block, names):
+    """Run a `python` block, or a `pycon` block and compare its output."""
+    if block.language == "python":
+        exec(compile(block.text, str(block), "exec", dont_inherit=True), names)
+        return
+    test = doctest.DocTestParser().get_doctest(block.text, {}, str(block), None, None)
+    test.globs = names  # not a copy, so that later blocks see the names
+    report = []
+    runner = doctest.DocTestRunner(verbose=False, optionflags=LOOSELY)
+    results = runner.run(test, compileflags=0, out=report.append, clear_globs=False)
+    assert results.attempted
+    assert not results.failed, "".join(report)
+
+
+def run_console(block, folder):
+    """Run the commands of a `console` block, and compare their output; `...` matches any text.
+
+    A command must succeed, unless `echo $?` follows it and shows its exit code.
+    """
+    _, *parts = COMMAND.split(block.text)
+    lines, outputs = parts[::2], parts[1::2]
+    code = 0
+    for line, shown in zip(lines, outputs, strict=True):
+        if line == "echo $?":
+            printed, code = f"{code}\n", 0
+        else:
+            assert code == 0, printed
+            code, printed = run_command(line.replace("\\\n", " "), folder)
+        is_as_shown = doctest.OutputChecker().check_output(shown, printed, LOOSELY)
+        assert is_as_shown, f"docs/{block.page}.md: `{line}` now prints\n{printed}"
+    assert code == 0, printed
+
+
+def run_command(line, folder):
+    """Return the exit code of a command, and what it printed to stdout and then to stderr."""
+    program, *arguments = shlex.split(line, comments=True)
+    if program == "foundation-lab":
+        if arguments[0] in {"check", "find", "gate", "sensitivity", "sweep"}:
+            arguments += ["--workers", "0"]  # the same results, without the start of processes
+        done = command_line(*arguments, folder=folder)
+    else:
+        start = {"python": [sys.executable], "pytest": [sys.executable, "-m", "pytest"]}[program]
+        done = subprocess.run(
+            [*start, *arguments], cwd=folder, capture_output=True, text=True, check=False
+        )
+    return done.returncode, done.stdout + done.stderr

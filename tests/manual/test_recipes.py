@@ -1,0 +1,38 @@
+"""Each recipe gives the output that its page shows."""
+
+import shutil
+
+import pytest
+
+from tests.manual.blocks import RECIPES, ROOT, blocks_of, run_command, run_console, run_python
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize("page", RECIPES)
+def test_recipe_prints_what_its_page_shows(page, tmp_path, monkeypatch):
+    shutil.copytree(ROOT / "notebooks/data", tmp_path / "notebooks/data")
+    monkeypatch.chdir(tmp_path)
+    names = {"__name__": "docs"}
+    for block in blocks_of(page):
+        if block.file:
+            (tmp_path / block.file).write_text(block.text, encoding="utf-8")
+        elif block.language == "console":
+            run_console(block, tmp_path)
+        elif block.language in {"python", "pycon"}:
+            run_python(block, names)
+
+
+def test_race_of_the_recipe_is_found_and_mended(tmp_path):
+    def search(source):
+        (tmp_path / program.file).write_text(source)
+        return run_command(f"pytest -q --lab-search=100 {program.file}", tmp_path)
+
+    program, story, cure = blocks_of("start/find_a_race")
+
+    code, printed = search(program.text)
+    assert code == 1
+    for part in story.text.replace("...", "\n").splitlines():
+        assert " ".join(part.split()) in " ".join(printed.split()), printed
+    code, printed = search(program.text.replace("        return await waiter\n", cure.text))
+    assert code == 0, printed
