@@ -53,7 +53,7 @@ from foundation_lab.analytics.queues.steady_state import (
 from foundation_lab.analytics.relations.correlation import BestLag, best_lag, lag_correlation
 from foundation_lab.analytics.relations.correlation_matrix import correlations
 from foundation_lab.analytics.relations.joins import affected, causes, correlate, effects, journeys
-from foundation_lab.analytics.samples.comparisons import compare
+from foundation_lab.analytics.samples.comparisons import compare, compare_samples
 from foundation_lab.analytics.samples.differences import (
     QuantileDifference,
     effect_size,
@@ -93,6 +93,7 @@ __all__ = [
     "cdf",
     "change_points",
     "compare",
+    "compare_samples",
     "confidence_interval",
     "correlate",
     "correlations",

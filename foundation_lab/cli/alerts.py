@@ -182,7 +182,7 @@ def _replayed(
     from foundation_lab import lab
 
     return {
-        name: lab.replay(recording, rules=own, recipients=to, prometheus=prometheus).alerts
+        name: lab.feed_events(recording, rules=own, recipients=to, prometheus=prometheus).alerts
         for name, own in sets.items()
     }
 

@@ -26,10 +26,10 @@ if TYPE_CHECKING:
 GROUPS: Final = {
     "Start": ("new", "notebooks", "list"),
     "Read your telemetry": ("import", "collect"),
-    "See what happened": ("report", "compare", "export", "events"),
+    "See what happened": ("report", "compare", "export", "print-events", "events"),
     "Learn a model": ("learn", "check"),
     "Try a change": ("run", "sweep", "find", "sensitivity", "validate", "schema"),
-    "Keep the alert rule and the test": ("alerts", "gate", "audit-sleeps", "reproduce", "replay"),
+    "Keep the alert rule and the test": ("alerts", "gate", "audit-sleeps", "reproduce"),
 }
 """The commands by the headings of the help, in the order in which they are used."""
 
@@ -39,7 +39,7 @@ class Commands(TyperGroup):
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:
         """Write the name and the whole first sentence of each command, in groups."""
-        names = self.list_commands(ctx)
+        names = [name for name in self.list_commands(ctx) if not self.commands[name].hidden]
         others = tuple(name for name in names if not any(name in each for each in GROUPS.values()))
         width = max(map(len, names))
         for heading, members in (GROUPS | {"Other commands": others}).items():

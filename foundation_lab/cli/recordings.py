@@ -116,8 +116,9 @@ def reproduce(folder: Folder, as_json: AsJson = False) -> None:
         raise typer.Exit(MISSED)
 
 
-@app.command(epilog=examples("replay first_run retry"))
-def replay(
+@app.command("replay", hidden=True, epilog=examples("replay first_run retry"))  # its older name
+@app.command("print-events", epilog=examples("print-events first_run retry"))
+def print_events(
     folder: Folder,
     pattern: Annotated[str, typer.Argument(help="A name, prefix or pattern of events.")] = "**",
     limit: Annotated[int | None, typer.Option(min=1, help="The maximum number of events.")] = None,

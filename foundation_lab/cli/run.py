@@ -230,7 +230,7 @@ def _report_rules(chosen: Scenario, recording: Recording) -> None:
     from foundation_lab.scenario.alerts.alert_rules import rules_of
 
     if series_rules(rules := rules_of(chosen.alerts)):
-        history = lab.replay(recording, rules=rules).alerts
+        history = lab.feed_events(recording, rules=rules).alerts
         for note in (*history.failures, f"rules evaluated as by Prometheus {history.prometheus}"):
             say(f"note: {note}")
 

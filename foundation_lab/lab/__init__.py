@@ -5,7 +5,7 @@
 3. `learn` a `Model` of the system, and `check` it against another period.
 4. `run` the model or a scenario; `sweep`, `find` and `sensitivity` try many settings and seeds.
    `record` makes a recording of any SimPy model.
-5. `backtest` the rules of `read_rules`; `reproduce` and `replay` a recorded run.
+5. `backtest` the rules of `read_rules`; `reproduce` a run, or `feed_events` of it to handlers.
 6. `gate` a change in CI: the objectives must hold with several seeds.
 
 The names are listed in `__init__.pyi` and loaded on first use. Start reading at `running`.

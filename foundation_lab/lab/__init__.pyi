@@ -20,6 +20,7 @@ from foundation_lab.lab.reading import (
 from foundation_lab.lab.replaying import (
     Replayed as Replayed,
     Reproduction as Reproduction,
+    feed_events as feed_events,
     replay as replay,
     reproduce as reproduce,
 )

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def read_rules(path: str | Path, note: Callable[[str], object] = warnings.warn) -> list[Any]:
-    """Return the rules in a file, for `backtest`, `watch` or `replay`.
+    """Return the rules in a file, for `backtest`, `watch` or `feed_events`.
 
     Args:
         path: A Prometheus rule file, a file with ``PrometheusRule`` or ``ConfigMap`` resources, or

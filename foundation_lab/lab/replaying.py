@@ -1,4 +1,4 @@
-"""Reproduce a recorded run, or replay its events; `lab` exports these names."""
+"""Reproduce a recorded run, or feed its events to handlers; `lab` exports these names."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 
 class Replayed(msgspec.Struct, frozen=True):
-    """The result of `replay`.
+    """The result of `feed_events`.
 
     Attributes:
         delivered: The number of records that were delivered to the handlers.
@@ -87,7 +87,7 @@ def reproduce(recording: Recording) -> Reproduction:
     return Reproduction(fresh, difference, version_note(recording, fresh, difference))
 
 
-def replay(
+def feed_events(
     recording: Recording,
     *,
     handlers: Mapping[str, tuple[EventName, Callable[[Record], object]]] | None = None,
@@ -98,7 +98,7 @@ def replay(
     """Feed the events of a recording, at their virtual times, to handlers and alert rules.
 
     Args:
-        recording: The recording to replay.
+        recording: The recording with the events.
         handlers: For each handler id, an event pattern and a function that takes a `Record`.
         rules: Alert rules, evaluated as they would have been during the run. Their alerts go to the
             notifiers of the run; nothing is sent.
@@ -113,7 +113,7 @@ def replay(
     Examples:
         >>> from foundation_lab import lab
         >>> recording, seen = lab.run("first_run", until=1), []
-        >>> _ = lab.replay(recording, handlers={"mine": ("request.finished", seen.append)})
+        >>> _ = lab.feed_events(recording, handlers={"mine": ("request.finished", seen.append)})
         >>> len(seen), seen[0]["outcome"]
         (54, 'ok')
     """
@@ -129,3 +129,7 @@ def replay(
     every = sample_interval(recorded_rules(facts.scenario))
     alerts = backtest(recording, rules, every=every, recipients=recipients, prometheus=prometheus)
     return Replayed(player.play(), alerts)
+
+
+replay = feed_events
+"""Older name of `feed_events`."""

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from foundation_lab.errors import TimedOut
 from foundation_lab.quantities import PositiveSeconds, converts_arguments
 from foundation_lab.services.service import CountingService
-from foundation_lab.simulation.arguments import length, one_of
+from foundation_lab.simulation.arguments import length, one_of, renamed
 from foundation_lab.simulation.invocation import delegated_call, invoke
 from foundation_lab.simulation.kernel.process import ABANDONED
 from foundation_lab.telemetry import events
@@ -28,6 +28,7 @@ class Abandon(StrEnum):
     GHOST = "ghost"
 
 
+@renamed(abandon="unfinished_work")
 class Timeout(CountingService):
     """Limits the duration of a call.
 
@@ -35,9 +36,9 @@ class Timeout(CountingService):
     retried: a circuit breaker counts it as a failure, and a retry or a fallback re-raises it.
 
     - A call that would end exactly at the limit times out, unless the event that ends it was
-      scheduled before the call began. With `abandon` set to ``ghost``, the call times out even
-      then.
-    - With `abandon` set to ``ghost``, each call runs from the start in its own process,
+      scheduled before the call began. With `unfinished_work` set to ``ghost``, the call times out
+      even then.
+    - With `unfinished_work` set to ``ghost``, each call runs from the start in its own process,
       ``<name>.call``, with the correlation id of its request. If the result of an abandoned call is
       a slot, item, message or connection, that result is released.
     - If timeouts are nested, the one that expires emits the event. If both expire at the same
@@ -54,16 +55,16 @@ class Timeout(CountingService):
         sim: The simulation.
         name: Name of the timeout, `service_id` in its events.
         seconds: Time limit in seconds. A call that would end exactly then has timed out.
-        abandon: What happens to the work when the caller stops waiting because of this limit, an
-            outer limit or an interrupt. ``interrupt`` ends the work. ``ghost`` lets it continue in
-            its own process, where a simulated failure is ignored and any other exception ends the
-            run.
+        unfinished_work: What happens to the work when the caller stops waiting because of this
+            limit, an outer limit or an interrupt. ``interrupt`` ends the work. ``ghost`` lets it
+            continue in its own process, where a simulated failure is ignored and any other
+            exception ends the run.
 
     Examples:
         >>> from foundation_lab import Backend, Simulation, Timeout, request
         >>> sim = Simulation(seed=1)
         >>> db = Backend(sim, "db", service_time=5)
-        >>> limit = Timeout(sim, "db", 2, abandon="ghost")
+        >>> limit = Timeout(sim, "db", 2, unfinished_work="ghost")
         >>> sim.run(sim.process(request(sim, "web", lambda: limit.call(db.request))))
         'timeout'
         >>> sim.now, db.serving  # the database still works on the request
@@ -82,10 +83,12 @@ class Timeout(CountingService):
         sim: Simulation,
         name: str,
         seconds: PositiveSeconds,
-        abandon: Abandon | str = Abandon.INTERRUPT,
+        unfinished_work: Abandon | str = Abandon.INTERRUPT,
     ) -> None:
         self.seconds = seconds
-        self.abandon = Abandon(one_of("abandon", abandon, tuple(map(str, Abandon))))
+        self.unfinished_work = Abandon(
+            one_of("unfinished_work", unfinished_work, tuple(map(str, Abandon)))
+        )
         self.in_flight = 0
         self._abandoned_work = AbandonedWork(sim)
         super().__init__(sim, name)
@@ -112,7 +115,7 @@ class Timeout(CountingService):
             self._emit(events.timeout.Refused(self.name))
             self.require_up()
         limit = self.seconds if seconds is None else length("seconds", seconds)
-        ghost = self.abandon is Abandon.GHOST
+        ghost = self.unfinished_work is Abandon.GHOST
         overdue = TimedOut(f"a call through timeout {self.name!r} took longer than {limit:g} s")
         began, error = self.sim.now, None
         self.in_flight += 1

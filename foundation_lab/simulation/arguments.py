@@ -115,7 +115,16 @@ def renamed(**names: str) -> Callable[[type[T]], type[T]]:
         __init__.__signature__ = accepted.replace(parameters=parameters)  # type: ignore[attr-defined]
         cls.__init__, cls.older_names = __init__, names
         for name, current in names.items():
-            setattr(cls, name, property(attrgetter(current), doc=f"Older name of `{current}`."))
+            setattr(cls, name, _alias_of(current))
         return cls
 
     return keep_older_names
+
+
+def _alias_of(name: str) -> property:
+    """Return a property that reads and sets another attribute."""
+    return property(
+        attrgetter(name),
+        lambda self, value: setattr(self, name, value),
+        doc=f"Older name of `{name}`.",
+    )

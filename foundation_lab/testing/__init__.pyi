@@ -55,6 +55,7 @@ from foundation_lab.testing.monitoring.properties import (
 )
 from foundation_lab.testing.seeds import (
     Sweep as Sweep,
+    SweepVerdicts as SweepVerdicts,
 )
 from foundation_lab.testing.trial import (
     Trial as Trial,

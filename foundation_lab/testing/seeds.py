@@ -16,7 +16,7 @@ SHOWN = 3
 """Maximum number of seeds that a message lists for a property."""
 
 
-class Sweep:
+class SweepVerdicts:
     """Collects the verdicts on the runs of a sweep.
 
     Call `add` after each run and `check` at the end. A sweep fails if a run violates a property, or
@@ -29,8 +29,8 @@ class Sweep:
 
     Examples:
         >>> from foundation_lab import Simulation
-        >>> from foundation_lab.testing import Sweep, judge, sometimes
-        >>> sweep = Sweep("orders")
+        >>> from foundation_lab.testing import SweepVerdicts, judge, sometimes
+        >>> sweep = SweepVerdicts("orders")
         >>> for seed in range(4):
         ...     sim = Simulation(seed)
         ...     _ = sim.telemetry.emit("shop.late" if seed == 2 else "shop.paid")
@@ -111,6 +111,10 @@ class Sweep:
             [f"{name}: never hit in seeds {_some_of(self.seeds)}" for name in missed],
         )
         raise AssertionError(message)
+
+
+Sweep = SweepVerdicts
+"""Older name of `SweepVerdicts`."""
 
 
 def _violations(runs: dict[int, Verdict], total: int) -> list[str]:

@@ -120,7 +120,7 @@ def test_version_is_printed(tmp_path: Path) -> None:
 def test_help_lists_every_command(tmp_path: Path) -> None:
     done = command_line("--help", folder=tmp_path)
     assert done.returncode == 0
-    assert all(re.search(rf"\b{command}\b", done.stdout) for command in COMMANDS)
+    assert all(re.search(rf"\b{command}\b", done.stdout) for command in {*COMMANDS} - {"replay"})
 
 
 @pytest.mark.parametrize("command", COMMANDS)

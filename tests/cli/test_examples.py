@@ -53,6 +53,7 @@ OPTIONS = [
 LOG = '::1 - - [02/Mar/2026:12:00:00 +0000] "GET /" 200 5 0.020\n' * 20
 FILES = {
     "app.py": "",
+    "access.log": LOG,
     "before.log": LOG,
     "after.log": LOG,
     "access.csv": "timestamp,ms,service\n2026-01-31 12:00:01,1000,a\n2026-01-31 12:00:03,9,b\n",

@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 class Recipients:
     """Notifiers, routes, inhibitions and silences; the same object serves runs and backtests.
 
-    `watch`, `backtest`, `backtest_series`, `lab.run`, `lab.aggregate` and `lab.replay` take it as
-    `recipients`.
+    `watch`, `backtest`, `backtest_series`, `lab.run`, `lab.aggregate` and `lab.feed_events` take it
+    as `recipients`.
 
     Args:
         notifiers: The notifiers. A name alone stands for a notifier that sends nothing. A backtest

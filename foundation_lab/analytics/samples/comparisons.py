@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 _RESULTS = ("first", "second", "difference", "low", "high", "is_significant", "effect")
 
 
-def compare(
+def compare_samples(
     first: Frame,
     second: Any = None,
     column: str = "duration",
@@ -85,7 +85,7 @@ def compare(
         >>> import polars as pl
         >>> before = pl.DataFrame({"duration": [n % 10 / 10 for n in range(1000)]})
         >>> after = before.with_columns(pl.col("duration") + 1)
-        >>> found = compare(before, after, q=[0.5])
+        >>> found = compare_samples(before, after, q=[0.5])
         >>> found.select("statistic", "difference", "is_significant", "effect").rows()
         [('mean', 1.0, True, 1.0), ('p50', 1.0, True, 1.0)]
     """
@@ -120,6 +120,10 @@ def compare(
     schema |= {"statistic": pl.String, **dict.fromkeys(_RESULTS, pl.Float64)}
     schema["is_significant"] = pl.Boolean
     return back(pl.DataFrame(rows, schema=schema, orient="row"))
+
+
+compare = compare_samples
+"""Older name of `compare_samples`."""
 
 
 # -- private ---------------------------------------------------------------------------------------

@@ -44,7 +44,7 @@ def percentiles(
             interval lies between two of the sorted values (order statistics), whose ranks follow
             from the binomial distribution: Conover, "Practical Nonparametric Statistics" (1999),
             section 3.2. If the frame has a column `time`, `start` or `timestamp`, the interval is
-            widened for autocorrelation, as in `compare`.
+            widened for autocorrelation, as in `compare_samples`.
 
     Returns:
         One row per group, in order of first appearance: the columns of `by`, `count` (values that

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING
 import msgspec
 import polars as pl
 
+from foundation_lab import __version__
 from foundation_lab.errors import InvalidRecording, too_deep
 from foundation_lab.output.ownership import MANIFEST
 from foundation_lab.output.scratch import remove_abandoned
@@ -39,7 +40,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
 
-PACKAGES = ("foundation-lab", "simpy", "polars", "msgspec")
+PACKAGES = ("simpy", "polars", "msgspec")
 
 
 def write_folder(recording: Recording, output: Output) -> Path:
@@ -119,6 +120,7 @@ def versions() -> dict[str, str]:
     """Return the versions of Python and of the packages that affect a recording."""
     return {
         "python": platform.python_version(),
+        "foundation-lab": __version__,  # the metadata of an editable installation may be older
         **{package: _version(package) for package in PACKAGES},
     }
 

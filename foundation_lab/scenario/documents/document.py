@@ -284,6 +284,9 @@ class Document:
         return Document(self.name, _replaced(self._root, (), steps, value, place))
 
 
+RENAMED_KEYS = (("abandon", "unfinished_work"), ("line", "discipline"))
+"""The older and the current name of keys of services. A test compares them with the classes."""
+
 _QUOTED_KEY = r'\["(?:[^"\\\ud800-\udfff]|\\["\\])*"\]'
 _WORD = r"[^.=\[\]\"\s\ud800-\udfff]+"
 _OVERRIDE = re.compile(
@@ -324,6 +327,8 @@ def _replaced(node: Node, path: DataPath, steps: list[str], value: Node, place: 
         message = f"{here} is {shortened(node.content)}, which has no keys"
         hint = f"set all of it: --set '{here}={_nested(steps)}'"
         raise InvalidFile(Problem.at(place, message, hint, path=(*path, step)))
+    if len(path) == 2 and path[0] == "services":
+        step = _name_in_use(step, node.content)
     begins_list = rest == ["0"] and isinstance(rest[0], _Index)
     if step not in node.content and rest and not begins_list:
         missing, known = (*path, step), tuple(node.content)
@@ -334,6 +339,12 @@ def _replaced(node: Node, path: DataPath, steps: list[str], value: Node, place: 
     inner = node.content.get(step, Node(place, None))
     content = {**node.content, str(step): _replaced(inner, (*path, step), rest, value, place)}
     return replace(node, content=content, keys={step: place, **node.keys})
+
+
+def _name_in_use(key: str, service: dict[str, Node]) -> str:
+    """Return the name that a service uses for a key with two names, so that it is replaced."""
+    names = next((pair for pair in RENAMED_KEYS if key in pair), ())
+    return next((name for name in names if name in service), key)
 
 
 def _nested(steps: list[str]) -> str:

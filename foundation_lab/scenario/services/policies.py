@@ -177,7 +177,7 @@ class CircuitBreakerSpec(ServiceSection, of=classes.CircuitBreaker, without=("co
 class TimeoutSpec(ServiceSection, of=classes.Timeout):
     """Limits the duration of a call."""
 
-    abandon: Literal["interrupt", "ghost"] = "interrupt"
+    unfinished_work: Literal["interrupt", "ghost"] = "interrupt"
 
 
 class FallbackSpec(ServiceSection, of=classes.Fallback, without=("value", "function", "call")):

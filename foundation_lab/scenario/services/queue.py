@@ -35,7 +35,7 @@ class PublishingQueue(classes.Queue):
             key: Messages with the same key are delivered in order, one at a time.
             priority: Smaller is more urgent, as everywhere in a scenario file.
         """
-        yield from self.publish(None, key=key, priority=-priority)
+        yield from self.publish(None, key=key, importance=-priority)
 
 
 class RepublishingConsumer(classes.Consumer):
@@ -101,7 +101,7 @@ class ConsumerSpec(ServiceSection, of=classes.Consumer, without=("handler",)):
         make = route(self.call, services.specs, services)
 
         def handle(message: Message) -> Any:
-            known: dict[str, Any] = {"priority": -message.priority}
+            known: dict[str, Any] = {"priority": -message.importance}
             if message.key is not None:
                 known["key"] = message.key
             return make(known)()

@@ -39,7 +39,7 @@ class Message(msgspec.Struct, eq=False):
         body: The content of the message.
         key: Messages with the same key are delivered in order, one at a time; ``None`` sets no
             order.
-        priority: Messages with a larger number are delivered first.
+        priority: Older name of `importance`; unlike elsewhere, a larger number is more urgent.
         published_at: Time of publication.
         expires_at: Time from which the message is no longer delivered; infinity if it never
             expires.
@@ -71,6 +71,11 @@ class Message(msgspec.Struct, eq=False):
     timer: Timer | None = None
     expiry: Timer | None = None
     delivery: Delivery | None = None
+
+    @property
+    def importance(self) -> int:
+        """Messages with a larger number are delivered first."""
+        return self.priority
 
 
 class Delivery(msgspec.Struct, eq=False):

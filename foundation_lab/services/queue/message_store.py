@@ -167,8 +167,8 @@ class MessageStore:
 class ReadyMessages:
     """The waiting messages in order of delivery.
 
-    Messages with a higher priority are delivered first, those of equal priority first in, first
-    out. Messages with the same key are delivered first in, first out regardless of priority, and
+    Messages with a larger importance are delivered first, those of an equal one first in, first
+    out. Messages with the same key are delivered first in, first out whatever their importance, and
     only one of them at a time. A requeued message returns to its former position.
     """
 

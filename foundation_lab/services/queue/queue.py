@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 class Queue(Service):
     """A queue that keeps each message until it is acknowledged.
 
-    - Messages with the same key keep their order, whatever their priority. While one is in flight
+    - Messages with the same key keep their order, whatever their importance. While one is in flight
       or waits for a retry, the others wait. A returned message keeps its position.
     - An answer at exactly the visibility timeout counts. A later one is ignored.
     - A message expires at exactly its `ttl`; one in flight expires when it is returned.
@@ -248,8 +248,9 @@ class Queue(Service):
         *,
         key: str | None = None,
         delay: float = 0.0,
-        priority: int = 0,
+        importance: int = 0,
         ttl: float | None = None,
+        priority: int | None = None,
     ) -> Generator[Any, Any, Message]:
         """Publish a message (``yield from``); waits only if a full queue has ``overflow="block"``.
 
@@ -257,8 +258,10 @@ class Queue(Service):
             body: The content of the message.
             key: Messages with the same key are delivered in order, one at a time.
             delay: Seconds until the message joins the queue and can be delivered.
-            priority: Messages with a larger number are delivered first.
+            importance: Messages with a larger number are delivered first.
             ttl: Seconds until the message expires; the queue's `ttl` applies if it is shorter.
+            priority: Older name of `importance`. Unlike every other priority, also that of a
+                message in a scenario file, a larger number is more urgent here.
 
         Returns:
             The message.
@@ -268,7 +271,7 @@ class Queue(Service):
             ServiceDown: The queue is down or stopping, or went down during the wait.
             ValueError: `delay` is negative, or `ttl` is not above 0.
         """
-        message = Message("", 0, body, key, plain(priority))
+        message = Message("", 0, body, key, _importance(importance, priority))
         return (yield from self._publisher_side.publish(message, delay, ttl))
 
     def offer(
@@ -277,15 +280,18 @@ class Queue(Service):
         *,
         key: str | None = None,
         delay: float = 0.0,
-        priority: int = 0,
+        importance: int = 0,
         ttl: float | None = None,
+        priority: int | None = None,
     ) -> Message:
         """Publish a message without waiting, for instance from outside a process.
 
         Arguments and errors are those of `publish`, but a full queue with ``overflow="block"``
         raises `QueueFull`, too.
         """
-        return self._publisher_side.offer(Message("", 0, body, key, plain(priority)), delay, ttl)
+        return self._publisher_side.offer(
+            Message("", 0, body, key, _importance(importance, priority)), delay, ttl
+        )
 
     # -- consumers -----------------------------------------------------------------------------
 
@@ -433,3 +439,11 @@ class Queue(Service):
         if self.up:  # otherwise `on_restart` expires it
             self._policy.expire(message)
             self._dispatch_and_emit()
+
+
+def _importance(importance: int, priority: int | None) -> int:
+    """Return the importance of a message, under whichever name it was given."""
+    if priority is not None and importance != 0:
+        message = "priority is the older name of importance; give only importance"
+        raise TypeError(message)
+    return plain(importance if priority is None else priority)

@@ -193,7 +193,7 @@ def sometimes(
     where: Callable[[Record], object] | None = None,
     **fields: Any,
 ) -> Property:
-    """Return the property that an event is emitted in at least one run of a `Sweep`.
+    """Return the property that an event is emitted in at least one run of a `SweepVerdicts`.
 
     It proves that the sweep covers what it is meant to test, such as a fault or a rare branch. A
     single run cannot violate it. Arguments are those of `assert_event`.

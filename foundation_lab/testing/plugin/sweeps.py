@@ -16,16 +16,16 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from foundation_lab.testing.plugin.plan import Plan
-    from foundation_lab.testing.seeds import Sweep
+    from foundation_lab.testing.seeds import SweepVerdicts
 
 
 def sweep(
     item: Any, plan: Plan, nextitem: Any, properties: Iterable[tuple[str, object]] = ()
 ) -> None:
     """Run a test in all trials of its plan, and report it, with `properties` at its teardown."""
-    from foundation_lab.testing.seeds import Sweep  # noqa: PLC0415  (as the others)
+    from foundation_lab.testing.seeds import SweepVerdicts  # noqa: PLC0415  (as the others)
 
-    gathered, reported = Sweep(item.nodeid), None
+    gathered, reported = SweepVerdicts(item.nodeid), None
     skipped: list[int] = []
     time = 0.0
     for number, trial in enumerate(plan.trials):
@@ -78,7 +78,7 @@ def finish(
     log_reports(item, done.reports)
 
 
-def _judge(item: Any, gathered: Sweep, done: Round) -> None:
+def _judge(item: Any, gathered: SweepVerdicts, done: Round) -> None:
     """Fail a test if its sweep violates a property or never hits one made by `sometimes`."""
     if not gathered.hits():
         return
