@@ -319,25 +319,34 @@ class Results:
         chosen = self.metrics(*metrics)
         return estimates_figure(self, chosen, x, require_confidence(confidence))
 
-    def view(self, *metrics: str, client: str | None = None) -> View:
-        """Return which change helped, with a row for each setting; `save` writes it as a page.
+    def view(self, *metrics: str, client: str | None = None, baseline: int | Setting = 0) -> View:
+        """Return which change helped, as a view that needs no kernel; `save` writes it as a page.
 
-        Runs that kept events also show a time series and their success rate in the last tenth of
-        the run. Each value comes with its range over the seeds. "Better" and "worse" mark
-        the differences from the baseline that `summary` calls significant, given the same metrics.
-        A latency is labelled "lower" or "higher" instead if the faster of the two settings failed
-        more than a tenth of its requests, because its latency then says little.
+        If the settings combine their values in every way, each varied name gets a slider. They
+        select one of up to 400 settings, which is shown beside the baseline: its figures, a curve
+        of each over the values of a slider, and its percentiles. Up to 12 such settings, and all
+        others, get a row each, in which a value comes with its range over the seeds. Runs that kept
+        events also show their requests over time, and their success in the last tenth of the run.
+
+        "Better" and "worse" mark the differences from the baseline that `summary` calls
+        significant, given the same metrics. A latency is labelled "lower" or "higher" instead if
+        the faster of the two settings failed more than a tenth of its requests, because its latency
+        then says little. "Needs more seeds" means that the interval of a difference excludes 0, but
+        that among so many comparisons this may be chance.
 
         Args:
-            *metrics: By default success and p99, or the results of a function.
+            *metrics: By default those of `summary`; without sliders, mean is left out.
             client: The client whose requests count; all by default.
+            baseline: As for `summary`.
 
         Raises:
             UnknownName: There is no such metric or client.
+            ValueError: `baseline` does not select one setting.
         """
         from foundation_lab.experiments.comparison.page import comparison  # noqa: PLC0415  (slow)
 
-        return comparison(self, metrics, client)
+        place = _position("baseline", baseline, [runs.setting for runs in self.runs])
+        return comparison(self, metrics, client, baseline=place)
 
     def recording(self, row: int | Mapping[str, Any] | pl.DataFrame) -> Recording:
         """Repeat one run in this process, compare its digest, and return its recording.

@@ -1,14 +1,17 @@
-"""The comparison of settings as a view: a sentence for each metric, and a row for each setting."""
+"""The comparison of settings as a view: sliders for a grid, and a row for each setting."""
 
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
 from foundation_lab.clock import Clock
 from foundation_lab.errors import UnknownName
+from foundation_lab.experiments.comparison.grid import grid_of
+from foundation_lab.experiments.comparison.sliders import MOST_SETTINGS, SCRIPT, Sliders
 from foundation_lab.experiments.comparison.verdicts import (
     FINAL_SUCCESS,
     FINAL_WINDOWS,
@@ -35,6 +38,9 @@ if TYPE_CHECKING:
 _MOST_NAMED: Final = 6
 """The settings that a sentence names for each verdict; the rows show all of them."""
 
+_MOST_ROWS_BESIDE_SLIDERS: Final = 12
+"""The settings of a grid that also get a row each, which then fill about one screen."""
+
 # The characters that fit into the first column, in normal and in small type.
 _LONGEST_LABEL: Final = 80
 _LONGEST_DETAIL: Final = 60
@@ -54,30 +60,61 @@ _MARKED: Final[tuple[Verdict, ...]] = ("better", "worse", "higher", "lower")
 
 
 def comparison(
-    results: Results, names: Sequence[str], client: str | None, tabulated: Sequence[str] = ()
+    results: Results,
+    names: Sequence[str],
+    client: str | None,
+    tabulated: Sequence[str] = (),
+    baseline: int = 0,
 ) -> View:
-    """Return the view of `Results.view`; `judge` describes the arguments."""
+    """Return the view of `Results.view`; `judge` describes the arguments.
+
+    The setting at the place `baseline` is moved to the front, where all parts expect it.
+    """
     if client is not None and client not in results.clients:
         raise UnknownName.among("client", client, results.clients)
-    columns = judge(results, names, client, tabulated)
+    grid = grid_of([runs.setting for runs in results.runs])
+    is_too_large = grid is not None and len(results.runs) > MOST_SETTINGS
+    order = sorted(range(len(results.runs)), key=lambda place: place != baseline)
+    results = replace(results, runs=[results.runs[place] for place in order])
+    grid = None if grid is None or is_too_large else grid.reordered(order)
+    has_rows = grid is None or len(results.runs) <= _MOST_ROWS_BESIDE_SLIDERS
+
+    columns = judge(results, names, client, tabulated, with_table=bool(grid) and client is None)
     charts = _Charts(results, client)
     headings = [_heading(column, client, charts.horizons, results.consumers) for column in columns]
 
+    parts = [f"<p>{safe(each, _LONGEST_CAUTION)}</p>" for each in results.cautions]
+    height = _OTHER_HEIGHT + _SENTENCE_HEIGHT * len(results.cautions)
+    data, scripts = {}, []
+    if grid is not None:
+        sliders = Sliders(grid, results, columns, headings, client)
+        parts.append(sliders.html())
+        height += sliders.height
+        data["sliders"] = sliders.data()
+        scripts.append(SCRIPT)
+    if is_too_large:
+        parts.append(
+            f'<p class="soft">Sliders need a grid of at most {MOST_SETTINGS} settings.</p>'
+        )
+    if has_rows:
+        parts.append(_rows(results, columns, headings, charts))
+        height += _SENTENCE_HEIGHT * len(columns) + _ROW_HEIGHT * len(results.runs)
+    parts.append(f'<p class="soft">{_method(results, has_rows=has_rows)}</p>')
+
+    subject = f"{results.name}, requests of {client}" if client else results.name
+    return View(f"{subject}: which change helped?", "".join(parts), height, data, tuple(scripts))
+
+
+def _rows(results: Results, columns: list[Judged], headings: list[str], charts: _Charts) -> str:
+    """Return a sentence for each metric, and the table with a row for each setting."""
     parts = []
     if len(results.runs) > 1:
         for column, heading in zip(columns, headings, strict=True):
             parts.append(_sentence(column, heading, results.labels))
-    parts += [f"<p>{safe(each, _LONGEST_CAUTION)}</p>" for each in results.cautions]
-    parts.append(_grid(results, columns, headings, charts))
+    parts.append(_table(results, columns, headings, charts))
     if charts.horizons:
         parts.append(charts.legend())
-    parts.append(f'<p class="soft">{_method(results)}</p>')
-
-    subject = f"{results.name}, requests of {client}" if client else results.name
-    height = _OTHER_HEIGHT
-    height += _SENTENCE_HEIGHT * (len(columns) + len(results.cautions))
-    height += _ROW_HEIGHT * len(results.runs)
-    return View(f"{subject}: which change helped?", "".join(parts), height)
+    return "".join(parts)
 
 
 # -- Text ------------------------------------------------------------------------------------------
@@ -123,23 +160,28 @@ def _clause(column: Judged, verdict: Verdict, labels: list[str]) -> str:
     return f"{verdict} with {', '.join(named)}{more}"
 
 
-def _method(results: Results) -> str:
-    start = f"{safe(results.headline)}. Each row is compared with the first."
+def _method(results: Results, *, has_rows: bool) -> str:
+    start = f"{safe(results.headline)}."
+    if has_rows:
+        start += " Each row is compared with the first."
     if results.trusts:
         start += f" {MEANING}"
     if any(each.collapsed for each in results.trusts):
         start += f" {COLLAPSE_MEANS}"
     if all(len(runs.outcomes) <= 1 for runs in results.runs):
         return f"{start} With one seed, a difference may be chance. Marked: {LARGE_DIFFERENCE}."
-    if not results.trusts:
-        start += " Below a value is its range over the seeds."
-    return f"{start} Marked differences are significant at 95 %; more seeds find smaller ones."
+    if has_rows and not results.trusts:
+        start += " Below a value in a row is its range over the seeds."
+    return (
+        f"{start} Marked differences are significant at 95 %, allowing for the number of "
+        "comparisons; more seeds find smaller ones."
+    )
 
 
-# -- The grid --------------------------------------------------------------------------------------
+# -- The table -------------------------------------------------------------------------------------
 
 
-def _grid(results: Results, columns: list[Judged], headings: list[str], charts: _Charts) -> str:
+def _table(results: Results, columns: list[Judged], headings: list[str], charts: _Charts) -> str:
     titles, widths = ["setting"], ["fit-content(24%)"]
     if charts.horizons:
         titles.append("successful requests per second")

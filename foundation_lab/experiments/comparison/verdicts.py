@@ -71,6 +71,11 @@ class Course(NamedTuple):
         return self.ok / (self.ends - self.starts)
 
     @property
+    def failed_share(self) -> Floats:
+        """The share of the finished requests that failed; NaN where none finished."""
+        return 1 - self.ok / np.where(self.finished > 0, self.finished, np.nan)
+
+    @property
     def final_success(self) -> float | None:
         """The share of successful requests in the last windows; ``None`` if none finished."""
         finished = self.finished[-FINAL_WINDOWS:].sum()
@@ -90,7 +95,12 @@ class Judged(NamedTuple):
 
 
 def judge(
-    results: Results, names: Sequence[str], client: str | None, tabulated: Sequence[str] = ()
+    results: Results,
+    names: Sequence[str],
+    client: str | None,
+    tabulated: Sequence[str] = (),
+    *,
+    with_table: bool = False,
 ) -> list[Judged]:
     """Return the verdicts on some metrics.
 
@@ -102,9 +112,12 @@ def judge(
         names: The metrics; by default those that say most about requests.
         client: The client whose requests count; ``None`` for all.
         tabulated: The metrics of the table; by default those of ``results.summary(*names)``.
+        with_table: Whether to judge all metrics of the table, too.
     """
     in_table = [metric.name for metric in results.metrics(*(tabulated or names))]
     shown = list(names) or _usual_names(results, client) or in_table
+    if with_table:
+        shown = [*in_table, *shown]
     table = results.summary(*in_table)
     extended = _with_final_success(results, client)
     whole = extended.summary(*in_table, *shown)

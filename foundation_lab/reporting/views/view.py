@@ -37,6 +37,7 @@ class View:
         body: Its HTML, which is also valid XML and can be read without the script.
         height: The height of its picture in pixels.
         data: What the script needs.
+        scripts: The names of further scripts, which run after that of all views.
 
     Examples:
         >>> from foundation_lab import lab
@@ -50,6 +51,7 @@ class View:
     body: str
     height: int
     data: dict[str, Any] = field(default_factory=dict)
+    scripts: tuple[str, ...] = ()
 
     def save(self, path: str | Path) -> Path:
         """Write the view as one HTML file that works offline, and return its path.
@@ -65,7 +67,7 @@ class View:
     def page(self) -> str:
         """Return the page that `save` writes."""
         body = f"<main><h1>{safe(self.title)}</h1><section>{self.fragment()}</section></main>"
-        return page(self.title, body, "foundation-lab view")
+        return page(self.title, body, "foundation-lab view", self.scripts)
 
     def svg(self) -> str:
         """Return a picture without controls. It contains HTML, so only browsers can show it."""
@@ -90,7 +92,7 @@ class View:
         """
         source = "data:image/svg+xml;base64," + _base64(self.svg().encode())
         picture = f'<img alt="{safe(self.title)}" style="max-width:100%" src="{source}">'
-        return f"{self._with_data(picture)}<script>{asset('view.js')}</script>"
+        return f"{self._with_data(picture)}<script>{_script(self.scripts)}</script>"
 
     def __repr__(self) -> str:
         return "".join(each if each.isprintable() else " " for each in self.title)
@@ -107,9 +109,9 @@ class View:
         return f'<div class="fl-view">{content}{script}</div>'
 
 
-def page(title: str, body: str, generator: str) -> str:
+def page(title: str, body: str, generator: str, scripts: tuple[str, ...] = ()) -> str:
     """Return a page whose security policy allows only the script of views, and no requests."""
-    script = asset("view.js")
+    script = _script(scripts)
     digest = _base64(hashlib.sha256(script.encode()).digest())
     policy = (
         f"default-src 'none'; script-src 'sha256-{digest}'; style-src 'unsafe-inline'; "
@@ -161,6 +163,10 @@ def require_recording(recording: object) -> None:
             f"recording is a {type(recording).__name__}; give the result of lab.run, "
             "formats.read or Recording.load, or sim.recording"
         )
+
+
+def _script(further: tuple[str, ...]) -> str:
+    return "".join(map(asset, ("view.js", *further)))
 
 
 def _base64(content: bytes) -> str:

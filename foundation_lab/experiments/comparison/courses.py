@@ -1,0 +1,111 @@
+"""The charts that show one setting beside the baseline: percentiles, and requests over time."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.clock import Clock
+from foundation_lab.experiments.comparison.paths import Scale
+from foundation_lab.experiments.comparison.verdicts import Course
+from foundation_lab.experiments.metrics import Metric
+from foundation_lab.experiments.outcome import LATENCY, WINDOWS
+from foundation_lab.reporting.units import number_text, share_text
+from foundation_lab.reporting.views.drawing import Windows, ticks
+
+if TYPE_CHECKING:
+    from foundation_lab.experiments.comparison.paths import Point
+    from foundation_lab.experiments.results import Results, Runs
+
+WIDTH: Final = 2 * WINDOWS
+"""The width of a chart in its own units, in which the middle of a window is a whole number."""
+
+_PERCENTILES: Final = (10, 25, 50, 75, 90, 99)
+_TIME_LABELS: Final = 3
+"""The labels that fit below a narrow chart."""
+
+
+class Chart(NamedTuple):
+    """A chart with fixed axes.
+
+    Attributes:
+        title: What it shows, as plain text.
+        scale, axis: The HTML of its vertical and its horizontal axis.
+        lines: The path of each setting.
+        faults: For each setting, the path of the periods with a fault.
+    """
+
+    title: str
+    scale: str
+    axis: str
+    lines: list[str]
+    faults: list[str]
+
+
+def charts_of(results: Results, client: str | None) -> list[Chart]:
+    """Return the charts for which the runs have data."""
+    return _percentiles(results, client) + _over_time(results, client)
+
+
+def _percentiles(results: Results, client: str | None) -> list[Chart]:
+    """Return a chart of the latency, or else of the first list that a function returned."""
+    if results.clients:
+        title = "latency of successes"
+        sample = LATENCY if client is None else f"{client}.{LATENCY}"
+    else:
+        outcomes = (outcome for runs in results.runs for outcome in runs.finished)
+        names = (name for each in outcomes for name, own in each.samples.items() if own.counts)
+        title = sample = next(names, "")
+    if not sample:
+        return []
+    is_latency = bool(results.clients)
+    metrics = [Metric(f"p{p}", "percentile", sample, p / 100, is_latency) for p in _PERCENTILES]
+    xs = [WIDTH * (number + 0.5) / len(metrics) for number in range(len(metrics))]
+    curves: list[list[Point]] = [
+        [(x, each.estimate(runs.finished).estimate) for x, each in zip(xs, metrics, strict=True)]
+        for runs in results.runs
+    ]
+    scale = Scale((value for curve in curves for _, value in curve), metrics[0].text)
+    axis = ticks((100 * x / WIDTH, each.name) for x, each in zip(xs, metrics, strict=True))
+    lines = [scale.line(curve) for curve in curves]
+    return [Chart(f"{title} by percentile", scale.html(), axis, lines, [""] * len(lines))]
+
+
+def _over_time(results: Results, client: str | None) -> list[Chart]:
+    courses = [_mean_course(runs, client) for runs in results.runs]
+    end = max((float(each.ends[-1]) for each in courses if each is not None), default=0.0)
+    if not end:
+        return []
+    axis = Windows((0.0, end), Clock()).axis(_TIME_LABELS)
+    faults = [_faults(runs, end) for runs in results.runs]
+
+    def chart(title: str, name: str, *, of_shares: bool) -> Chart:
+        curves = [[] if each is None else _points(each, name, end) for each in courses]
+        values = [0.0, *(value for curve in curves for _, value in curve)]
+        scale = Scale(values, share_text if of_shares else number_text, of_shares=of_shares)
+        return Chart(title, scale.html(), axis, [scale.line(each) for each in curves], faults)
+
+    return [
+        chart("failed requests", "failed_share", of_shares=True),
+        chart("successful requests per second", "goodput", of_shares=False),
+    ]
+
+
+def _mean_course(runs: Runs, client: str | None) -> Course | None:
+    courses = [Course.of(outcome, client) for outcome in runs.finished if outcome.windows]
+    return Course(*np.mean(courses, axis=0)) if courses else None
+
+
+def _points(course: Course, name: str, end: float) -> list[Point]:
+    middles = WIDTH * (course.starts + course.ends) / 2 / end
+    return list(zip(middles.round(1).tolist(), getattr(course, name).tolist(), strict=True))
+
+
+def _faults(runs: Runs, end: float) -> str:
+    """Return the periods with a fault in the first complete run, each wide enough to be seen."""
+    faults = next((each.faults for each in runs.finished if not each.error), [])
+    return "".join(
+        f"M{WIDTH * start / end:.3g} 0v100h{max(WIDTH * (stop - start) / end, 1):.3g}V0z"
+        for start, stop, _ in faults
+    )
