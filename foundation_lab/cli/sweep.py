@@ -119,7 +119,7 @@ def sweep(
     retry_failed: RetryFailed = False,
     as_json: AsJson = False,
     page: Annotated[
-        Path | None, _option("--page", "FILE", "Write an HTML page: which change helped?")
+        Path | None, _option("--page", "FILE", "Write an HTML page with a slider for each key.")
     ] = None,
 ) -> None:
     """Run a scenario with several settings and seeds on all cores, and show intervals."""

@@ -15,8 +15,11 @@ from foundation_lab.reporting.units import number_text, share_text
 from foundation_lab.reporting.views.drawing import Windows, ticks
 
 if TYPE_CHECKING:
-    from foundation_lab.experiments.comparison.paths import Point
+    from collections.abc import Callable
+
+    from foundation_lab.experiments.comparison.paths import Kind, Point
     from foundation_lab.experiments.results import Results, Runs
+    from foundation_lab.recording.aggregates.sketch import Floats
 
 WIDTH: Final = 2 * WINDOWS
 """The width of a chart in its own units, in which the middle of a window is a whole number."""
@@ -80,15 +83,15 @@ def _over_time(results: Results, client: str | None) -> list[Chart]:
     axis = Windows((0.0, end), Clock()).axis(_TIME_LABELS)
     faults = [_faults(runs, end) for runs in results.runs]
 
-    def chart(title: str, name: str, *, of_shares: bool) -> Chart:
-        curves = [[] if each is None else _points(each, name, end) for each in courses]
+    def chart(title: str, values_of: Callable[[Course], Floats], kind: Kind) -> Chart:
+        curves = [[] if own is None else _points(own, values_of(own), end) for own in courses]
         values = [0.0, *(value for curve in curves for _, value in curve)]
-        scale = Scale(values, share_text if of_shares else number_text, of_shares=of_shares)
+        scale = Scale(values, share_text if kind == "shares" else number_text, kind)
         return Chart(title, scale.html(), axis, [scale.line(each) for each in curves], faults)
 
     return [
-        chart("failed requests", "failed_share", of_shares=True),
-        chart("successful requests per second", "goodput", of_shares=False),
+        chart("failed requests", lambda course: course.failed_share, "shares"),
+        chart("successful requests per second", lambda course: course.goodput, "rates"),
     ]
 
 
@@ -97,9 +100,9 @@ def _mean_course(runs: Runs, client: str | None) -> Course | None:
     return Course(*np.mean(courses, axis=0)) if courses else None
 
 
-def _points(course: Course, name: str, end: float) -> list[Point]:
+def _points(course: Course, values: Floats, end: float) -> list[Point]:
     middles = WIDTH * (course.starts + course.ends) / 2 / end
-    return list(zip(middles.round(1).tolist(), getattr(course, name).tolist(), strict=True))
+    return list(zip(middles.round(1).tolist(), values.tolist(), strict=True))
 
 
 def _faults(runs: Runs, end: float) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from itertools import groupby, pairwise
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final, Literal, TypeAlias
 
 from foundation_lab.reporting.units import nice_width
 from foundation_lab.reporting.views.drawing import safe, scale
@@ -14,6 +14,8 @@ if TYPE_CHECKING:
 
 Point: TypeAlias = tuple[float, float | None]
 """A horizontal position, and a value or ``None`` for a gap."""
+
+Kind: TypeAlias = Literal["shares", "rates", "any"]
 
 _MARGIN: Final = 6
 """The room above and below a scale in percent of a panel, so that dots and labels fit."""
@@ -37,35 +39,27 @@ class Scale:
     Args:
         values: All values that are drawn on it.
         text: Returns a value with its unit.
-        of_shares: Whether the values are from 0 to 1. Such a scale need not begin at 0.
+        kind: ``shares`` need not begin at 0; ``rates`` do; ``any`` is logarithmic if the values
+            differ greatly and none is negative. Then 0 has a step of its own below the others.
     """
 
     def __init__(
-        self,
-        values: Iterable[float | None],
-        text: Callable[[float], str],
-        *,
-        of_shares: bool = False,
+        self, values: Iterable[float | None], text: Callable[[float], str], kind: Kind = "any"
     ) -> None:
         known = [value for value in values if value is not None and math.isfinite(value)]
         low, high = min(known, default=0.0), max(known, default=0.0)
+        least_positive = min((value for value in known if value > 0), default=math.inf)
         self._text = text
-        self._is_logarithmic = not of_shares and 0 < _LOGARITHMIC_FROM * low <= high
+        self._is_logarithmic = (
+            kind == "any" and low >= 0 and high >= _LOGARITHMIC_FROM * least_positive
+        )
         if self._is_logarithmic:
-            first, last = math.floor(math.log10(low)), math.ceil(math.log10(high))
-            decades = math.ceil((last - first) / _MOST_STEPS)
-            self._ticks = [10.0**power for power in range(first, last + 1, decades)]
-            self._low, self._high = float(first), float(last)
-            return
-        if of_shares:
-            low, high = max(min(low, high - _LEAST_SHARES), 0.0), max(high, _LEAST_SHARES)
+            self._low, self._high, self._ticks = _powers(least_positive, high, with_zero=low == 0)
+        elif kind == "shares":
+            low, high = max(min(low, high - _LEAST_SHARES), 0), max(high, _LEAST_SHARES)
+            self._low, self._high, self._ticks = _multiples(low, high)
         else:
-            low, high = min(low, 0.0), max(high, 0.0)
-        step = nice_width(high - low, _MOST_STEPS - 1)  # round ends may add a step
-        first = math.floor(round(low / step, _DIGITS))
-        last = max(math.ceil(round(high / step, _DIGITS)), first + 1)
-        self._ticks = [number * step for number in range(first, last + 1)]
-        self._low, self._high = self._ticks[0], self._ticks[-1]
+            self._low, self._high, self._ticks = _multiples(min(low, 0), max(high, 0))
 
     def html(self) -> str:
         """Return the labels."""
@@ -95,10 +89,28 @@ class Scale:
     def _y(self, value: float) -> int:
         """Return the distance from the top in percent; a value beyond the panel is at its edge."""
         if self._is_logarithmic:
-            value = math.log10(value) if value > 0 else -math.inf
+            value = max(math.log10(value), self._low) if value > 0 else self._low
         share = (value - self._low) / (self._high - self._low)
         y = 100 - _MARGIN - share * (100 - 2 * _MARGIN)
         return round(min(max(y, 0), 100))
+
+
+def _multiples(low: float, high: float) -> tuple[float, float, list[float]]:
+    """Return the ends and the labelled values of a linear scale."""
+    step = nice_width(high - low, _MOST_STEPS - 1)  # round ends may add a step
+    first = math.floor(round(low / step, _DIGITS))
+    last = max(math.ceil(round(high / step, _DIGITS)), first + 1)
+    return first * step, last * step, [number * step for number in range(first, last + 1)]
+
+
+def _powers(low: float, high: float, *, with_zero: bool) -> tuple[float, float, list[float]]:
+    """Return the exponents at the ends of a logarithmic scale, and its labelled values."""
+    first, last = math.floor(math.log10(low)), math.ceil(math.log10(high))
+    if with_zero:
+        first = max(first, last - _MOST_STEPS + 1)
+        return first - 1, last, [0.0, *(10.0**power for power in range(first, last + 1))]
+    decades = math.ceil((last - first) / _MOST_STEPS)
+    return first, last, [10.0**power for power in range(first, last + 1, decades)]
 
 
 def _is_known(value: float | None) -> bool:

@@ -96,9 +96,8 @@ class Sliders:
         line = next(line for line in self._grid.lines(0) if 0 in line)
         tiles = "".join(tile.html(line, dimensions) for tile in self._tiles)
         charts = "".join(map(_chart, self._charts))
-        here = _middle(self._start[0], dimensions[0])
         return (
-            f'<style>{asset("sliders.css")}</style><div class="what-if" style="--here:{here:g}%">'
+            f'<style>{asset("sliders.css")}</style><div class="what-if">'
             f'<div class="sliders">{sliders}</div>{self._status(0).html("p")}'
             f'<div class="tiles">{tiles}</div><div class="courses">{charts}</div>'
             f'{self._legend()}<p class="soft">{self._notes()}</p></div>'
@@ -175,7 +174,8 @@ class _Tile:
         self._heading = heading
         metric = column.metric
         estimates = (row["estimate"] for row in column.rows)
-        self._scale = Scale(estimates, metric.text, of_shares=metric.kind in {"share", "flag"})
+        is_share = metric.kind in {"share", "flag"}
+        self._scale = Scale(estimates, metric.text, "shares" if is_share else "any")
 
     def texts(self, place: int) -> list[_Text]:
         """Return the estimate, its mark, its interval, and its difference from the baseline."""
@@ -217,7 +217,8 @@ class _Tile:
         paths = self.curve(line, dimensions[0])
         for style, path in zip(("whiskers", "joined", "dots"), paths, strict=True):
             shapes += f'<path data-curve="" class="{style}" d="{path}"/>'
-        panel = f'<div class="panel"><i class="here"></i>{stretched(shapes, 100)}</div>'
+        here = f'<i class="here" style="left:{_middle(line.index(0), dimensions[0]):g}%"></i>'
+        panel = f'<div class="panel">{here}{stretched(shapes, 100)}</div>'
         axes = "".join(_axis(each, is_shown=each is dimensions[0]) for each in dimensions)
         return (
             f'<div class="tile"><div>{safe(self._heading, _LONGEST_LINE)}</div>'

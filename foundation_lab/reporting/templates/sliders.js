@@ -14,7 +14,7 @@
       draw("[data-chart]", setting.charts);
       draw("[data-curve]", setting.curves[along]);
       all(view, ".along").forEach((axis, n) => { axis.hidden = n % sliders.length !== along; });
-      view.style.setProperty("--here", `${(100 * (at[along] + 0.5)) / values[along].length}%`);
+      for (const band of all(view, ".here")) band.style.left = `${(100 * (at[along] + 0.5)) / values[along].length}%`;
     }
     sliders.forEach((slider, n) => { slider.oninput = slider.onfocus = () => show(n); });
     show(0);

@@ -1,0 +1,40 @@
+"""The tables that the cells of a notebook show."""
+
+from foundation_lab import lab
+from foundation_lab.experiments.comparison.tables import Table
+from tests.experiments.comparison.test_verdicts import results_of, simulated
+from tests.reporting.views.reading import parsed, text_of
+
+
+def cells(html):
+    return [[text_of(cell) for cell in row] for row in parsed(html.replace("<br>", " ")).iter("tr")]
+
+
+def test_cell_of_a_sweep_has_units_and_marks():
+    first, second = simulated(success=0.158, mean=1.31), simulated(success=0.16, mean=0.014)
+    shown = results_of([first], [second], chosen=["success", "mean"])._repr_html_()
+    assert cells(shown) == [
+        ["setting", "estimate", "difference"],
+        ["n=0", "15.8 %", ""],
+        ["n=1", "16 %", "+0.2 %"],
+        ["setting", "estimate", "difference"],
+        ["n=0", "1.31 s", ""],
+        ["n=1", "14 ms", "-1.3 s *"],
+    ]
+    assert "give seeds=20" in shown
+    assert "* differs from the first row by more than 5 percentage points" in shown
+
+
+def test_cell_of_a_search_has_units():
+    def model(seed, size):
+        return {"success": size / 4}
+
+    found = lab.find(model, "size", [3], at_least={"success": 0.5}, workers=0, progress=False)
+    assert cells(found._repr_html_())[1][:3] == ["3", "success", "75 % [75, 75]"]
+
+
+def test_long_table_is_cut_and_text_stays_text():
+    shown = Table.of("<i>", [{"name": "$<b>$", "empty": ""}] * 26).html()
+    assert cells(shown) == [["name"], *[["$<b>$"]] * 24]
+    assert "Not shown: 2 further rows." in shown
+    assert "<i>" not in shown
