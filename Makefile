@@ -1,9 +1,14 @@
 # Everything runs in .venv if there is one, else with what is on the PATH.
 BIN ?= $(if $(wildcard .venv/bin/python),.venv/bin/,)
 
+# The tests of what README.md, the manual and --help show. They run against the installed wheel.
+MANUAL_TESTS = tests/manual tests/test_readme.py tests/cli/test_examples.py \
+               tests/agents/recipes/test_recipes.py tests/collecting/test_real_sdk.py
+WITHOUT_MANUAL = $(addprefix --deselect ,$(MANUAL_TESTS))
+
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types contracts sleeps test test-slow \
-        test-downloads test-newer test-internals search coverage coverage-report floors latest bench docs manual gallery \
+        test-manual test-downloads test-newer test-internals search coverage coverage-report floors latest bench docs manual gallery \
         notebooks schema constraints clean
 
 help:  ## list the targets
@@ -46,11 +51,14 @@ sleeps:  ## no test sleeps: the auditor finds none
 test:  ## the tests, without those marked slow
 	$(BIN)pytest -n auto
 
-test-slow:  ## the tests marked slow, without those of notebooks and downloads
-	$(BIN)pytest -q -n $(or $(SLOW_WORKERS),auto) -m 'slow and not download' --ignore tests/notebooks
+test-slow:  ## the tests marked slow, without those of the manual, notebooks and downloads
+	$(BIN)pytest -q -n $(or $(SLOW_WORKERS),auto) -m 'slow and not download' --ignore tests/notebooks $(WITHOUT_MANUAL)
+
+test-manual:  ## the examples and commands of README.md, the manual and --help, from the installed wheel
+	CI=true .ci/manual $(BIN)python -n auto $(MANUAL_TESTS)
 
 test-downloads:  ## the tests that download public packages
-	CI=true $(BIN)pytest -q -n auto -m download $$(grep -rl --include='test_*.py' mark.download tests)
+	CI=true $(BIN)pytest -q -n auto -m download $(WITHOUT_MANUAL) $$(grep -rl --include='test_*.py' mark.download tests)
 
 test-newer:  ## the tests of `make test` on the newest Python for which all dependencies have wheels
 	.ci/pythons all 3.14

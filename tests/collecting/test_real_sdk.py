@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+import foundation_lab
 from foundation_lab import Recording, Simulation, lab
 from foundation_lab.alerting import PatternRule
 from tests import downloads
@@ -120,7 +121,7 @@ def test_compare_finds_the_slower_route_in_two_runs_of_pytest(start, tmp_path):
 
 
 def test_emitted_events_come_back_as_in_a_simulation(programs, tmp_path, monkeypatch):
-    monkeypatch.setenv("PYTHONPATH", str(ROOT))
+    monkeypatch.setenv("PYTHONPATH", str(Path(foundation_lab.__file__).parents[1]))
     program = f"{PAYS}\ntelemetry.forward_events()\npay()"
     command = [programs / "opentelemetry-instrument", programs / "python", "-c", program]
     large = PatternRule(

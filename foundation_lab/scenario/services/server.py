@@ -35,8 +35,9 @@ class ServerSpec(ServiceSection, of=classes.Server):
     """Sizes of pools for `hold`, by name, that belong to this server; each replica has its own.
     A request waits for a place without a time limit. Events name a pool `server:pool`."""
     stratify: dict[Name, Many] = Field(default_factory=dict)
-    """A number of requests, by endpoint. Within so many requests, the draws of `chance`, `choose`,
-    `error_rate` steps and `quantiles` cover their range evenly, in random order. Runs then differ
+    """The size of a block of requests, by endpoint. In each block, the random values of `chance`,
+    `choose`, `error_rate` steps and `quantiles` are spread evenly, in random order: with 100,
+    a `chance` of 0.1 is taken 10 times in each block. Runs then differ
     less. A number far below the requests of a run shortens the queues of a busy server."""
 
     @model_validator(mode="after")
