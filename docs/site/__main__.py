@@ -60,11 +60,17 @@ def stage(folder: Path) -> None:
     settings["plugins"][-1]["mkdocstrings"]["handlers"]["python"]["paths"] = [str(ROOT)]
     sections = {title: entries for each in settings["nav"] for title, entries in each.items()}
     packages = [f"reference/{package}/index.md" for package in reference.PACKAGES]
-    keys = sorted(page for page in pages if page.startswith("reference/keys/"))
-    sections["Reference"] += [{"Keys of scenario files": keys}, {"Python": packages}]
-    services = sorted(page for page in pages if page.startswith("services/"))
-    sections["Models"].append({"Services": services})
+    sections["Models"].append({"Services": _below("services/", pages)})
+    sections["Reference"] += [
+        {"Keys of scenario files": _below("reference/keys/", pages)},
+        {"Events": _below("reference/events/", pages)},
+        {"Python": packages},
+    ]
     yaml.dump(settings, folder / "mkdocs.yml")
+
+
+def _below(folder: str, pages: dict[str, str]) -> list[str]:
+    return sorted(page for page in pages if page.startswith(folder))
 
 
 def path_in_site(file: Path) -> str:

@@ -6,7 +6,7 @@ They are stored as Markdown, so that the manual reads on a code host as it does 
 |---|---|
 | the block below a line such as `<!-- example: services.Retry -->` | the docstring of this name |
 | `docs/reference/keys/` | the models of scenario files |
-| `docs/reference/events.md` | the event classes |
+| `docs/reference/events/` | the event classes |
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ def outdated() -> dict[Path, str | None]:
         page: None if text.startswith(NOTICE) else with_examples(text)
         for page, text in stored.items()
     }
-    for path, text in {**keys.pages(), "events.md": events_page()}.items():
+    for path, text in (keys.pages() | event_pages()).items():
         wanted[REFERENCE / path] = f"{NOTICE}\n\n{text}"
     return {page: text for page, text in wanted.items() if text != stored.get(page)}
 
@@ -81,14 +81,18 @@ def example(name: str) -> str:
     return re.sub(r" *# doctest:.*", "", code)
 
 
-def events_page() -> str:
-    """Return the page with a table for each family of events, such as `retry`."""
+def event_pages() -> dict[str, str]:
+    """Return the page of each family of events, such as `retry`, and their index, by its path."""
     families: dict[str, list[type[Event]]] = {}
     for cls in catalogue.classes():
         if cls.__module__.startswith("foundation_lab.telemetry.events."):
             families.setdefault(_name(cls).partition(".")[0], []).append(cls)
-    sections = [f"## {family}\n\n{_table(families[family])}" for family in sorted(families)]
-    return "\n".join([EVENTS_INTRODUCTION, *sections])
+    links = [f"- [`{family}`]({family}.md)\n" for family in sorted(families)]
+    tables = {
+        f"events/{family}.md": f"# Events: {family}\n\n[All events](README.md)\n\n{_table(classes)}"
+        for family, classes in families.items()
+    }
+    return {"events/README.md": "".join([EVENTS_INTRODUCTION, "\n", *links]), **tables}
 
 
 def _table(classes: list[type[Event]]) -> str:

@@ -1,4 +1,4 @@
-# The settings of Zensical. __main__.py adds the pages of services, keys and Python names.
+# The settings of Zensical. __main__.py adds the pages of services, keys, events and Python names.
 site_name: foundation_lab
 docs_dir: pages
 extra_css: [site/site.css]
@@ -57,7 +57,6 @@ nav:
       - agents.md
   - Reference:
       - reference/commands.md
-      - reference/events.md
       - tables.md
       - output.md
       - speed.md

@@ -36,9 +36,8 @@ class ServerSpec(ServiceSection, of=classes.Server):
     A request waits for a place without a time limit. Events name a pool `server:pool`."""
     stratify: dict[Name, Many] = Field(default_factory=dict)
     """The size of a block of requests, by endpoint. In each block, the random values of `chance`,
-    `choose`, `error_rate` steps and `quantiles` are spread evenly, in random order: with 100,
-    a `chance` of 0.1 is taken 10 times in each block. Runs then differ
-    less. A number far below the requests of a run shortens the queues of a busy server."""
+    `choose`, `error_rate` steps and `quantiles` are spread evenly, in random order, so runs differ
+    less. Blocks far shorter than a run shorten the queues of a busy server."""
 
     @model_validator(mode="after")
     def _stratifies_endpoints(self) -> Self:
