@@ -260,6 +260,7 @@ def _within_memory(recording: Recording) -> Recording:
 
 
 def _views(evidence: Evidence) -> list[Section]:
+    from foundation_lab.reporting.views.filters import Filters, filters_of
     from foundation_lab.reporting.views.latencies import distribution, explore_of
     from foundation_lab.reporting.views.services import playback_of
 
@@ -273,9 +274,16 @@ def _views(evidence: Evidence) -> list[Section]:
         period=None if found.start is None or found.end is None else (found.start, found.end),
         suspect=found.service,
     )
+    filters = Filters(note="For filters, open this large recording with views.explore.")
+    if evidence.weight == 1:  # or else not all calls are in memory
+        filters = filters_of(recording, evidence.requests)
     views = (
         ("playback", "Services over time", services),
-        ("explore", "Requests", explore_of(recording, evidence.requests, evidence.examples)),
+        (
+            "explore",
+            "Requests",
+            explore_of(recording, evidence.requests, evidence.examples, filters),
+        ),
         ("distribution", "Distribution of latencies", distribution(*evidence.sides(found))),
     )
     return [Section(name, title, view.fragment()) for name, title, view in views if view]

@@ -4,8 +4,10 @@ import re
 import shutil
 
 import nbformat
+import polars as pl
 import pytest
 
+from foundation_lab import formats
 from foundation_lab.reporting import charts, views, write_report
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
@@ -14,6 +16,8 @@ from foundation_lab.reporting.figures.figure import figure_of
 from foundation_lab.reporting.figures.theme import notebook_style
 from tests.reporting.drawn import assert_near, scale_of
 from tests.reporting.test_report import ATTACK
+from tests.reporting.views.reading import opacities, parsed
+from tests.reporting.views.test_filters import shop
 from tests.reporting.views.test_views import burst
 from tests.reporting.worlds import incident, thirty_services
 
@@ -113,7 +117,7 @@ def test_dragging_selects_the_requests_that_the_filter_returns(page):
     page.mouse.move(box["x"] + box["width"] * 11 / 90, box["y"] + 20)
     page.mouse.up()
     code = page.locator(".filter").input_value()
-    requests = eval(code, {"recording": incident()}).filter(kind="client")
+    requests = eval(code, {"recording": incident()})
     assert "(10, 30," in code
     assert page.locator(".count").inner_text() == f"of {len(requests)}, of which 0 failed"
     first = page.locator("details:visible").first
@@ -121,6 +125,101 @@ def test_dragging_selects_the_requests_that_the_filter_returns(page):
     assert requests.sort("duration")["correlation_id"][-1] in first.inner_text()
     page.get_by_label("failed only").check()
     assert page.locator("details:visible").count() == 0
+
+
+def test_filter_shows_the_requests_that_its_line_of_python_returns(page):
+    recording = shop()
+    page.set_content(views.explore(recording).page())
+    panels = page.locator(".select svg")
+    whole = panels.evaluate_all("(all) => all.map((e) => e.innerHTML)")
+    for index in (2, 3, 5):
+        page.locator(".only").select_option(index=index)
+        rows = eval(page.locator(".filter").input_value(), {"recording": recording})
+        failed = (rows["outcome"] != "ok").sum()
+        assert page.locator(".count").inner_text() == f"of {len(rows)}, of which {failed} failed"
+        listed = page.locator("details:visible > small:last-child").all_text_contents()
+        assert {text.split()[-1] for text in listed} <= set(rows["correlation_id"])
+        assert len(listed) == 8
+
+    page.locator(".only").select_option(index=2)  # checkouts, which are the slowest
+    heat = parsed(panels.first.evaluate("(e) => e.outerHTML"))[0]
+    drawn = opacities(heat, "busy") > 0
+    everything = opacities(parsed(views.explore(recording).body).find(".//svg"), "busy") > 0
+    assert (drawn[:6] == everything[:6]).all()
+    assert (drawn[:6].any(), drawn[6:].any(), everything[6:].any()) == (True, False, True)
+    page.locator(".only").select_option(index=0)
+    assert panels.evaluate_all("(all) => all.map((e) => e.innerHTML)") == whole
+
+
+def long_trace():
+    """A request calls 30 services in turn, and each of these calls a database."""
+    rows = [("web", "r", None, 0.0, 3000.0, "ok")]
+    for n in range(30):
+        rows.append((f"s{n}", f"s{n}", "r", n / 10, 60.0 + n, "ok"))
+        rows.append((ATTACK, f"d{n}", f"s{n}", n / 10, 1.0, "ok" if n else "error"))
+    columns = ["service", "span", "parent", "start", "duration_ms", "outcome"]
+    return formats.read_calls(pl.DataFrame(rows, columns, orient="row").with_columns(trace=1))
+
+
+def test_script_draws_the_same_waterfall_as_python_and_its_rows_fold(page):
+    view = views.explore(long_trace())
+    drawn = """(all) => all.map((e) => [e.className, e.textContent,
+      e.style.cssText.replace(/\\s/g, ""),
+      ...[...e.querySelectorAll("i, b")].map((bar) => bar.tagName + bar.style.cssText)])"""
+    rows = page.locator(".call:visible")
+    page.set_content(view.body)
+    by_python = page.locator(".call, .fall span[style]").evaluate_all(drawn)
+    page.set_content(view.page())
+    assert page.locator(".call:visible, .fall span[style]").evaluate_all(drawn) == by_python
+
+    page.get_by_role("button", name="and 21 other calls").click()
+    assert (rows.count(), page.locator(".others").is_visible()) == (61, False)
+    page.get_by_role("button", name="s7", exact=True).press("Enter")
+    assert (rows.count(), page.locator(".others").inner_text()) == (60, "and 1 other call")
+    for count, is_open in ((1, "false"), (31, "true")):
+        page.get_by_role("button", name="web").click()
+        assert (rows.count(), rows.first.locator("button").get_attribute("aria-expanded")) == (
+            count,
+            is_open,
+        )
+
+
+def drag(panel, start, end):
+    width = panel.bounding_box()["width"]
+    ends = ({"x": share * width, "y": 20} for share in (start, end))
+    panel.drag_to(panel, **dict(zip(("source_position", "target_position"), ends, strict=True)))
+
+
+def test_all_time_axes_of_a_report_share_one_zoom(page, tmp_path):
+    page.goto(write_report(incident(), tmp_path / "report.html").as_uri())
+
+    def parts():
+        """Return the seconds at both ends of each chart and each lane."""
+        return {
+            tuple(ends)
+            for ends in page.locator(".zoom").evaluate_all("""(all) => all.map((e) => {
+              const [outer, inner] = [e, e.firstChild].map((each) => each.getBoundingClientRect());
+              const seconds = (x) => Math.round(90 * (x - inner.left) / inner.width);
+              return [outer.left, outer.right].map(seconds);
+            })""")
+        }
+
+    drag(page.locator("#chart-latency .panel"), 20.2 / 90, 49.8 / 90)
+    assert parts() == {(20, 50)}
+    assert "(20, 50," in page.locator(".filter").input_value()
+    drag(page.locator(".select").first, 61 / 90, 79 / 90)
+    assert parts() == {(60, 80)}
+    assert page.locator(".clock").inner_text() == "09:01:10"
+    page.locator("#playback").get_by_role("button", name="zoom out").click()
+    assert parts() == {(0, 90)}
+    assert page.locator(".filter").input_value() == "recording.with_attributes()"
+
+
+def test_outputs_of_a_notebook_do_not_share_their_selection(page):
+    page.set_content(2 * views.explore(incident()).output())
+    drag(page.locator(".select").first, 11 / 90, 29 / 90)
+    lines = [each.input_value() for each in page.locator(".filter").all()]
+    assert ["is_between" in line for line in lines] == [True, False]
 
 
 def test_charts_show_their_values_by_keyboard(page, tmp_path):

@@ -86,7 +86,8 @@ def inline(chart: Chart, horizon: tuple[float, float], clock: Clock) -> View:
     body = f'<div class="chart themed">{"".join(rows)}</div>{_legend(chart)}'
     if any(plot.x is not plots[0].x for plot in plots):  # the script zooms a single axis
         return View(chart.title, body, chart.height)
-    data = {"values": values, "clock": ruler.texts, "share": ruler.share}
+    is_timeline = plots[0].x.axis.is_timeline
+    data = {"values": values, "clock": ruler.texts, "share": ruler.share, "timeline": is_timeline}
     return View(chart.title, _ZOOM_CONTROL + body, chart.height, data)
 
 

@@ -26,14 +26,44 @@
     if (host.shadowRoot) host.style.colorScheme = green > 140 ? "dark" : "light";
   }
 
+  function element(tag, properties, ...children) { // children that are strings stay text
+    const made = Object.assign(document.createElement(tag), properties);
+    made.append(...children);
+    return made;
+  }
+
+  // The time axes of a page share one zoom, and each output of a notebook has its own.
+  // `from` and `span` are the visible part of an axis, as shares of it.
+  // `follow` receives the zoom of the others; the result sends a view's own.
+  function linkZoom(view, follow) {
+    const page = view.closest(".fl-page") ?? view;
+    page.addEventListener("fl-zoom", ({ detail }) => detail.view !== view && follow(detail.from, detail.span));
+    return (from, span) => page.dispatchEvent(new CustomEvent("fl-zoom", { detail: { view, from, span } }));
+  }
+
+  // Returns a function that shows a part of an axis, whose windows have the width `share`.
+  function zoomer(view, out, clock, share) {
+    const axis = view.querySelector(".axis"), whole = [...axis.children];
+    return (from, span) => {
+      view.style = `--left:${(-100 * from) / span}%;--width:${100 / span}%`;
+      const place = (n) => (n * share - from) / span;
+      const step = [1, 2, 5, 10, 20, 30, 60].find((each) => 6 * each * share > span);
+      const isTick = (n) => n % step === 0 && Math.abs(place(n) - 0.5) <= 0.501;
+      const tick = (text, n) => element("span", { style: `left:${100 * place(n)}%` }, text);
+      out.hidden = span === 1;
+      axis.replaceChildren(...(out.hidden ? whole : clock.map(tick).filter((_, n) => isTick(n))));
+    };
+  }
+
   function playback(view, data) {
-    const slider = view.querySelector("input"), button = view.querySelector(".play");
-    const count = data.clock.length;
+    const slider = view.querySelector("input"), [button, out] = all(view, "button");
+    const count = data.clock.length, showPart = zoomer(view, out, data.clock, 1 / count);
+    let from = 0, span = 1;
     function show(now) {
       const at = (values) => values[now % values.length];
       slider.value = now;
       view.querySelector(".clock").textContent = slider.ariaValueText = data.clock[now];
-      view.querySelector(".lanes").style.setProperty("--now", `${(100 * (now + 0.5)) / count}%`);
+      view.querySelector(".lanes").style.setProperty("--now", `${(100 * ((now + 0.5) / count - from)) / span}%`);
       for (const text of all(view, "[data-load]")) {
         const { busy, capacity, waiting } = data.services[text.dataset.load];
         text.textContent = at(busy) + (at(capacity) ? `/${at(capacity)} busy` : " in progress")
@@ -64,19 +94,94 @@
       if (timer && +slider.value === count - 1) show(0);
     };
     slider.oninput = () => show(+slider.value);
+    const windowOf = (share) => clamp(Math.floor(count * (from + span * share)), count - 1);
     for (const lane of all(view, ".lane")) {
-      lane.onpointerdown = lane.onpointermove = (event) => { if (event.buttons) show(windowAt(event, count)); };
+      lane.append(element("div", { className: "zoom" }, element("div", {}, ...lane.children)));
+      lane.onpointerdown = lane.onpointermove = (event) => { if (event.buttons) show(windowOf(shareAt(event))); };
     }
+    function follow(...part) {
+      showPart(...([from, span] = part));
+      const isVisible = windowOf(0) < slider.value && slider.value < windowOf(1);
+      show(isVisible || span === 1 ? +slider.value : windowOf(0.5));
+    }
+    const announce = linkZoom(view, follow);
+    out.onclick = () => { follow(0, 1); announce(0, 1); };
+  }
+
+  // The counterpart of `Waterfalls.html`, with rows that fold.
+  function waterfall([calls, step, labels, note], { kinds, durations }) {
+    const unpacked = (letters) => [...letters].reduce((sum, each) => 26 * sum + parseInt(each, 36) - 10, 0);
+    const rows = calls.split(" ").map((call) => {
+      const [depth, kind, duration, isMain, ...places] = call.match(/[a-z]*[A-Z]/g).map(unpacked);
+      const [name, colour, outcome] = kinds[kind], bars = element("div");
+      for (let n = 0; n < places.length; n += 2) {
+        bars.append(element(n ? "b" : "i", { style: `left:${places[n] / 10}%;width:${places[n + 1] / 10}%` }));
+      }
+      const className = outcome ? "call failed" : "call", style = `--depth:${depth};--colour:${colour}`;
+      const result = element("span", {}, durations[duration], outcome && `, ${outcome}`);
+      const row = element("div", { className, style, hidden: !isMain }, element("span", {}, name), bars, result);
+      return Object.assign(row, { depth, within: [] });
+    });
+    const callers = [];
+    for (const row of rows) {
+      callers.length = row.depth;
+      for (const caller of callers) caller.within.push(row);
+      callers.push(row);
+    }
+    const own = (row) => row.within.filter((each) => each.depth === row.depth + 1);
+    const isOpen = (row) => own(row).every((each) => !each.hidden);
+    const foldable = rows.filter((row) => row.within.length), others = element("button", { className: "others" });
+    function setHidden(some, hidden) {
+      for (const row of some) row.hidden = hidden;
+      for (const row of foldable) row.firstChild.ariaExpanded = isOpen(row);
+      const count = rows.filter((row) => row.hidden).length;
+      others.hidden = !count;
+      others.textContent = `and ${count.toLocaleString("en")} other call${count > 1 ? "s" : ""}`;
+    }
+    for (const row of foldable) {
+      const onclick = () => (isOpen(row) ? setHidden(row.within, true) : setHidden(own(row), false));
+      row.firstChild.replaceWith(element("button", { onclick }, row.firstChild.textContent));
+    }
+    others.onclick = () => setHidden(rows, false);
+    setHidden([]);
+    const ticks = labels.map((text, n) => element("span", { style: `left:${n * step}%` }, text));
+    const axis = element("div", { className: "axis" }, ...ticks), end = note ? [element("small", {}, note)] : [];
+    return element("div", { className: "fall", style: `--step:${step}%` }, axis, ...rows, others, ...end);
   }
 
   function explore(view, data) {
-    const count = data.total.length, [from, to] = all(view, "select");
-    const [failedOnly, filter] = all(view, "input"), panels = all(view, ".select");
-    const brushes = panels.map((panel) => panel.appendChild(document.createElement("i")));
+    const count = data.total.length, [from, to, only] = all(view, "select"), { edges } = data;
+    const [failedOnly, code] = all(view, "input"), panels = all(view, ".select");
+    const brushes = panels.map((panel) => panel.appendChild(element("i"))), requests = all(view, "details");
     for (let n = 0; n < count; n++) {
       from.add(new Option(data.clock[n], n));
       to.add(new Option(data.clock[n + 1], n));
     }
+    requests.forEach((request, n) => {
+      function draw() {
+        request.querySelector(".fall")?.remove();
+        request.firstChild.after(waterfall(data.falls[n], data));
+        request.ontoggle = null;
+      }
+      if (request.open) draw();
+      else request.ontoggle = draw;
+    });
+
+    const heat = all(panels[0], "path"), failures = panels[1].querySelector("svg");
+    const top = panels[1].previousSibling.lastChild;
+    const everything = { ...data, top: top.textContent, failures: failures.innerHTML };
+    const allCells = heat.map((path) => path.getAttribute("d"));
+    const cells = (rows, shade) => rows.flatMap((row, y) => [...row.matchAll(`${shade}+`)].map(
+      (run) => `M${run.index} ${y}H${run.index + run[0].length}v1H${run.index}z`)).join("");
+    let filter = everything;
+    function chooseFilter() {
+      filter = data.filters[only.selectedIndex - 1] ?? everything;
+      heat.forEach((path, n) => path.setAttribute("d", filter.shades ? cells(filter.shades, n + 1) : allCells[n]));
+      failures.innerHTML = filter.failures; // a path that Python drew; it has no text
+      top.textContent = filter.top;
+      select(+from.value, +to.value);
+    }
+
     function select(one, other) {
       const first = (from.value = Math.min(one, other)), end = (to.value = Math.max(one, other)) + 1;
       for (const brush of brushes) {
@@ -84,17 +189,28 @@
         brush.style = `left:${(100 * first) / count}%;width:${(100 * (end - first)) / count}%`;
       }
       let shown = 0;
-      for (const request of all(view, "details")) {
-        const at = +request.dataset.window;
-        const wanted = !failedOnly.checked || request.querySelector("summary .failed");
+      requests.forEach((request, n) => {
+        const at = +request.dataset.window, isChosen = filter === everything || filter.examples[n] === "1";
+        const wanted = isChosen && (!failedOnly.checked || request.querySelector("summary .failed"));
         request.hidden = !(first <= at && at < end && wanted && shown++ < data.shown);
-      }
+      });
       const sum = (values) => values.slice(first, end).reduce((a, b) => a + b).toLocaleString("en");
-      view.querySelector(".count").textContent =
-        `of ${sum(data.total)}, of which ${sum(data.failed)} failed${shown ? "" : "; no example here"}`;
-      const period = `${data.edges[first]}, ${data.edges[end]}${end < count ? ', "left"' : ""}`;
-      const outcome = failedOnly.checked ? ', recording.calls["outcome"] != "ok"' : "";
-      filter.value = `recording.calls.filter(recording.calls["time"].is_between(${period})${outcome})`;
+      const mayLackSlowest = filter !== everything && end - first < count;
+      const remark = !shown ? "; no example here" : mayLackSlowest ? "; the examples may lack the slowest" : "";
+      view.querySelector(".count").textContent = `of ${sum(filter.total)}, of which ${sum(filter.failed)} failed${remark}`;
+      const period = `rows['time'].is_between(${edges[first]}, ${edges[end]}${end < count ? ", 'left'" : ""})`;
+      const conditions = [filter.condition, end - first < count && period, failedOnly.checked && "rows['outcome'] != 'ok'"];
+      const used = conditions.filter(Boolean).join(", ");
+      code.value = used ? `(rows := ${data.source}).filter(${used})` : data.source;
+    }
+
+    const shares = edges.map((edge) => (edge - edges[0]) / (edges[count] - edges[0] || 1)), ROUNDING = 1e-9;
+    const announce = linkZoom(view, (start, span) => select( // the windows that the zoom touches
+      clamp(shares.findLastIndex((share) => share <= start + ROUNDING), count - 1),
+      clamp(shares.findLastIndex((share) => share < start + span - ROUNDING), count - 1)));
+    function selectAndZoom(one, other) {
+      select(one, other);
+      announce(shares[from.value], shares[+to.value + 1] - shares[from.value] || 1);
     }
     let anchor;
     for (const panel of panels) {
@@ -105,30 +221,31 @@
       panel.onpointermove = (event) => {
         if (panel.hasPointerCapture(event.pointerId)) select(anchor, windowAt(event, count));
       };
+      // Only at the end of a drag, since views above this one may change their height.
+      panel.onlostpointercapture = () => selectAndZoom(+from.value, +to.value);
     }
-    from.onchange = to.onchange = failedOnly.onchange = () => select(+from.value, +to.value);
-    filter.onfocus = () => filter.select();
-    view.querySelector("button").onclick = () => select(0, count - 1);
+    from.onchange = to.onchange = () => selectAndZoom(+from.value, +to.value);
+    failedOnly.onchange = () => select(+from.value, +to.value);
+    if (only) only.onchange = chooseFilter;
+    code.onfocus = () => code.select();
+    view.querySelector("button").onclick = () => selectAndZoom(0, count - 1);
     select(0, count - 1);
   }
 
-  // Tooltips and zoom. `from` and `span` are the visible part of the time axis, as shares of it.
-  function chart(view, data) {
-    const { clock, share } = data, axis = view.querySelector(".axis"), whole = [...axis.children];
-    const [tip, brush] = ["output", "i"].map((tag) => document.createElement(tag));
+  function chart(view, data) { // tooltips and zoom
+    const { clock, share } = data, [tip, brush] = [element("output"), element("i")];
     const out = view.querySelector("button"), place = (n) => (n * share - from) / span;
+    const showPart = zoomer(view, out, clock, share);
     let from = 0, span = 1, now = 0, anchor;
-    function zoom(middle, width) {
-      span = Math.max(width, 4 * share);
-      from = clamp(middle - span / 2, 1 - span);
-      view.style = `--left:${(-100 * from) / span}%;--width:${100 / span}%`;
-      const step = [1, 2, 5, 10, 20, 30, 60].find((each) => 6 * each * share > span);
-      const isTick = (n) => n % step === 0 && Math.abs(place(n) - 0.5) <= 0.5;
-      const tick = (textContent, n) =>
-        Object.assign(document.createElement("span"), { textContent, style: `left:${100 * place(n)}%` });
-      out.hidden = span === 1;
-      axis.replaceChildren(...(out.hidden ? whole : clock.map(tick).filter((_, n) => isTick(n))));
+    function follow(...part) {
+      showPart(...([from, span] = part));
       tip.remove();
+    }
+    const announce = data.timeline ? linkZoom(view, follow) : () => {};
+    function zoom(middle, width) {
+      const wide = Math.min(Math.max(width, 4 * share), 1);
+      follow(clamp(middle - wide / 2, 1 - wide), wide);
+      announce(from, span);
     }
     out.onclick = () => zoom(0.5, 1);
     all(view, ".panel").forEach((panel, n) => {

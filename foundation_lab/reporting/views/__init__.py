@@ -5,7 +5,8 @@ script, ``templates/view.js``, adds the slider, the selection and the theme. Rep
 same fragments.
 
 Start with `view`. `services` draws the playback, from `activity` and `layout`. `latencies` draws
-the explorer, from `examples` and `listing`. `live` draws a running simulation. All use `drawing`.
+the explorer, from `filters`, `examples`, `listing` and `waterfalls`. `live` draws a running
+simulation. All use `drawing`.
 """
 
 from foundation_lab.reporting.views.latencies import explore

@@ -48,6 +48,8 @@ _ROUND_STEPS: Final = (
 )
 """The seconds whose multiples are round times of the clock."""
 
+_NANOSECOND_DIGITS: Final = 9
+
 _DIGITS: Final = 6
 """Values are rounded to this many decimals before a comparison, which float errors must not tip."""
 
@@ -63,6 +65,7 @@ class Windows:
         width: The seconds of a window.
         count: The number of windows.
         edges: The bounds of the windows in seconds. A short remainder belongs to the last window.
+        bounds: The `edges` without rounding errors. They decide to which window a time belongs.
     """
 
     def __init__(self, horizon: tuple[float, float], clock: Clock, most: int = 120) -> None:
@@ -74,12 +77,12 @@ class Windows:
         self.count = max(round(self.span / self.width), 1)
         starts = self.width * np.arange(self.count)
         self.edges = begin + np.append(starts, self.span)
+        inner = self.edges[1:-1].round(_NANOSECOND_DIGITS)
+        self.bounds = np.array([begin, *inner, max(end, self.edges[-1])])
 
     def of(self, times: Any) -> Numbers:
         """Return the window of each time; the nearest one for a time outside the axis."""
-        elapsed = np.asarray(times, dtype=float) - self.begin
-        places = np.clip(elapsed / self.width, 0, self.count - 1)
-        return np.asarray(places, dtype=np.int64)
+        return np.asarray(np.searchsorted(self.bounds[1:-1], times, side="right"), dtype=np.int64)
 
     def percent(self, seconds: Any) -> Any:
         """Return the position of times on the axis."""

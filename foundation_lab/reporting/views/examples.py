@@ -92,6 +92,18 @@ def chosen(requests: pl.DataFrame, windows: Windows, most: int) -> pl.DataFrame:
     return requests[indices.head(most)]
 
 
+def slowest_of(requests: pl.DataFrame, is_chosen: Numbers, count: int) -> pl.Series:
+    """Return the positions of the `count` slowest chosen requests, and of the slowest failure."""
+    rows = requests.select("outcome", pl.col("duration").fill_null(0)).with_row_index()
+    own = rows.filter(is_chosen)
+    failed = own.filter(pl.col("outcome") != "ok")
+    slowest = (
+        each.top_k(most, by=["duration", "index"], reverse=[False, True])["index"]
+        for each, most in ((own, count), (failed, 1))
+    )
+    return pl.concat(slowest)
+
+
 def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
     """Return some rows of `Recording.calls` with all that belongs to them, the slowest first."""
     calls = _with_queues(recording, _with_inner_calls(recording, requests))
@@ -105,7 +117,7 @@ def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
     routes = _routes_as_places(recording, calls) if is_imported else {}
 
     found = []
-    for request in sorted(children[None], key=_slowest_first):
+    for request in sorted(children[None], key=slowest_first):
         own = _on_one_clock(request, children, calls) if is_imported else children
         admitted = admissions[request["correlation_id"]]
         path = []
@@ -118,14 +130,15 @@ def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
     return found
 
 
+def slowest_first(request: Row) -> tuple[float, int]:
+    """Return the key by which examples are sorted."""
+    return -(request["duration"] or 0), request["sequence"]
+
+
 def _slowest_by(rows: pl.DataFrame, group: pl.Expr) -> pl.Series:
     """Return the index of the slowest row of each group."""
     slowest = pl.col("index").get(pl.col("duration").arg_max())
     return rows.group_by(group, maintain_order=True).agg(slowest)["index"]
-
-
-def _slowest_first(request: Row) -> tuple[float, int]:
-    return -(request["duration"] or 0), request["sequence"]
 
 
 # -- Calls -----------------------------------------------------------------------------------------

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
+from itertools import groupby
 from numbers import Integral
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 import polars as pl
@@ -17,20 +18,44 @@ from foundation_lab.reporting.views.drawing import (
     cells,
     fault_legend,
     legend,
+    safe,
     scale,
+    settled,
     stretched,
     ticks,
 )
-from foundation_lab.reporting.views.examples import SHOWN, chosen, examples
+from foundation_lab.reporting.views.examples import (
+    SHOWN,
+    chosen,
+    examples,
+    slowest_first,
+    slowest_of,
+)
+from foundation_lab.reporting.views.filters import Filters, filters_of
 from foundation_lab.reporting.views.listing import listing
-from foundation_lab.reporting.views.view import MESSAGE_HEIGHT, View, require_recording
+from foundation_lab.reporting.views.view import (
+    MESSAGE_HEIGHT,
+    View,
+    output_bytes,
+    require_recording,
+)
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.views.drawing import Numbers, Row
     from foundation_lab.reporting.views.examples import Example
+    from foundation_lab.reporting.views.filters import Filter
 
 EXAMPLES: Final = 100
+
+_ROOM: Final = 355_000
+"""The bytes of a notebook's output without script and styles; with them it stays below 400 kB."""
+
+_ROOM_OF_EXAMPLE: Final = 3_000
+"""The bytes that are added for each example that is asked for beyond the default number."""
+
+_LONGEST_OPTION: Final = 70
+"""The characters of a filter's name that fit on a narrow screen."""
 
 _MOST_WINDOWS: Final = 75
 """Each window has one of the `EXAMPLES`; the others are the slowest of all, and failures."""
@@ -78,26 +103,28 @@ _LABEL_MARGIN: Final = 3
 _EXPLORE_HEIGHT: Final = 360  # without the list
 _DISTRIBUTION_HEIGHT: Final = 220
 
-_CONTROLS: Final = (
-    '<div class="bar control">Drag over the figure, or select<label>from <select></select>'
-    "</label><label>to <select></select></label><button>all</button>"
-    '<label><input type="checkbox"/> failed only</label></div>'
-    '<input class="filter control" readonly="" aria-label="the selection in Python"/>'
-)
+_NO_FILTERS: Final = Filters()
 
 
 def explore(recording: Recording, requests: int = EXAMPLES) -> View:
     """Return latencies and failures over time, and the slowest requests of a selected period.
 
-    Drag to select a period; a line of Python code below the figure selects the same calls. Expand a
-    request to see its calls, its critical path and, in simulations, the events that led to its end.
-    The first row is always the slowest request of the selection. Later rows may skip requests,
-    because the view holds only some of them.
+    Drag to select a period, and choose a filter: a route, the service that received the requests,
+    a service that they called, or the value of an attribute. The counts are exact, and a line of
+    Python below the figure returns the same requests. There are at most 40 filters.
+
+    Expand a request to see its calls, its critical path and, in simulations, the events that led to
+    its end. Click a call to fold the calls within it. The first row is always the slowest request
+    of a period, or of a filter in the whole recording. Other rows may skip requests, because the
+    view holds only some of them.
+
+    The view takes less than 400 kB with the default number of requests. If their calls do not all
+    fit, the least important ones are left out, and the request says so.
 
     Args:
         recording: A recording, simulated or imported.
         requests: How many requests the view contains: the slowest of all, the slowest of each
-            window of time, and failures of each kind.
+            window of time, and failures of each kind. The slowest of each filter are added.
 
     Raises:
         TypeError: `recording` is not a recording.
@@ -113,9 +140,10 @@ def explore(recording: Recording, requests: int = EXAMPLES) -> View:
     if not isinstance(requests, Integral) or requests < 1:
         raise ValueError(f"requests={requests!r}: give a whole number from 1 on, such as 100")
     rows = analytics.requests(recording.calls)
-    picked = chosen(rows, windows_of(recording), int(requests))
-    found = examples(recording, picked) if len(rows) else []
-    return explore_of(recording, rows, found)
+    if rows.is_empty():
+        return explore_of(recording, rows, [])
+    found = examples(recording, chosen(rows, windows_of(recording), int(requests)))
+    return explore_of(recording, rows, found, filters_of(recording, rows))
 
 
 def windows_of(recording: Recording) -> Windows:
@@ -123,43 +151,49 @@ def windows_of(recording: Recording) -> Windows:
     return Windows(recording.horizon, recording.clock, _MOST_WINDOWS)
 
 
-def explore_of(recording: Recording, requests: pl.DataFrame, found: list[Example]) -> View:
-    """Return `explore` for the `time`, `outcome` and `duration` of requests, and some examples."""
+def explore_of(
+    recording: Recording,
+    requests: pl.DataFrame,
+    found: list[Example],
+    filters: Filters = _NO_FILTERS,
+) -> View:
+    """Return `explore` for the `time`, `outcome` and `duration` of requests, and some examples.
+
+    With filters, the requests are whole rows of `Recording.calls`.
+    """
     title = f"Requests of {recording.facts.name}"
     if not found:
         return View(title, "<p>No request ended in this recording.</p>", MESSAGE_HEIGHT)
 
+    room = _ROOM + _ROOM_OF_EXAMPLE * max(len(found) - EXAMPLES, 0)
+    listed = _with_slowest_of_filters(recording, requests, found, filters)
     windows = windows_of(recording)
-    window = windows.of(requests["time"])
-    is_failed = requests["outcome"].ne_missing("ok").to_numpy()
-    total = np.bincount(window, minlength=windows.count)
-    failed = np.bincount(window[is_failed], minlength=windows.count)
-
-    failed_shares = failed / np.maximum(total, 1)
-    chart = _chart(requests, failed_shares, windows, windows.faults(recording))
-    rows, list_height = listing(found, windows)
-    longest_time = len(windows.text(windows.edges[-1]))
-    body = (
-        f"{chart}{_CONTROLS}"
-        '<p><b>Slowest requests</b> <span class="count" aria-live="polite">'
-        f"of {len(requests):,}, of which {failed.sum():,} failed</span></p>"
-        f'<div class="requests" style="--time:{longest_time + 2}ch">'
-        '<div class="heading"><span>ended</span><span>took</span><span>outcome</span>'
-        f"<span>where the time went</span></div>{rows}</div>"
-        '<p class="soft">Thick bars are the critical path: what the request waited for. '
-        f"The list chooses from {len(found):,} slow or failed examples.</p>"
-    )
-
-    # The edges appear in a line of Python code, so they must not show rounding errors.
-    starts = windows.edges[:-1].round(9).tolist()
+    counts = _Counts(requests, windows)
+    total, failed = counts.totals(counts.every)
+    figure = _chart(counts, windows, windows.faults(recording)) + _controls(filters)
     data = {
-        "edges": [*starts, recording.horizon[1]],
+        "edges": [*windows.bounds[:-1].tolist(), recording.horizon[1]],
         "clock": [windows.text(edge) for edge in windows.edges],
         "total": total.tolist(),
         "failed": failed.tolist(),
         "shown": SHOWN,
+        "source": filters.source,
+        "filters": _of_filters(filters, counts, requests, listed),
     }
-    return View(title, body, list_height + _EXPLORE_HEIGHT, data)
+
+    rows = listing(listed, windows, room - output_bytes(figure, data))
+    longest_time = len(windows.text(windows.edges[-1]))
+    body = (
+        f"{figure}"
+        '<p><b>Slowest requests</b> <span class="count" aria-live="polite">'
+        f"of {len(requests):,}, of which {failed.sum():,} failed</span></p>"
+        f'<div class="requests" style="--time:{longest_time + 2}ch">'
+        '<div class="heading"><span>ended</span><span>took</span><span>outcome</span>'
+        f"<span>where the time went</span></div>{rows.html}</div>"
+        '<p class="soft">Thick bars are the critical path: what the request waited for. '
+        f"The list chooses from {len(listed):,} slow or failed examples. {filters.note}</p>"
+    )
+    return View(title, body, rows.height + _EXPLORE_HEIGHT, data | rows.data)
 
 
 def distribution(usual: pl.DataFrame, during: pl.DataFrame | None) -> View | None:
@@ -208,13 +242,9 @@ class _Logarithmic:
         return labels
 
 
-def _successful(requests: pl.DataFrame) -> pl.DataFrame:
-    rows = requests.select("time", "outcome", "duration")
-    return rows.filter(pl.col("duration").is_finite(), outcome="ok")
-
-
 def _latencies(requests: pl.DataFrame) -> Numbers:
-    return _successful(requests)["duration"].to_numpy()
+    rows = requests.select("outcome", "duration")
+    return rows.filter(pl.col("duration").is_finite(), outcome="ok")["duration"].to_numpy()
 
 
 def _histogram(name: str, style: str, seconds: Numbers, axis: _Logarithmic) -> str:
@@ -230,12 +260,58 @@ def _histogram(name: str, style: str, seconds: Numbers, axis: _Logarithmic) -> s
     )
 
 
-def _chart(requests: pl.DataFrame, failed: Numbers, windows: Windows, faults: list[Row]) -> str:
-    """Return the heat map above the share that `failed` in each window, and their legend."""
-    latency_scale, heat_map = _heat(requests, windows)
-    top = next(each for each in _FAILURE_SCALES if failed.max() <= each)
-    failure_scale = scale([(10, "failed"), (80, share_text(top))])
-    failures = stretched(area(failed / top, "bad"), windows.count)
+# -- The figure of `explore` -----------------------------------------------------------------------
+
+
+class _Counts:
+    """The counts of requests in each window, of all or of some; heat maps share one axis.
+
+    Attributes:
+        axis: The axis of latencies, if a successful request has a duration.
+        has_success: Whether any request succeeded.
+        every: The choice of all requests.
+    """
+
+    def __init__(self, requests: pl.DataFrame, windows: Windows) -> None:
+        self.every = np.ones(len(requests), dtype=bool)
+        self._windows = windows
+        self._window = windows.of(requests["time"])
+        self._is_failed = requests["outcome"].ne_missing("ok").to_numpy()
+        self.has_success = not self._is_failed.all()
+
+        seconds = requests["duration"].cast(pl.Float64).to_numpy()
+        self._is_drawn = np.isfinite(seconds) & ~self._is_failed
+        self.axis = _Logarithmic(seconds[self._is_drawn]) if self._is_drawn.any() else None
+        self._cell = self._window.copy()
+        if self.axis is not None:
+            rows = self.axis.bins(seconds[self._is_drawn], _HEAT_ROWS)
+            self._cell[self._is_drawn] += rows * windows.count
+
+    def totals(self, is_chosen: Numbers) -> tuple[Numbers, Numbers]:
+        """Return the number of requests in each window, and that of the failed ones."""
+        count = self._windows.count
+        return (
+            np.bincount(self._window[is_chosen], minlength=count),
+            np.bincount(self._window[is_chosen & self._is_failed], minlength=count),
+        )
+
+    def shades(self, is_chosen: Numbers) -> Numbers:
+        """Return the shade of each cell of the heat map, the top row first; 0 is empty."""
+        count = self._windows.count
+        counts = np.bincount(self._cell[self._is_drawn & is_chosen], minlength=_HEAT_ROWS * count)
+        # The last window has another length, and would be paler or stronger with equal traffic.
+        rates = counts.reshape(_HEAT_ROWS, count) / np.diff(self._windows.edges)
+        # With the root, rare slow requests stay distinguishable beside the many usual ones.
+        strength = np.sqrt(rates / (rates.max() or 1))
+        shades = np.ceil(settled(len(_SHADES) * strength)).astype(np.int64)
+        return np.asarray(shades[::-1])  # in SVG, y grows downwards
+
+
+def _chart(counts: _Counts, windows: Windows, faults: list[Row]) -> str:
+    """Return the heat map above the share that failed in each window, and their legend."""
+    latency_scale, heat_map = _heat(counts, windows)
+    total, failed = counts.totals(counts.every)
+    top_text, failures = _failures(total, failed)
     keys = [
         ("var(--busy)", "latency of successful requests (stronger: more)"),
         ("var(--bad)", "share that failed" if failed.any() else "none failed"),
@@ -244,37 +320,102 @@ def _chart(requests: pl.DataFrame, failed: Numbers, windows: Windows, faults: li
     return (
         f'<div class="chart">{latency_scale}'
         f'<div class="panel select" style="height:170px">{windows.bands(faults)}{heat_map}</div>'
-        f"{failure_scale}"
-        f'<div class="panel select" style="height:36px">{failures}</div>'
+        f"{scale([(10, 'failed'), (80, top_text)])}"
+        f'<div class="panel select" style="height:36px">{stretched(failures, windows.count)}</div>'
         f"<span></span>{windows.axis()}</div>"
         f"{legend(keys)}"
     )
 
 
-def _heat(requests: pl.DataFrame, windows: Windows) -> tuple[str, str]:
+def _failures(total: Numbers, failed: Numbers) -> tuple[str, str]:
+    """Return the label at the top of the axis of failures, and their area."""
+    shares = failed / np.maximum(total, 1)
+    top = next(each for each in _FAILURE_SCALES if shares.max() <= each)
+    return share_text(top), area(shares / top, "bad")
+
+
+def _heat(counts: _Counts, windows: Windows) -> tuple[str, str]:
     """Return the vertical axis and the heat map."""
-    good = _successful(requests)
-    if good.is_empty():
-        has_success = "ok" in requests["outcome"]
-        reason = "The requests have no durations." if has_success else "No request succeeded."
+    if counts.axis is None:
+        reason = (
+            "The requests have no durations." if counts.has_success else "No request succeeded."
+        )
         return scale([]), f"<p>{reason}</p>"
 
-    seconds = good["duration"].to_numpy()
-    axis = _Logarithmic(seconds)
-    rows = axis.bins(seconds, _HEAT_ROWS)
-    columns = windows.of(good["time"])
-    cell = rows * windows.count + columns
-    counts = np.bincount(cell, minlength=_HEAT_ROWS * windows.count)
-    fastest_first = counts.reshape(_HEAT_ROWS, windows.count)
-    from_the_top = fastest_first[::-1]  # in SVG, y grows downwards
-
-    # With the root, rare slow requests stay distinguishable beside the many usual ones.
-    strength = np.sqrt(from_the_top / counts.max())
-    shades = np.ceil(len(_SHADES) * strength)
+    shades = counts.shades(counts.every)
     shapes = ""
     for shade, opacity in enumerate(_SHADES, start=1):
         path = ""
         for top, row in enumerate(shades):
             path += cells(row == shade, top, height=1)
         shapes += f'<path class="busy" opacity="{opacity}" d="{path}"/>'
-    return scale(axis.labels()), stretched(shapes, windows.count, _HEAT_ROWS)
+    return scale(counts.axis.labels()), stretched(shapes, windows.count, _HEAT_ROWS)
+
+
+# -- The filters of `explore` ----------------------------------------------------------------------
+
+
+def _controls(filters: Filters) -> str:
+    groups = ""
+    for group, own in groupby(filters.offered, key=lambda each: each.group):
+        options = "".join(f"<option>{_option(each)}</option>" for each in own)
+        groups += f'<optgroup label="{safe(group, _LONGEST_OPTION)}">{options}</optgroup>'
+    only = (
+        f'<label>only <select class="only"><option>all requests</option>{groups}</select></label>'
+    )
+    return (
+        '<div class="bar control">Drag over the figure, or select<label>from <select></select>'
+        "</label><label>to <select></select></label><button>all</button>"
+        f'{only if groups else ""}<label><input type="checkbox"/> failed only</label></div>'
+        '<input class="filter control" readonly="" aria-label="the selection in Python"/>'
+    )
+
+
+def _option(each: Filter) -> str:
+    """Return the name of a filter; a closed list does not show the heading of its group."""
+    return safe(f"{each.group}: {each.value}", _LONGEST_OPTION)
+
+
+def _with_slowest_of_filters(
+    recording: Recording, requests: pl.DataFrame, found: list[Example], filters: Filters
+) -> list[Example]:
+    if not filters.offered:
+        return found
+    count = min(EXAMPLES // len(filters.offered), SHOWN)
+    places = pl.concat(
+        slowest_of(requests, each.chosen, count) for each in filters.offered
+    ).unique()
+    known = [example.request["sequence"] for example in found]
+    missing = requests[places.sort()].filter(~pl.col("sequence").is_in(known))
+    added = examples(recording, missing) if len(missing) else []
+    return sorted([*found, *added], key=lambda example: slowest_first(example.request))
+
+
+def _of_filters(
+    filters: Filters, counts: _Counts, requests: pl.DataFrame, listed: list[Example]
+) -> list[dict[str, Any]]:
+    """Return what the script needs of each filter. Cells and examples take one digit each."""
+    if not filters.offered:
+        return []
+    sequences = requests["sequence"]
+    places = [sequences.index_of(example.request["sequence"]) for example in listed]
+    found = []
+    for each in filters.offered:
+        total, failed = counts.totals(each.chosen)
+        top_text, failures = _failures(total, failed)
+        found.append(
+            {
+                "condition": each.condition,
+                "total": total.tolist(),
+                "failed": failed.tolist(),
+                "top": top_text,
+                "failures": failures,
+                "shades": [_digits(row) for row in counts.shades(each.chosen)],
+                "examples": _digits(each.chosen[places].astype(int)),
+            }
+        )
+    return found
+
+
+def _digits(numbers: Numbers) -> str:
+    return "".join(map(str, numbers.tolist())).rstrip("0")

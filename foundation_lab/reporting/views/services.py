@@ -344,7 +344,7 @@ def _slider(clock: list[str], now: int) -> str:
         '<div class="bar"><button class="play control">play</button>'
         f'<b class="clock">{clock[now]}</b>'
         f'<input class="control" type="range" max="{len(clock) - 1}" value="{now}" '
-        'aria-label="time"/></div>'
+        'aria-label="time"/><button class="out control" hidden="">zoom out</button></div>'
     )
 
 

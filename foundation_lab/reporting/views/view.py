@@ -104,8 +104,7 @@ class View:
         return self.svg() if _wants_pictures() else None
 
     def _with_data(self, content: str) -> str:
-        data = in_script(msgspec.json.encode(self.data).decode())
-        script = f'<script type="application/json">{data}</script>'
+        script = f'<script type="application/json">{_json(self.data)}</script>'
         return f'<div class="fl-view">{content}{script}</div>'
 
 
@@ -156,6 +155,11 @@ def in_script(json: str) -> str:
     return escaped
 
 
+def output_bytes(body: str, data: object) -> int:
+    """Return the bytes that HTML and data add to `View.output`, which has the HTML in base64."""
+    return len(body.encode()) * 4 // 3 + len(_json(data).encode())
+
+
 def require_recording(recording: object) -> None:
     """Raise a `TypeError` unless the argument is a recording."""
     if not hasattr(recording, "open_requests"):
@@ -167,6 +171,10 @@ def require_recording(recording: object) -> None:
 
 def _script(further: tuple[str, ...]) -> str:
     return "".join(map(asset, ("view.js", *further)))
+
+
+def _json(data: object) -> str:
+    return in_script(msgspec.json.encode(data).decode())
 
 
 def _base64(content: bytes) -> str:

@@ -7,6 +7,7 @@ import pytest
 from foundation_lab.reporting import views
 from foundation_lab.reporting.views import latencies
 from foundation_lab.reporting.views.latencies import distribution, explore_of, windows_of
+from foundation_lab.reporting.views.listing import Listing
 from tests.reporting.views.reading import (
     blank_recording,
     heights,
@@ -24,7 +25,7 @@ from tests.reporting.views.test_views import burst
 @pytest.fixture
 def explored(monkeypatch):
     """Return a function that draws groups of requests in 75 s, without a list of examples."""
-    monkeypatch.setattr(latencies, "listing", lambda *_: ("", 100))
+    monkeypatch.setattr(latencies, "listing", lambda *_: Listing("", {}, 100))
     return lambda *groups, recording=None: explore_of(
         recording or blank_recording(75), requests(*groups), [None, None]
     )
@@ -81,6 +82,13 @@ def test_share_of_failures_is_drawn_up_to_a_round_top(explored, failed, top, hei
     assert labels(of_class(page, "scale")[1], "bottom") == {"failed": 10, top: 80}
     assert f"of 203, of which {failed} failed" in text_of(page)
     assert "share that failed" in text_of(page)
+
+
+@pytest.mark.parametrize("seconds", [72.6, 73.4])
+def test_last_window_has_the_shade_of_the_others_whatever_its_length(explored, seconds):
+    steady = [(1, time, 1, "ok") for time in np.arange(0.05, seconds, 0.1)]
+    view = explored(*steady, recording=blank_recording(seconds))
+    assert set(opacities(parsed(view.body).find(".//svg"), "busy").max(axis=0)) == {1}
 
 
 def test_lone_failure_fills_its_window(explored):

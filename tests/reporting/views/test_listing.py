@@ -1,13 +1,17 @@
 """Rows of requests that are written by hand, read back from their HTML."""
 
+import re
+
 import pytest
 
 from foundation_lab.clock import Clock
 from foundation_lab.reporting.views.drawing import Windows
 from foundation_lab.reporting.views.examples import Example
 from foundation_lab.reporting.views.listing import listing
-from tests.reporting.views.reading import of_class, parsed, percents, text_of
+from foundation_lab.reporting.views.view import output_bytes
+from tests.reporting.views.reading import labels, of_class, parsed, percents, text_of
 
+ROOM = 300_000
 WINDOWS = Windows((0, 100), Clock(), 10)
 
 
@@ -30,15 +34,20 @@ def example(*calls, path=(), causes=(), **more):
 
 
 def drawn(*found):
-    return parsed(listing(list(found), WINDOWS)[0])
+    return parsed(listing(list(found), WINDOWS, ROOM).html)
 
 
 def rows(details):
     """Return the name, the bars and the result of each call."""
-    cells = [each for each in of_class(details, "fall")[0] if each.tag != "small"]
     return [
         (name.text, [(bar.tag, *percents(bar).values()) for bar in bars], result.text)
-        for name, bars, result in zip(cells[::3], cells[1::3], cells[2::3], strict=True)
+        for name, bars, result in of_class(details, "call")
+    ]
+
+
+def styles(details, name):
+    return [
+        re.search(f"--{name}:([^;]+)", each.get("style"))[1] for each in of_class(details, "call")
     ]
 
 
@@ -59,7 +68,7 @@ def test_summary_has_the_end_the_duration_and_the_outcome(more, outcome, style):
     summary = details.find("summary")
     assert [each.text for each in summary] == ["28 s", "10 s", outcome, "10 s in db"]
     assert (summary[2].get("class"), details.get("data-window")) == (style, "2")
-    assert details.find("div/div").get("class") == style
+    assert of_class(details, "call")[0].get("class") == f"call {style or ''}".strip()
 
 
 def test_first_request_is_open_and_those_after_the_eighth_are_hidden():
@@ -71,16 +80,18 @@ def test_bars_show_calls_and_their_critical_steps_within_the_request():
     calls = [
         call(1, 19, 23, operation="get"),
         call(2, 17, 20, depth=2, operation="db", outcome="timeout"),
-        call(3, 26, 40, depth=12),
+        call(3, 26, 40, depth=3),
         call(4, 30, 31),
     ]
     path = [call(0, 18, 19), call(1, 20, 23), call(0, 23, 23.019), call(0, 24, 24.03)]
-    assert rows(drawn(example(*calls, path=path))) == [
+    page = drawn(example(*calls, path=path))
+    assert styles(page, "depth") == list("01231")
+    assert rows(page) == [
         ("web", [("i", 0, 100), ("b", 0, 10), ("b", 60, 0.3)], "10 s"),
-        (" db get", [("i", 10, 40), ("b", 20, 30)], "4 s"),
-        ("  db", [("i", 0, 20)], "3 s, timeout"),
-        (" " * 10 + "db", [("i", 80, 20)], "14 s"),
-        (" db", [("i", 100, 0)], "1 s"),
+        ("db get", [("i", 10, 40), ("b", 20, 30)], "4 s"),
+        ("db", [("i", 0, 20)], "3 s, timeout"),
+        ("db", [("i", 80, 20)], "14 s"),
+        ("db", [("i", 100, 0)], "1 s"),
     ]
 
 
@@ -92,7 +103,7 @@ def test_request_without_a_duration_is_drawn():
     ("name", "shown"), [("a" * 48, "a" * 48), ("a" * 25 + "b" * 24, "a" * 24 + "…" + "b" * 23)]
 )
 def test_long_name_loses_its_middle(name, shown):
-    assert rows(drawn(example(call(1, 18, 19, name, depth=0))))[1][0] == shown
+    assert rows(drawn(example(call(1, 18, 19, name))))[1][0] == shown
 
 
 def test_long_texts_are_cut_to_their_columns():
@@ -104,7 +115,8 @@ def test_long_texts_are_cut_to_their_columns():
         correlation_id=long,
     )
     cut = [each.text.count("x") + 1 for each in drawn(failed).iter() if "x…" in (each.text or "")]
-    assert cut == [40, 140 - len("10 s in "), 12, 80, 80]
+    assert cut == [40, 140 - len("10 s in "), 80, 80]
+    assert rows(drawn(failed))[0][2] == "10 s, " + "x" * 12
 
 
 def test_of_too_many_calls_those_on_the_critical_path_stay_in_their_order():
@@ -135,20 +147,53 @@ def test_causes_have_their_time_since_the_start_and_faults_are_bold():
     assert drawn(example())[0].findall("small") == []
 
 
-@pytest.mark.parametrize(("count", "later"), [(30, 40), (50, 20), (100, 12), (200, 12)])
-def test_later_requests_lose_calls_and_early_causes_until_the_page_is_small(count, later):
-    calls = [call(n, 18, 19) for n in range(1, 50)]
-    large = example(*calls, causes=[event(18 + n) for n in range(40)])
-    page = drawn(*[large] * count)
-    assert [len(rows(each)) for each in page[2:4]] == [40, later]
-    assert (len(page[3].find("ol")), text_of(page[3].find("ol")[-1])[:4]) == (later, "39 s")
+@pytest.mark.parametrize(
+    ("end", "expected"),
+    [
+        (28, {"0": 0, "2 s": 20, "4 s": 40, "6 s": 60, "8 s": 80, "10 s": 100}),
+        (18.25, {"0": 0, "50 ms": 20, "100 ms": 40, "150 ms": 60, "200 ms": 80, "250 ms": 100}),
+        (978, {"0": 0, "5 min": 31.25, "10 min": 62.5, "15 min": 93.75}),
+        (18, {}),
+    ],
+)
+def test_axis_has_round_times_since_the_start(end, expected):
+    assert labels(of_class(drawn(example(time=end)), "axis")[0], "left") == expected
+
+
+def test_each_service_has_its_own_colour_in_all_requests():
+    many = example(*(call(n, 18, 19, f"s{n}") for n in range(1, 31)), call(31, 18, 19, "s1"))
+    first, second = drawn(many, example(call(1, 18, 19, "s7")))
+    colours = styles(first, "colour")
+    assert (len(set(colours)), colours[1]) == (31, colours[31])
+    assert styles(second, "colour") == [colours[0], colours[7]]
+
+
+def test_short_failed_call_is_shown_with_its_callers():
+    long = [call(n, 18, 28, "long") for n in range(1, 46)]
+    short = [call(46, 18, 18, "outer"), call(47, 18, 18, "inner", depth=2, outcome="error")]
+    names = [name for name, _, _ in rows(drawn(example(*long, *short, path=long)))]
+    assert names == ["web", *["long"] * 37, "outer", "inner"]
+
+
+@pytest.mark.parametrize(("room", "calls", "causes"), [(99_000, 50, 40), (30_000, 3, 3)])
+def test_later_requests_lose_calls_and_early_causes_until_the_list_fits(room, calls, causes):
+    large = example(
+        *(call(n, 18, 19) for n in range(1, 50)), causes=[event(18 + n) for n in range(40)]
+    )
+    html, data, _ = listing([large] * 20, WINDOWS, room)
+    assert output_bytes(html, data) <= room
+    complete, later = data["falls"][2:4]
+    assert [len(each[0].split()) for each in (complete, later)] == [50, calls]
+    assert (complete[3], "lacks 47 shorter calls" in later[3]) == ("", calls < 50)
+    page = parsed(html)
+    assert (len(page[3].find("ol")), text_of(page[3].find("ol")[-1])[:4]) == (causes, "39 s")
     assert "The last events" in text_of(page[3])
 
 
 @pytest.mark.parametrize(
     ("requests", "calls", "causes", "height"),
-    [(1, 0, 0, 27 + 18 + 90), (9, 50, 3, 8 * 27 + 42 * 18 + 90)],
+    [(1, 0, 0, 27 + 18 + 125), (9, 50, 3, 8 * 27 + 42 * 18 + 125)],
 )
 def test_height_covers_the_shown_rows_and_the_open_request(requests, calls, causes, height):
     first = example(*(call(n, 18, 19) for n in range(calls)), causes=[event(18)] * causes)
-    assert listing([first, *[example()] * (requests - 1)], WINDOWS)[1] == height
+    assert listing([first, *[example()] * (requests - 1)], WINDOWS, ROOM).height == height

@@ -1,0 +1,172 @@
+"""The filters of `explore`: the requests with one route, one service or one value of an attribute.
+
+A page cannot hold all requests, so Python counts those of each filter beforehand. Each filter also
+has its condition as Python code; a change must keep that the code selects the same requests.
+"""
+
+from __future__ import annotations
+
+from itertools import chain, zip_longest
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import polars as pl
+
+from foundation_lab.recording.calls import SCHEMA
+from foundation_lab.recording.traces.attributes import requests_of, with_routes
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.reporting.views.drawing import Numbers
+
+MOST_FILTERS: Final = 40
+"""Each takes up to 3 kB of the page."""
+
+_MOST_WITH_ATTRIBUTES: Final = 500_000
+"""With more requests, up to 100 columns of attributes would take too much memory."""
+
+_LEAST_WEIGHT: Final = 0.005
+_LEAST_REQUESTS: Final = 3
+"""A value of an attribute needs this share and this many requests; ids and sizes have less."""
+
+_LONGEST_VALUE: Final = 300
+"""The characters of a value. Longer ones are queries or bodies, and do not group requests."""
+
+_OWN_COLUMNS: Final = ("route", "service")
+_CALLED: Final = "with a call of"
+_REQUESTS: Final = "recording.with_attributes()"
+
+
+class Filter(NamedTuple):
+    """Some of the requests.
+
+    Attributes:
+        group: The column, or another heading in the list of filters.
+        value: The value that the requests share.
+        condition: Python code that selects them from a frame `rows`.
+        chosen: Whether each request belongs to them.
+    """
+
+    group: str
+    value: str
+    condition: str
+    chosen: Numbers
+
+
+class Filters(NamedTuple):
+    """The filters of a view.
+
+    Attributes:
+        source: Python code that returns all requests, with the columns of the conditions.
+        offered: The filters; those of one group follow each other.
+        note: A sentence on what has no filter, if anything.
+    """
+
+    source: str = _REQUESTS
+    offered: tuple[Filter, ...] = ()
+    note: str = ""
+
+
+class _Candidate(NamedTuple):
+    """A value of a column; without a column, a service that is called."""
+
+    column: str | None
+    value: Any
+
+
+def filters_of(recording: Recording, requests: pl.DataFrame) -> Filters:
+    """Return filters for `analytics.requests` of a recording's calls.
+
+    Routes, services, called services and each attribute take turns. Each offers first the value
+    with the largest share of all time, of all requests or of all failures.
+    """
+    notes = []
+    if len(requests) <= _MOST_WITH_ATTRIBUTES:
+        rows = recording.with_attributes(requests)
+    else:
+        routes = with_routes(recording).select("sequence", "route")
+        rows = requests.join(routes, on="sequence", how="left", maintain_order="left")
+        notes.append(f"Above {_MOST_WITH_ATTRIBUTES:,} requests, attributes have no filters.")
+
+    columns = [name for name in rows.columns if _can_group(rows[name])]
+    weights = _weights(rows)
+    ranked = [_of_column(rows[name], weights) for name in columns]
+    ranked.insert(0, _of_callees(recording.calls, rows, weights))
+    candidates = [each for each in chain.from_iterable(zip_longest(*ranked)) if each is not None]
+    if len(candidates) > MOST_FILTERS:
+        notes.append(
+            f"The filters are the {MOST_FILTERS} most important of {len(candidates):,} values; "
+            "for others, edit the line of Python."
+        )
+
+    groups = list(dict.fromkeys([*_OWN_COLUMNS, None, *columns]))
+    kept = sorted(candidates[:MOST_FILTERS], key=lambda each: groups.index(each.column))
+    offered = tuple(_filter(each, rows, recording.calls) for each in kept)
+    return Filters(_source(recording, requests), offered, " ".join(notes))
+
+
+def _source(recording: Recording, requests: pl.DataFrame) -> str:
+    if requests_of(recording)["sequence"].equals(requests["sequence"]):
+        return _REQUESTS
+    return "recording.with_attributes(analytics.requests(recording.calls))"
+
+
+def _can_group(column: pl.Series) -> bool:
+    is_attribute = column.name not in SCHEMA
+    is_measured = column.dtype.is_float()
+    return column.name in _OWN_COLUMNS or (is_attribute and not is_measured)
+
+
+def _weights(rows: pl.DataFrame) -> pl.DataFrame:
+    """Return the whole numbers whose sums rank values; sums of floats depend on their order."""
+    return rows.select(
+        microseconds=(pl.col("duration") * 1e6).cast(pl.Int64, strict=False).fill_null(0),
+        failures=pl.col("outcome").ne_missing("ok").cast(pl.Int64),
+    ).with_columns(requests=pl.lit(1, pl.Int64))
+
+
+def _ranked(valued: pl.DataFrame, weights: pl.DataFrame) -> pl.DataFrame:
+    """Return each `value` that only some requests have, by its largest share of a weight."""
+    totals = weights.sum().row(0, named=True)
+    shares = (pl.col(name) / max(total, 1) for name, total in totals.items())
+    return (
+        valued.drop_nulls("value")
+        .group_by("value")
+        .sum()
+        .filter(pl.col("requests") < totals["requests"])
+        .filter(pl.col("value").cast(pl.String).str.len_chars() <= _LONGEST_VALUE)
+        .with_columns(weight=pl.max_horizontal(shares))
+        .sort("weight", "value", descending=[True, False])
+    )
+
+
+def _of_column(column: pl.Series, weights: pl.DataFrame) -> list[_Candidate]:
+    ranked = _ranked(weights.with_columns(value=column), weights)
+    if column.name not in _OWN_COLUMNS:
+        ranked = ranked.filter(
+            pl.col("weight") >= _LEAST_WEIGHT, pl.col("requests") >= _LEAST_REQUESTS
+        )
+    return [_Candidate(column.name, value) for value in ranked["value"]]
+
+
+def _of_callees(calls: pl.DataFrame, rows: pl.DataFrame, weights: pl.DataFrame) -> list[_Candidate]:
+    """Return the services that are called within requests."""
+    inner = calls.filter(pl.col("parent").is_not_null())
+    pairs = inner.select("correlation_id", value="service").unique()
+    valued = weights.with_columns(rows["correlation_id"]).join(pairs, on="correlation_id")
+    ranked = _ranked(valued.drop("correlation_id"), weights)
+    entries = set(rows["service"].unique())
+    return [_Candidate(None, value) for value in ranked["value"] if value not in entries]
+
+
+def _filter(candidate: _Candidate, rows: pl.DataFrame, calls: pl.DataFrame) -> Filter:
+    column, value = candidate
+    if column is None:
+        ids = calls.filter(service=value)["correlation_id"].implode()
+        chosen = rows["correlation_id"].is_in(ids)
+        code = f"recording.calls.filter(service={value!r})['correlation_id'].implode()"
+        condition = f"rows['correlation_id'].is_in({code})"
+    else:
+        chosen = rows[column] == value
+        condition = f"rows[{column!r}] == {value!r}"
+    group = _CALLED if column is None else column
+    return Filter(group, str(value), condition, chosen.fill_null(value=False).to_numpy())

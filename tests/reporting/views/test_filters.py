@@ -1,0 +1,133 @@
+"""The filters of `explore`, on calls whose groups are known. Seed 5."""
+
+import random
+
+import numpy as np
+import polars as pl
+import pytest
+
+from foundation_lab import Backend, Simulation, analytics, formats
+from foundation_lab.reporting import views
+from foundation_lab.reporting.report import render
+from foundation_lab.reporting.views import filters
+from foundation_lab.reporting.views.filters import filters_of
+from tests.reporting.test_report import ATTACK, Page
+from tests.reporting.views.reading import parsed
+
+ODD = f"{ATTACK}\n\\"
+
+
+def shop(count=120):
+    """Every third request is a checkout, which calls `pay`; every tenth one fails."""
+    rows = []
+    for n in range(count):
+        is_checkout = n % 3 == 0
+        ids = {"trace": f"t{n}", "start": n / 10}
+        request = {
+            "service": "web",
+            "span": f"a{n}",
+            "parent": None,
+            "operation": "POST /checkout" if is_checkout else f"GET /items/{1000 + n}",
+            "duration_ms": (300.0 if is_checkout else 100.0) + n % 7 * 10,
+            "outcome": "ok" if n % 10 else "error",
+            "region": ODD if n % 4 == 0 else "eu",
+            "build": "same",
+            "order": f"o{n}",
+        }
+        rows.append(ids | request)
+        for callee in ("db", "pay") if is_checkout else ("db",):
+            inner = {"service": callee, "span": f"{callee}{n}", "parent": f"a{n}"}
+            rows.append(ids | inner | {"duration_ms": 5.0, "outcome": "ok"})
+    return formats.read_calls(pl.DataFrame(rows))
+
+
+def offered(recording):
+    return filters_of(recording, analytics.requests(recording.calls))
+
+
+@pytest.fixture(scope="module")
+def recording():
+    return shop()
+
+
+def test_filters_are_the_values_that_several_requests_share_but_not_all(recording):
+    assert [(*each[:2], each.chosen.sum()) for each in offered(recording).offered] == [
+        ("route", "GET /items/{id}", 80),
+        ("route", "POST /checkout", 40),
+        ("with a call of", "pay", 40),
+        ("region", "eu", 90),
+        ("region", ODD, 30),
+    ]
+
+
+def test_line_of_python_returns_the_requests_that_are_counted(recording):
+    data = views.explore(recording).data
+    rows = eval(data["source"], {"recording": recording})
+    edges = data["edges"]
+    for each in data["filters"]:
+        own = rows.filter(eval(each["condition"], {"recording": recording, "rows": rows}))
+        for name, counted in (("total", own), ("failed", own.filter(pl.col("outcome") != "ok"))):
+            assert each[name] == np.histogram(counted["time"], edges)[0].tolist()
+        is_drawn = {column for row in each["shades"] for column, c in enumerate(row) if c != "0"}
+        assert is_drawn == set(np.flatnonzero(np.subtract(each["total"], each["failed"])))
+
+
+def test_line_of_python_returns_the_requests_of_a_model_without_clients():
+    sim = Simulation(seed=5)
+    sim.process(Backend(sim, "db", concurrency=1, service_time=1).request())
+    sim.run()
+    source = offered(sim.recording).source
+    assert len(eval(source, {"recording": sim.recording, "analytics": analytics})) == 1
+
+
+def test_slowest_and_a_failed_request_of_each_filter_are_listed(recording):
+    view = views.explore(recording, requests=1)
+    summaries = [each.find("summary") for each in parsed(view.body).iter("details")]
+    flags = view.data["filters"][0]["examples"]
+    items = [
+        (row[1].text, row[2].text) for row, n in zip(summaries, flags, strict=False) if n == "1"
+    ]
+    assert items[0][0] == "160 ms"
+    assert len(items) >= 8
+    assert {outcome for _, outcome in items} == {"ok", "error"}
+
+
+def test_kinds_of_filter_take_turns_and_a_note_counts_the_rest(monkeypatch, recording):
+    monkeypatch.setattr(filters, "MOST_FILTERS", 3)
+    found = offered(recording)
+    assert [each.value for each in found.offered] == ["GET /items/{id}", "pay", "eu"]
+    assert "the 3 most important of 5 values" in found.note
+
+
+def test_many_requests_have_no_filters_for_attributes_and_say_so(monkeypatch, recording):
+    monkeypatch.setattr(filters, "_MOST_WITH_ATTRIBUTES", 100)
+    found = offered(recording)
+    assert {each.group for each in found.offered} == {"route", "with a call of"}
+    assert found.note == "Above 100 requests, attributes have no filters."
+
+
+@pytest.mark.slow
+def test_report_of_an_import_has_filters_as_text_and_no_terms_of_simulations(recording):
+    page = Page(render(recording))
+    assert "region: <script>alert(1)" in page.text
+    assert "img" not in {tag for tag, _ in page.elements}
+    assert not any("<" in script for script in page.scripts[:-1])
+    for term in ("started", "in flight", "client", "Events", "event", ".finished", "queue", "seed"):
+        assert term not in page.text.partition("What went wrong")[2].partition("Source\n\n")[0]
+
+
+@pytest.mark.slow
+def test_view_with_many_filters_and_long_traces_stays_below_400_kb():
+    draw = random.Random(5)
+    rows = []
+    for n in range(600):
+        ids = {"trace": f"t{n}", "start": n + 0.0, "outcome": draw.choice(["ok", "error"])}
+        labels = {f"key{k}": f"{draw.randrange(9)}{'<' * 60}" for k in range(6)}
+        request = {"service": "web", "span": f"a{n}", "parent": None}
+        rows.append(ids | request | labels | {"duration_ms": 10 ** draw.uniform(0, 4)})
+        for k in range(60 if rows[-1]["duration_ms"] > 500 else 0):
+            inner = {"service": f"s{k}", "span": f"b{n}.{k}", "parent": f"a{n}"}
+            rows.append(ids | inner | {"operation": f"query {k}{n}" * 5, "duration_ms": k + 1.0})
+    view = views.explore(formats.read_calls(pl.DataFrame(rows, infer_schema_length=None)))
+    assert len(view.data["filters"]) == 40
+    assert len(view.output().encode()) < 400_000
