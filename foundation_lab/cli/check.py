@@ -39,7 +39,6 @@ def check(
     """Play the arrivals of other traces through a learned model, and compare with the truth."""
     from foundation_lab import lab
     from foundation_lab.cli.printing.sweep_tables import render_tables
-    from foundation_lab.experiments.comparison import tables
 
     require_sample_rate(sample_rate)
     recording = read_traces(traces, [])
@@ -58,7 +57,7 @@ def check(
             rows = checked.frame.to_dicts()
             print_json({**texts, "rows": rows, **trust_as_json(checked.results)})
         else:
-            print_table(render_tables(tables.of_check(checked)))
+            print_table(render_tables(checked.tables()))
     finish(checked.results, None, problems)
     if checked.is_wrong:
         raise typer.Exit(MISSED)

@@ -12,7 +12,7 @@ from foundation_lab.cli.printing.terminal import plain_table
 if TYPE_CHECKING:
     from rich.console import RenderableType
 
-    from foundation_lab.experiments.comparison.tables import Table, Tables
+    from foundation_lab.reporting.text_tables import Table, Tables
 
 
 def render_tables(shown: Tables) -> RenderableType:

@@ -29,6 +29,9 @@ _DIGITS: Final = 6
 _LOGARITHMIC_FROM: Final = 30
 """The ratio of the largest to the smallest value from which a linear scale hides the small ones."""
 
+_LARGEST: Final = 1e300
+"""Larger values are not drawn, because round ends beyond them would not be floats."""
+
 _LEAST_SHARES: Final = 0.01
 """The least extent of a scale of shares, so that a few failures do not look like an outage."""
 
@@ -46,7 +49,7 @@ class Scale:
     def __init__(
         self, values: Iterable[float | None], text: Callable[[float], str], kind: Kind = "any"
     ) -> None:
-        known = [value for value in values if value is not None and math.isfinite(value)]
+        known = [value for value in values if value is not None and _is_known(value)]
         low, high = min(known, default=0.0), max(known, default=0.0)
         least_positive = min((value for value in known if value > 0), default=math.inf)
         self._text = text
@@ -114,7 +117,7 @@ def _powers(low: float, high: float, *, with_zero: bool) -> tuple[float, float, 
 
 
 def _is_known(value: float | None) -> bool:
-    return value is not None and math.isfinite(value)
+    return value is not None and abs(value) < _LARGEST
 
 
 def _through(points: list[tuple[float, int]]) -> str:

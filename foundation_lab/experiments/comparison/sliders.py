@@ -43,7 +43,7 @@ _TILES_IN_A_ROW: Final = 4
 _SLIDER_HEIGHT: Final = 26
 _TILE_HEIGHT: Final = 280
 _CHART_HEIGHT: Final = 190
-_OTHER_HEIGHT: Final = 120
+_OTHER_HEIGHT: Final = 20
 
 
 class _Text(NamedTuple):

@@ -2,23 +2,22 @@
 
 from __future__ import annotations
 
-import html
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.experiments.comparison.verdicts import LARGE_DIFFERENCE, is_marked
 from foundation_lab.experiments.consumers import FROM_PUBLISHING
 from foundation_lab.experiments.forecasts.ranges import MEANING, range_of
 from foundation_lab.experiments.forecasts.trust import COLLAPSE_MEANS
-from foundation_lab.experiments.settings import as_text, printable
+from foundation_lab.experiments.settings import as_text
 from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL
-from foundation_lab.reporting.units import count_text, number_text
+from foundation_lab.reporting.text_tables import Table, Tables
+from foundation_lab.reporting.units import number_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
 
     import polars as pl
 
-    from foundation_lab.experiments.forecasts.checked import Checked
     from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.experiments.results import Results
@@ -26,66 +25,6 @@ if TYPE_CHECKING:
 
 _ONE_SEED: Final = "One seed gives no interval, so a difference may be chance; give {option}."
 _MARKED_BY_SIZE: Final = f"* differs from the first row by {LARGE_DIFFERENCE}."
-
-_MOST_ROWS: Final = 24
-"""The rows of a table in a notebook, which fill about one screen."""
-
-
-class Table(NamedTuple):
-    """A title, and the texts of each row by heading."""
-
-    title: str
-    rows: list[dict[str, str]]
-
-    @classmethod
-    def of(cls, title: str, rows: Iterable[dict[str, str]]) -> Table:
-        """Return a table without the columns that are empty in all rows."""
-        rows = list(rows)
-        used = [name for first in rows[:1] for name in first if any(row[name] for row in rows)]
-        return cls(title, [{name: row[name] for name in used} for row in rows])
-
-    @property
-    def headings(self) -> list[str]:
-        """The names of the columns."""
-        return list(self.rows[0]) if self.rows else []
-
-    def is_right_aligned(self, heading: str) -> bool:
-        """Return whether a column holds single figures, and neither names nor intervals."""
-        return heading != self.headings[0] and not any("[" in row[heading] for row in self.rows)
-
-    def html(self) -> str:
-        """Return the table for a notebook, which supplies the styles."""
-
-        def line(tag: str, texts: Iterable[str]) -> str:
-            cells = (
-                f'<{tag} style="text-align:{side}">{_escaped(text)}</{tag}>'
-                for text, side in zip(texts, sides, strict=True)
-            )
-            return f"<tr>{''.join(cells)}</tr>"
-
-        sides = ["right" if self.is_right_aligned(each) else "left" for each in self.headings]
-        body = "".join(line("td", row.values()) for row in self.rows[:_MOST_ROWS])
-        table = (
-            f'<p><strong>{_escaped(self.title)}</strong></p><table style="margin:0 0 1em">'
-            f"<thead>{line('th', self.headings)}</thead><tbody>{body}</tbody></table>"
-        )
-        if others := self.rows[_MOST_ROWS:]:
-            table += f"<p>Not shown: {count_text(len(others), 'further row')}.</p>"
-        return table
-
-
-class Tables(NamedTuple):
-    """A result as tables, with a sentence on the whole and with notes."""
-
-    tables: list[Table]
-    headline: str = ""
-    notes: Sequence[str] = ()
-
-    def html(self) -> str:
-        """Return the output of a notebook's cell, which begins with the headline."""
-        tables = "".join(table.html() for table in self.tables)
-        notes = "<br>".join(map(_escaped, self.notes))
-        return f"<p>{_escaped(self.headline)}</p>{tables}<p>{notes}</p>"
 
 
 def of_summary(results: Results, names: Sequence[str] = (), *, cli: bool = False) -> Tables:
@@ -165,18 +104,6 @@ def of_search(found: Found, *, cli: bool = False) -> Tables:
     if found.results.trusts:
         notes.append(MEANING)
     return Tables([Table.of(found.name, rows)], f"{found.headline}.", notes)
-
-
-def of_check(checked: Checked) -> Tables:
-    """Return a table for each workload with forecast and truth, and the verdict."""
-    by_workload: dict[str, list[dict[str, str]]] = {}
-    for row in checked.table():
-        by_workload.setdefault(row.pop("workload"), []).append(row)
-    tables = [Table.of(title, rows) for title, rows in by_workload.items()]
-    (trust,) = checked.results.trusts
-    notes = [f"The busiest resource in the model is: {trust.busiest_text}."]
-    notes += [f"Collapsed: {trust.collapsed_text}."] if trust.collapsed else []
-    return Tables(tables, checked.headline, [*notes, ONLY_SUCCESSFUL, MEANING, *checked.cautions])
 
 
 def of_effects(effects: pl.DataFrame) -> Tables:
@@ -292,8 +219,3 @@ def _interval(metric: Metric, *values: float | None, signed: bool = False) -> st
 
 def _unit(text: str) -> str:
     return " " + text.rpartition(" ")[2]
-
-
-def _escaped(text: str) -> str:
-    """Return a text for a notebook, where MathJax would read dollar signs as a formula."""
-    return html.escape(printable(text)).replace("$", "<span>$</span>")

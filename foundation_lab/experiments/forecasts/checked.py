@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.experiments.comparison import tables
-from foundation_lab.experiments.forecasts.ranges import range_of
+from foundation_lab.experiments.forecasts.ranges import MEANING, range_of
 from foundation_lab.experiments.settings import printable
+from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL
+from foundation_lab.reporting.text_tables import Table, Tables
 from foundation_lab.reporting.units import share_text
 
 if TYPE_CHECKING:
@@ -175,6 +176,17 @@ class Checked:
             )
         return rows
 
+    def tables(self) -> Tables:
+        """Return a table for each workload with forecast and truth, and the verdict."""
+        by_workload: dict[str, list[dict[str, str]]] = {}
+        for row in self.table():
+            by_workload.setdefault(row.pop("workload"), []).append(row)
+        tables = [Table.of(title, rows) for title, rows in by_workload.items()]
+        (trust,) = self.results.trusts
+        notes = [f"The busiest resource in the model is: {trust.busiest_text}."]
+        notes += [f"Collapsed: {trust.collapsed_text}."] if trust.collapsed else []
+        return Tables(tables, self.headline, [*notes, ONLY_SUCCESSFUL, MEANING, *self.cautions])
+
     def __bool__(self) -> bool:
         return self._is_complete and HOLDS in self.frame["verdict"] and not self.is_wrong
 
@@ -187,7 +199,7 @@ class Checked:
         return "\n".join([*lines, self.headline, *self.cautions])
 
     def _repr_html_(self) -> str:
-        return tables.of_check(self).html()
+        return self.tables().html()
 
     @property
     def _is_complete(self) -> bool:

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
-from foundation_lab.experiments.comparison.tables import Table, Tables
 from foundation_lab.experiments.forecasts.ranges import MEANING, SLOWER
 from foundation_lab.experiments.gating import summaries
 from foundation_lab.experiments.intervals import wilson
@@ -16,6 +15,7 @@ from foundation_lab.experiments.settings import SEEDS, VARIANT, printable
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.quantities import seconds
 from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL
+from foundation_lab.reporting.text_tables import Table, Tables
 from foundation_lab.reporting.units import count_text
 
 if TYPE_CHECKING:

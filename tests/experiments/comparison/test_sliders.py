@@ -166,7 +166,7 @@ def test_only_all_combinations_are_a_grid(settings, values):
     ("values", "kind", "expected"),
     [
         ([3, 25], "any", [0, 10, 20, 30]),
-        ([-3, 2, None, float("inf")], "any", [-4, -2, 0, 2]),
+        ([-3, 2, None, float("nan"), 1.7e308], "any", [-4, -2, 0, 2]),
         ([0.02, 5], "any", [0.01, 0.1, 1, 10]),
         ([0, 1e-9, 500], "any", [0, 1, 10, 100, 1000]),
         ([0, 0.02, 5], "rates", [0, 2, 4, 6]),
@@ -179,6 +179,14 @@ def test_scale_has_round_labels_around_its_values(values, kind, expected):
     shown = labels(parsed(scale.html())[0], "bottom")
     assert list(map(float, shown)) == expected
     assert list(shown.values()) == pytest.approx(np.linspace(6, 94, len(expected)), abs=0.5)
+
+
+@pytest.mark.slow
+def test_sweep_from_its_folder_has_the_same_page(tmp_path):
+    options = {"seeds": 2, "keep": "events", "out": tmp_path / "runs", "at_most": {"p99": 9}}
+    first, again = (sweep_here(shop(tmp_path), {"horizon": [2, 1]}, **options) for _ in range(2))
+    assert (again.resumed, again.view().page()) == (4, first.view().page())
+    assert "2 runs of the baseline; 2 met all objectives and limits" in again.view().body
 
 
 def test_view_says_what_it_leaves_out(monkeypatch):

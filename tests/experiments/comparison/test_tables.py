@@ -1,7 +1,7 @@
 """The tables that the cells of a notebook show."""
 
 from foundation_lab import lab
-from foundation_lab.experiments.comparison.tables import Table
+from foundation_lab.reporting.text_tables import Table
 from tests.experiments.comparison.test_verdicts import results_of, simulated
 from tests.reporting.views.reading import parsed, text_of
 
