@@ -84,12 +84,12 @@ def refuse_seeds(item: Any) -> None:
         ValueError: The test itself has such a marker.
     """
     for marker in getattr(item, "own_markers", ()):
-        many = marker.name == "seeds" or (marker.name == "lab" and "seeds" in marker.kwargs)
-        _check(
-            not many,
-            f"{_written(marker)} has no effect, because the test does not use the fixture 'sim'; a "
-            "simulation that the test makes itself has one seed",
-        )
+        # Only this marker is written out: the `repr` of a user's parameters may be slow, or fail.
+        if marker.name == "seeds" or (marker.name == "lab" and "seeds" in marker.kwargs):
+            raise ValueError(
+                f"{_written(marker)} has no effect, because the test does not use the fixture "
+                "'sim'; a simulation that the test makes itself has one seed"
+            )
 
 
 def plan_of(item: Any) -> Plan:
