@@ -1,4 +1,7 @@
-"""Checks of the arguments of analyses; each error names the argument, its value and a remedy."""
+"""Checks of the arguments of analyses; each error names the argument, its value and a remedy.
+
+A parameter `given` is the frame as the user passed it; remedies are written for its library.
+"""
 
 from __future__ import annotations
 
@@ -10,6 +13,7 @@ from typing import TYPE_CHECKING
 import polars as pl
 
 from foundation_lab.quantities import as_number, as_whole_number, seconds
+from foundation_lab.recording.dataframes import column_name, index_columns, is_pandas, series_name
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
@@ -38,36 +42,57 @@ def require_columns(frame: pl.DataFrame, argument: str, names: Iterable[str]) ->
             raise ValueError(f"{argument}={name!r} is not a column of the frame; {hint}")
 
 
-def require_numbers(frame: pl.DataFrame, argument: str, name: str) -> None:
+def require_numbers(frame: pl.DataFrame, argument: str, name: str, given: object = None) -> None:
     """Raise ValueError unless the column is numeric or holds only nulls."""
     require_columns(frame, argument, [name])
     dtype = frame.schema[name]
     if not (dtype.is_numeric() or dtype == pl.Null):
-        raise ValueError(
-            f"{argument}={name!r} holds {dtype}, not numbers; {_conversion(frame[name])}"
-        )
+        remedy = _conversion(frame[name], given)
+        raise ValueError(f"{argument}={name!r} holds {dtype}, not numbers; {remedy}")
 
 
-def _conversion(values: pl.Series) -> str:
+def _conversion(values: pl.Series, given: object) -> str:
     """Return the remedy for a column that has no numbers.
 
     A cast of times does not help: it counts milli-, micro- or nanoseconds, depending on the column.
     """
-    column, in_seconds = f"pl.col({values.name!r})", "dt.total_seconds(fractional=True)"
-    if values.dtype == pl.Duration:
-        return f"convert it to seconds with {column}.{in_seconds}"
-    if values.dtype == pl.Time:
-        return f"convert it to seconds with {column}.cast(pl.Duration('ns')).{in_seconds}"
+    code = _pandas_code(values, given) if is_pandas(given) else _polars_code(values)
+    if values.dtype in (pl.Duration, pl.Time):
+        return f"convert it to seconds with {code}"
     if values.dtype.is_temporal():
-        return f"convert it to seconds since 1970 with {column}.dt.epoch('us').truediv(1e6)"
+        return f"convert it to seconds since 1970 with {code}"
     if values.dtype in (pl.Categorical, pl.Enum):
-        column, values = f"{column}.cast(pl.String)", values.cast(pl.String)
+        values = values.cast(pl.String)
     if values.dtype not in (pl.String, pl.Boolean):
         return "choose a numeric column"
     unread = values.filter(values.cast(pl.Float64, strict=False).is_null()).drop_nulls()
     if len(unread):
         return f"{unread[0]!r} is not a number, so correct such values or choose a numeric column"
-    return f"choose a numeric column or cast it with {column}.cast(pl.Float64)"
+    return f"choose a numeric column or cast it with {code}"
+
+
+def _polars_code(values: pl.Series) -> str:
+    column, in_seconds = f"pl.col({values.name!r})", "dt.total_seconds(fractional=True)"
+    if values.dtype == pl.Duration:
+        return f"{column}.{in_seconds}"
+    if values.dtype == pl.Time:
+        return f"{column}.cast(pl.Duration('ns')).{in_seconds}"
+    if values.dtype.is_temporal():
+        return f"{column}.dt.epoch('us').truediv(1e6)"
+    as_text = ".cast(pl.String)" if values.dtype in (pl.Categorical, pl.Enum) else ""
+    return f"{column}{as_text}.cast(pl.Float64)"
+
+
+def _pandas_code(values: pl.Series, given: object) -> str:
+    column = "series" if values.name == series_name(given) else f"frame[{values.name!r}]"
+    if values.dtype == pl.Duration:
+        return f"{column}.dt.total_seconds()"
+    if values.dtype == pl.Time:
+        return f"pd.to_timedelta({column}.astype(str)).dt.total_seconds()"
+    if values.dtype.is_temporal():
+        since_1970 = f"pd.to_datetime({column}, utc=True) - pd.Timestamp(0, tz='UTC')"
+        return f"({since_1970}).dt.total_seconds()"
+    return f"{column}.astype(float)"
 
 
 def require_finite_times(times: pl.Series, name: str = "time") -> None:
@@ -76,12 +101,13 @@ def require_finite_times(times: pl.Series, name: str = "time") -> None:
         raise ValueError(f"column {name!r} holds null, NaN or infinity; drop those rows first")
 
 
-def require_unused_names(frame: pl.DataFrame, names: Iterable[str]) -> None:
+def require_unused_names(frame: pl.DataFrame, names: Iterable[str], given: object = None) -> None:
     """Raise ValueError if the frame already has a column named like a result column."""
     for name in names:
         if name in frame.columns:
+            remedy = _renaming(name, given)
             raise ValueError(
-                f"the frame has a column {name!r}, the name of a result column; {_renaming(name)}"
+                f"the frame has a column {name!r}, the name of a result column; {remedy}"
             )
 
 
@@ -143,25 +169,35 @@ def _number(value: float) -> float:
 
 
 def group_columns(
-    frame: pl.DataFrame, by: str | Sequence[str], reserved: Collection[str] = ()
+    frame: pl.DataFrame,
+    by: str | Sequence[str],
+    reserved: Collection[str] = (),
+    given: object = None,
 ) -> list[str]:
     """Return the columns to group by as a list.
 
     Raises:
         ValueError: A column is missing, is named twice, or has the name of a result column.
     """
-    names = [by] if isinstance(by, str) else list(by)
+    names = [column_name(each) for each in ([by] if isinstance(by, (str, int)) else by)]
     require_columns(frame, "by", names)
     for name in names:
         if name in reserved:
-            raise ValueError(f"by={name!r} has the name of a result column; {_renaming(name)}")
+            raise ValueError(
+                f"by={name!r} has the name of a result column; {_renaming(name, given)}"
+            )
     if len(set(names)) < len(names):
         raise ValueError(f"by={names!r} names a column twice; name each one once")
     return names
 
 
-def _renaming(name: str) -> str:
-    return f"rename it first with frame.rename({{{name!r}: {'my_' + name!r}}})"
+def _renaming(name: str, given: object) -> str:
+    names = f"{{{name!r}: {'my_' + name!r}}}"
+    if name == series_name(given):
+        return f"rename it first with series.rename({'my_' + name!r})"
+    if name in index_columns(given):
+        return f"rename it first with frame.rename_axis(index={names})"
+    return f"rename it first with frame.rename({'columns=' if is_pandas(given) else ''}{names})"
 
 
 def _listed(names: Iterable[str]) -> str:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-import sys
+import re
 from dataclasses import dataclass, replace
-from datetime import datetime
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from datetime import UTC, datetime, timedelta
+from functools import partial
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast, overload
 
+import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.arguments import (
@@ -14,96 +16,156 @@ from foundation_lab.analytics.arguments import (
     require_finite_times,
     require_numbers,
 )
+from foundation_lab.analytics.display import statistics_of, with_units
 from foundation_lab.clock import Clock, Moment, clock_time
 from foundation_lab.quantities import seconds
+from foundation_lab.recording import dataframes
+from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
+    from numpy.typing import NDArray
+
 
 Frame = TypeVar("Frame")
-"""A frame of polars (eager or lazy) or pandas; an analysis returns the kind that it was given."""
+"""A frame or series of polars or pandas, or a recording, which stands for its calls.
 
-_ORIGINAL_TIME = "__given_time"
+An analysis returns a frame of the library that it was given, and a lazy one for a lazy one.
+"""
+
+_GIVEN = "__given_"
+"""The prefix of the columns that keep the given values of those that were converted to seconds."""
+
 _SUBSTITUTES = ("start", "timestamp")
 _MICROSECONDS = 1e6
 _WITH_OFFSET = r"(:\d\d(?:\.\d+)?) ?(?:Z|[-+]\d\d(?::?\d\d)?)$"
+
+_SMALLER_UNIT = re.compile(r"(?i)(^|[\W_])[mµun]s(ec)?\W?$|milli|micro|nano")
+
+_CHECKED = 100
+"""The number of rows that show whether durations are seconds."""
+
+_ROUNDING = 1e-3
+"""The seconds by which times may be off because they were rounded, as those of logs are."""
 
 
 def as_polars(frame: Frame) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Frame]]:
     """Return a frame as a polars DataFrame, and the function that converts a result back.
 
-    An index of pandas that has times becomes a column, called `time` if it has no name.
+    Raises:
+        TypeError: It is neither a frame, nor a series, nor a recording.
+    """
+    rows = frame.calls if isinstance(frame, Recording) else dataframes.to_polars(frame)
+    return rows, partial(dataframes.like, frame)
+
+
+def events_of(frame: Frame) -> Frame:
+    """Return the events of a recording, and a frame as it is."""
+    return cast("Frame", frame.events) if isinstance(frame, Recording) else frame
+
+
+def require_recording(recording: object) -> None:
+    """Raise a `TypeError` unless the argument of a function that reads events is a recording."""
+    if not isinstance(recording, Recording):
+        raise TypeError(
+            f"recording is a {type(recording).__name__}, but the events of a recording are "
+            "needed; give the recording itself, such as the result of lab.run or formats.read"
+        )
+
+
+def values_of(
+    frame: Frame, column: str
+) -> tuple[pl.DataFrame, str, Callable[[pl.DataFrame], Frame]]:
+    """Return the rows, their column of numbers, and the way back for statistics of that column.
+
+    The column of a series is the series itself. Durations become seconds.
 
     Raises:
-        TypeError: It is neither a frame of polars nor one of pandas.
+        ValueError: The column is unknown, or holds neither numbers nor durations.
+        TypeError: It is not a frame.
     """
-    back: Any
-    pandas: Any = sys.modules.get("pandas")  # it is imported if there is such a frame
-    if isinstance(frame, pl.DataFrame):
-        back = _unchanged
-        return frame, back
-    if isinstance(frame, pl.LazyFrame):
-        back = pl.DataFrame.lazy
-        return frame.collect(), back
-    if pandas is not None and isinstance(frame, pandas.DataFrame):
-        back = pl.DataFrame.to_pandas
-        given: Any = frame
-        if isinstance(given.index, (pandas.DatetimeIndex, pandas.TimedeltaIndex)):
-            name = given.index.name or "time"
-            given = given if name in given.columns else given.reset_index(names=name)
-        return pl.from_pandas(given), back
-    message = f"{type(frame).__name__} is not a frame; give one of polars or pandas"
-    raise TypeError(message)
+    given, back = as_polars(frame)
+    column = _value_name(given, frame, column)
+    rows = _with_numbers(with_time_index(given, frame), frame, "column", column)
+    is_seconds = _holds_seconds(given, column)
 
+    def summary(result: pl.DataFrame) -> Frame:
+        return with_units(back(result), statistics_of(result) if is_seconds else ())
 
-def _unchanged(result: pl.DataFrame) -> pl.DataFrame:
-    return result
+    return rows, column, summary
 
 
 @dataclass(frozen=True)
 class Timed(Generic[Frame]):
-    """A frame with its time in seconds, and the way back.
+    """A frame with its times and durations in seconds, and the way back.
 
     Attributes:
-        rows: The frame with a column `time` in seconds: as given, or since the first date.
+        rows: The frame with a column `time` in seconds: as given, or since `origin`.
         name: The time column of the given frame.
+        column: The column of numbers that is analysed; empty if there is none.
     """
 
     rows: pl.DataFrame
     name: str
-    _instants: pl.Series | None
+    column: str
+    _dtype: pl.DataType | None
+    _first: pl.Series | None
+    _is_seconds: bool
     _convert_back: Callable[[pl.DataFrame], Frame]
 
     @classmethod
-    def of(cls, frame: Frame, time: str = "time") -> Timed[Frame]:
+    def of(
+        cls, frame: Frame, time: str = "time", column: str | None = None, also: Sequence[str] = ()
+    ) -> Timed[Frame]:
         """Return a frame with its time column in seconds.
 
+        Dates count from the first one. Those of `Recording.to_pandas` count from the start of their
+        recording, so that windows are the same as for `Recording.calls`.
+
         Args:
-            frame: A frame of polars or pandas.
+            frame: A frame, a series or a recording.
             time: The time column: seconds, dates, durations, or dates as text. Where there is no
                 column `time`, a column `start` or `timestamp` takes its place, as in the result of
-                `tumbling` and in many files.
+                `tumbling` and in many files; then an index with times, or the only dates.
+            column: The column to analyse, as for `values_of`.
+            also: Further columns of times, which get the scale of `time`.
 
         Raises:
-            ValueError: The column is unknown, or holds text that is not a date.
+            ValueError: A column is unknown, or holds values of another kind.
             TypeError: It is not a frame.
         """
-        rows, back = as_polars(frame)
-        values = time_column(rows, time)
-        time = values.name
-        if values.dtype in (pl.Decimal, pl.Null):
-            seconds, instants = values.cast(pl.Float64), None
-        elif not values.dtype.is_temporal():
-            require_numbers(rows, "time", time)
-            if time == "time":
-                return cls(rows, time, None, back)
-            seconds, instants = values, None
-        else:
-            seconds, instants = _seconds(values), values
-        if "time" in rows.columns:
-            rows = rows.with_columns(pl.col("time").alias(_ORIGINAL_TIME))
-        return cls(rows.with_columns(seconds.alias("time")), time, instants, back)
+        given, back = as_polars(frame)
+        values = time_column(given, time, frame)
+        others = [_on_scale_of(values, time_column(given, name, frame)) for name in also]
+        first = _first_date([values, *others], dataframes.source_of(frame))
+        rows = given
+        for name, each in {"time": values, **{each.name: each for each in others}}.items():
+            if each.dtype.is_temporal():
+                rows = _replaced(rows, _seconds(each, first).alias(name))
+            elif each.dtype in (pl.Decimal, pl.Null):
+                rows = _replaced(rows, each.cast(pl.Float64).alias(name))
+            else:
+                require_numbers(given, "time", each.name, frame)
+                rows = rows if each.name == name else _replaced(rows, each.alias(name))
+        analysed = "" if column is None else _value_name(given, frame, column)
+        if column is not None:
+            rows = _with_numbers(rows, frame, "column", analysed)
+        dtype = values.dtype if values.dtype.is_temporal() else None
+        is_seconds = _holds_seconds(given, analysed)
+        return cls(rows, values.name, analysed, dtype, first, is_seconds, back)
+
+    @property
+    def origin(self) -> datetime | None:
+        """The date of second 0, if the frame has dates."""
+        return None if self._first is None else self._first.item()
+
+    def with_numbers(self, frame: Frame, argument: str, *columns: str) -> Timed[Frame]:
+        """Return the frame with further columns of numbers; durations become seconds."""
+        rows = self.rows
+        for column in columns:
+            rows = _with_numbers(rows, frame, argument, column)
+        return replace(self, rows=rows)
 
     def in_time_order(self, groups: Sequence[str] = ()) -> Timed[Frame]:
         """Return the frame sorted by time if its time goes back within a group, else unchanged.
@@ -121,14 +183,20 @@ class Timed(Generic[Frame]):
 
     def since_epoch(self, *, is_local: bool) -> pl.Series:
         """Return dates as seconds since 1970, by the local clock or in UTC; else the seconds."""
-        if self._instants is None or self._instants.dtype == pl.Duration:
+        if self._first is None:
             return self.rows["time"].cast(pl.Float64)
-        given = self.rows[_ORIGINAL_TIME if self.name == "time" else self.name]
+        given = self.rows[f"{_GIVEN}time" if self.name == "time" else self.name]
         dates = _parsed(given)
         if is_local:
             dates = dates if given.dtype.is_temporal() else _local(given.cast(pl.String), dates)
             dates = dates.dt.replace_time_zone(None)
         return dates.dt.epoch("us") / _MICROSECONDS
+
+    @overload
+    def seconds(self, moment: Moment, argument: str) -> float: ...
+
+    @overload
+    def seconds(self, moment: None, argument: str) -> None: ...
 
     def seconds(self, moment: Moment | None, argument: str) -> float | None:
         """Return a time on the scale of `rows`; for dates it can be a clock time.
@@ -140,9 +208,8 @@ class Timed(Generic[Frame]):
             return None
         if (given := clock_time(moment)) is None:
             return seconds(moment, argument)
-        first = None if self._instants is None else self._instants.min()
-        if not isinstance(first, datetime):
-            raise ValueError(  # noqa: TRY004  (the argument has a valid type)
+        if (first := self.origin) is None:
+            raise ValueError(
                 f"{argument}={moment!r} needs a frame with dates; "
                 "give seconds, or convert the frame with recording.dated"
             )
@@ -151,34 +218,86 @@ class Timed(Generic[Frame]):
         return Clock.of(first, self.rows.select(pl.max("time")).item()).seconds(moment, argument)
 
     def restored(self, result: pl.DataFrame) -> Frame:
-        """Return a result made of rows of the frame, with their own times."""
-        if _ORIGINAL_TIME in result.columns:
-            result = result.with_columns(pl.col(_ORIGINAL_TIME).alias("time")).drop(_ORIGINAL_TIME)
-        elif self.name != "time":
+        """Return a result made of rows of the frame, with their own times and durations."""
+        kept = [name for name in result.columns if name.startswith(_GIVEN)]
+        if self.name != "time" and f"{_GIVEN}time" not in kept:
             result = result.drop("time")
-        return self._convert_back(result)
+        given = [result[name].alias(name.removeprefix(_GIVEN)) for name in kept]
+        return self._convert_back(result.with_columns(given).drop(kept))
 
     def converted(self, result: pl.DataFrame, *columns: str) -> Frame:
         """Return a result with new rows; its `columns` hold seconds, and get the frame's type."""
-        if self._instants is not None:
-            is_length = self._instants.dtype == pl.Duration
-            dtype = pl.Datetime("us", getattr(self._instants.dtype, "time_zone", None))
-            first = pl.duration() if is_length else pl.lit(self._instants).min().cast(dtype)
+        if self._dtype is not None:
+            dtype = pl.Datetime("us", getattr(self._dtype, "time_zone", None))
+            first = pl.duration() if self._first is None else pl.lit(self._first).min().cast(dtype)
             for name in columns:
                 passed = (pl.col(name) * _MICROSECONDS).round().cast(pl.Int64)
                 result = result.with_columns((first + passed.cast(pl.Duration("us"))).alias(name))
         return self._convert_back(result)
 
+    def summary(self, result: pl.DataFrame, *columns: str) -> Frame:
+        """Return `converted` for statistics of `column`; a notebook shows them with units."""
+        statistics = statistics_of(result) if self._is_seconds else []
+        return with_units(self.converted(result, *columns), [*statistics, *columns])
 
-def time_column(frame: pl.DataFrame, time: str) -> pl.Series:
+
+def time_column(rows: pl.DataFrame, time: str, given: object = None) -> pl.Series:
     """Return the time column that `Timed.of` uses, with dates in place of text.
+
+    `given` is the frame of pandas that the rows were converted from, if any.
 
     Raises:
         ValueError: The column is unknown, or holds text that is not a date.
     """
-    time = time_name(frame, time)
-    require_columns(frame, "time", [time])
-    return _parsed(frame[time])
+    time = time_name(rows, dataframes.column_name(time))
+    if time == "time" and time not in rows.columns:
+        dates = [name for name, dtype in rows.schema.items() if dtype in (pl.Datetime, pl.Date)]
+        time = time_index(rows, given) or (dates[0] if len(dates) == 1 else time)
+    if time == "time" and time not in rows.columns and dataframes.is_pandas(given):
+        raise ValueError(
+            f"time='time' is not a column of the frame, which has {rows.columns}, and its index "
+            "has no times; name a column, or for an index of seconds, give .rename_axis('time')"
+        )
+    require_columns(rows, "time", [time])
+    return _parsed(rows[time])
+
+
+def time_index(rows: pl.DataFrame, given: object) -> str | None:
+    """Return the column of the rows that was an index with times in the given frame, if any."""
+    levels = dataframes.index_columns(given)
+    return next((name for name in levels if rows.schema[name].is_temporal()), None)
+
+
+def with_time_index(rows: pl.DataFrame, given: object) -> pl.DataFrame:
+    """Return rows with a column `time` if their only times are an index with another name."""
+    name = None if has_time(rows) else time_index(rows, given)
+    return rows if name is None else rows.with_columns(rows[name].alias("time"))
+
+
+def series_as_durations(calls: Any) -> Any:
+    """Return a series under the name `duration`, unless it holds outcomes; a frame as it is.
+
+    Raises:
+        ValueError: It holds numbers, and its name states another unit than seconds.
+    """
+    name = dataframes.series_name(calls)
+    if name is None or name == "outcome":
+        return calls
+    if _SMALLER_UNIT.search(name) and dataframes.to_polars(calls.head(1))[name].dtype.is_numeric():
+        raise ValueError(f"the series {name!r} is not in seconds; convert it, and rename it")
+    return calls.rename("duration")
+
+
+def durations_fit(calls: pl.DataFrame) -> bool:
+    """Return whether the column `duration` holds the seconds from `start` to `time`."""
+    start, end, duration = (calls[name].head(_CHECKED) for name in ("start", "time", "duration"))
+    if start.dtype.is_temporal() and start.dtype == end.dtype:
+        lengths = dataframes.in_seconds(end - start)
+    elif start.dtype.is_numeric() and end.dtype.is_numeric():
+        lengths = end.cast(pl.Float64) - start.cast(pl.Float64)
+    else:
+        return False
+    return not ((lengths - duration.cast(pl.Float64)).fill_nan(0).abs() > _ROUNDING).any()
 
 
 def time_name(frame: pl.DataFrame, time: str = "time") -> str:
@@ -228,11 +347,92 @@ def _local(text: pl.Series, instants: pl.Series) -> pl.Series:
     return written if len(offsets) and offsets.max() - offsets.min() <= 3600 else instants
 
 
-def _seconds(values: pl.Series) -> pl.Series:
-    """Return instants as seconds since the first one, and durations as seconds."""
-    if values.dtype != pl.Duration:
-        values = pl.select(pl.lit(values) - pl.lit(values).min()).to_series()
-    return values.dt.total_microseconds() / _MICROSECONDS
+def _seconds(values: pl.Series, first: pl.Series | None) -> pl.Series:
+    """Return dates as seconds since `first`, and durations as seconds."""
+    return dataframes.in_seconds(values if first is None else values - first)
+
+
+def _on_scale_of(times: pl.Series, other: pl.Series) -> pl.Series:
+    """Return a further column of times in the zone and the resolution of the time column."""
+    if not other.count():
+        return pl.Series(other.name, dtype=times.dtype).clear(len(other))
+    if not (times.dtype.is_temporal() or other.dtype.is_temporal()):
+        return other
+    zone, other_zone = (getattr(each.dtype, "time_zone", None) for each in (times, other))
+    if times.dtype.base_type() != other.dtype.base_type() or (zone is None) != (other_zone is None):
+        raise ValueError(
+            f"column {times.name!r} holds {times.dtype} and {other.name!r} holds {other.dtype}; "
+            "give both as seconds, or both as dates with a zone or without one"
+        )
+    return other if zone is None else other.dt.convert_time_zone(zone)
+
+
+def _first_date(columns: Sequence[pl.Series], source: dataframes.Source | None) -> pl.Series | None:
+    """Return the date of second 0 as a series of one value; ``None`` if there are no dates."""
+    dtype = columns[0].dtype
+    if not isinstance(dtype, pl.Datetime):
+        return None
+    first = pl.concat(each.cast(dtype).to_frame("time").min() for each in columns).min()["time"]
+    if source is None or source.start is None or not first.count():
+        return first
+    start = datetime.fromisoformat(source.start)
+    if (start.tzinfo is None) != (dtype.time_zone is None):
+        return first
+    origin = pl.Series([start if start.tzinfo is None else start.astimezone(UTC)])
+    origin = origin if dtype.time_zone is None else origin.dt.convert_time_zone(dtype.time_zone)
+    is_inside = _seconds(columns[0], origin).is_between(0, source.until + _ROUNDING).all()
+    return origin if is_inside else first  # the user may have moved the times
+
+
+# -- Values ----------------------------------------------------------------------------------------
+
+
+def as_floats(argument: str, values: Any) -> NDArray[np.float64]:
+    """Return a list, an array or a series as floats: durations as seconds, and gaps as NaN.
+
+    Raises:
+        ValueError: The values are dates.
+    """
+    if dataframes.is_frame(values) and (name := dataframes.series_name(values)) is not None:
+        values = dataframes.to_polars(values)[name].to_numpy()
+    array = np.asarray(values)
+    first = array.flat[0] if array.size else None
+    if array.dtype.kind == "M" or isinstance(first, datetime):
+        raise ValueError(f"{argument} holds dates; give numbers or durations")
+    if array.dtype.kind == "m":
+        return np.asarray(array / np.timedelta64(1, "s"))
+    if array.dtype == object and any(isinstance(each, timedelta) for each in array.flat):
+        return np.array([seconds(each, argument) for each in array.flat])
+    return array.astype(np.float64, copy=False)
+
+
+def _value_name(rows: pl.DataFrame, given: object, column: str) -> str:
+    name = dataframes.column_name(column)
+    return name if name in rows.columns else dataframes.series_name(given) or name
+
+
+def _with_numbers(rows: pl.DataFrame, given: object, argument: str, column: str) -> pl.DataFrame:
+    """Return rows in which a column holds numbers; durations become seconds."""
+    if rows.schema.get(column) == pl.Duration:
+        return _replaced(rows, dataframes.in_seconds(rows[column]))
+    require_numbers(rows, argument, column, given)
+    return rows
+
+
+def _replaced(rows: pl.DataFrame, seconds: pl.Series) -> pl.DataFrame:
+    """Return rows with a column of seconds; `Timed.restored` brings back the one it replaces."""
+    hidden = _GIVEN + seconds.name
+    if seconds.name in rows.columns and hidden not in rows.columns:
+        rows = rows.with_columns(rows[seconds.name].alias(hidden))
+    return rows.with_columns(seconds)
+
+
+def _holds_seconds(rows: pl.DataFrame, column: str) -> bool:
+    """Return whether the unit of a column is certain. A name is not enough: users convert units."""
+    if rows.schema.get(column) == pl.Duration:
+        return True
+    is_call = {"start", "time", "duration"} <= set(rows.columns)
+    return column == "duration" and is_call and durations_fit(rows)
 
 
 # -- Groups ----------------------------------------------------------------------------------------

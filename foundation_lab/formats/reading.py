@@ -29,6 +29,7 @@ from foundation_lab.formats.servers.period import Period
 from foundation_lab.formats.sources import File, files_of, named_by
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import whole
+from foundation_lab.recording import dataframes
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.tables.parse_options import DateOrder, Decimal, ParseOptions, TimeUnit
 from foundation_lab.tables.table import Table
@@ -498,17 +499,8 @@ def _execution(
 
 
 def _frame(source: object) -> pl.DataFrame:
-    if isinstance(source, (pl.DataFrame, pl.LazyFrame)):
-        return source.lazy().collect()
-    import pandas as pd  # noqa: PLC0415  (heavy)
-
-    if not isinstance(source, pd.DataFrame):
+    if not dataframes.is_frame(source):
         raise TypeError(
             f"give paths or dataframes of polars or pandas, not a {type(source).__name__}"
         )
-    if isinstance(source.index, pd.DatetimeIndex) and source.index.name is None:
-        source = source.rename_axis("time")
-    frame = source.reset_index(drop=source.index.name in {None, *source.columns})
-    # A column of objects may mix numbers and text, such as the statuses 200 and "-".
-    mixed = [name for name, dtype in frame.dtypes.items() if pd.api.types.is_object_dtype(dtype)]
-    return pl.from_pandas(frame.astype(dict.fromkeys(mixed, "string")))
+    return dataframes.to_polars(source)

@@ -41,7 +41,10 @@ SCHEMA: Final = {
 }
 """The columns of the frame; `Recording.calls` describes them."""
 
-_OUTCOMES: Final = {
+OUTCOMES: Final = ("ok", "error", "timeout", "rejected", "cancelled")
+"""The outcomes of a call, in the order of reports."""
+
+_OUTCOME_OF_ERROR: Final = {
     name: each.outcome
     for name, each in vars(errors).items()
     if isinstance(each, type) and issubclass(each, errors.ServiceError)
@@ -139,7 +142,7 @@ def _completed(rows: pl.LazyFrame, part: CallPart) -> pl.LazyFrame:
     if part.outcome is not None:
         given["outcome"] = pl.lit(part.outcome)
     elif "outcome" not in given:
-        failure = given["error"].replace_strict(_OUTCOMES, default="error")
+        failure = given["error"].replace_strict(_OUTCOME_OF_ERROR, default="error")
         given["outcome"] = pl.when(given["error"].is_null()).then(pl.lit("ok")).otherwise(failure)
     if part.place == "whole":
         given.setdefault("duration", pl.lit(0.0))

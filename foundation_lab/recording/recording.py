@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from functools import cached_property, lru_cache
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, overload
 
 import polars as pl
 
@@ -12,9 +12,9 @@ from foundation_lab.clock import Clock
 from foundation_lab.errors import InvalidRecording, UnknownName
 from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.reservation import expanded, reserved
-from foundation_lab.recording import overview
+from foundation_lab.recording import dataframes, overview
 from foundation_lab.recording.calls import calls_of, lazy_calls_of, open_requests
-from foundation_lab.recording.dates import dated
+from foundation_lab.recording.dates import dated, indexed
 from foundation_lab.recording.excerpt import between
 from foundation_lab.recording.schema import KINDS, SPINE, STAMPS, Facts, TableFacts
 from foundation_lab.recording.storage.batches import batches_of
@@ -27,7 +27,7 @@ from foundation_lab.recording.storage.parquet_folder import (
     write_folder,
 )
 from foundation_lab.recording.storage.parts import MemoryPart, parts_of
-from foundation_lab.recording.traces.attributes import with_attributes
+from foundation_lab.recording.traces.attributes import requests_of, with_attributes
 from foundation_lab.telemetry.event import catalogue, fields_of
 from foundation_lab.telemetry.pattern import dotted, matcher, resolve
 
@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
     from foundation_lab.clock import Moment
+    from foundation_lab.recording.dates import Frame
     from foundation_lab.recording.metrics.recorded import RecordedSamples
     from foundation_lab.recording.recorder import Recorder
     from foundation_lab.recording.storage.frames import Rows
@@ -360,13 +361,13 @@ class Recording:
 
         return RecordedSamples(self, every)
 
-    def dated(self, frame: pl.DataFrame, *columns: str) -> pl.DataFrame:
+    def dated(self, frame: Frame, *columns: str) -> Frame:
         """Return a frame of this recording with dates in place of seconds.
 
         Analyses and plots of the result show wall-clock time, too.
 
         Args:
-            frame: Such as `calls`, or the result of an analysis.
+            frame: Such as `calls`, or the result of an analysis; of polars or pandas.
             columns: The columns with times; by default `time`, `start`, `end` and `since`, and
                 `low` and `high` of change points.
 
@@ -376,7 +377,13 @@ class Recording:
         """
         return dated(frame, self.clock, columns)
 
-    def with_attributes(self, calls: pl.DataFrame | None = None) -> pl.DataFrame:
+    @overload
+    def with_attributes(self, calls: None = None) -> pl.DataFrame: ...
+
+    @overload
+    def with_attributes(self, calls: Frame) -> Frame: ...
+
+    def with_attributes(self, calls: Any = None) -> Any:
         """Return calls with their `route`, their `node`, and a column for each attribute.
 
         The route is the operation without its ids, such as ``GET /orders/{id}``, or the
@@ -388,7 +395,8 @@ class Recording:
         numbers or text. One with the name of a column of `calls` gets the prefix ``attributes.``.
 
         Args:
-            calls: Rows of `calls`; by default the requests, which are the outermost calls.
+            calls: Rows of `calls`, of polars or pandas; by default the requests, which are the
+                outermost calls.
 
         Examples:
             >>> import polars as pl
@@ -397,10 +405,32 @@ class Recording:
             >>> formats.read_calls(rows).with_attributes()["route"].to_list()
             ['/a/{id}', '/a/{id}']
         """
-        return with_attributes(self, calls)
+        if calls is None or isinstance(calls, pl.DataFrame):
+            return with_attributes(self, calls)
+        rows = dataframes.to_polars(calls)
+        added = with_attributes(
+            self, rows.select(pl.selectors.by_name("sequence", require_all=False))
+        )
+        return dataframes.with_columns(calls, added.drop("sequence"))
 
     def to_pandas(self, event: EventName | None = None) -> pd.DataFrame:
-        """Return `events`, or the frame of one `event`, as a pandas DataFrame."""
+        """Return the calls, the requests, `events` or the `frame` of one event for pandas.
+
+        Args:
+            event: ``"calls"`` gives `calls` with the columns of `with_attributes`; ``"requests"``
+                gives the outermost of them. Their index, `time`, and `start` hold dates, or
+                timedeltas if the recording has no wall clock; `duration` is in seconds. Analyses
+                give the same results for them as for `calls`. Events keep their times in seconds.
+
+        Examples:
+            >>> from foundation_lab import lab
+            >>> requests = lab.run("first_run", until=1).to_pandas("requests")
+            >>> requests.resample("1min").size().tolist()
+            [54]
+        """
+        if event in ("calls", "requests"):
+            calls = self.calls if event == "calls" else requests_of(self)
+            return indexed(with_attributes(self, calls), self)
         return (self.events if event is None else self.frame(event)).to_pandas()
 
     # -- Facts ---------------------------------------------------------------------------------

@@ -2,7 +2,8 @@
 
 `plot` returns the figure of any result of `foundation_lab.analytics`. Each other function takes a
 recording and returns a `plotly.graph_objects.Figure` for a notebook or page. Without data for the
-chart, the figure shows a message. Rules for the charts of recordings:
+chart, the figure shows a message. `latency`, `throughput`, `waterfall` and `comparison` also take
+frames of calls, of polars or pandas. Rules for the charts of recordings:
 
 - The time axis shows wall-clock time if the recording has one, in the zone of its start. Otherwise,
   and with ``wall_clock=False``, it shows the time since the start in a suitable unit.

@@ -4,7 +4,9 @@ import ast
 import itertools
 import re
 from datetime import date, time, timedelta
+from functools import partial
 
+import pandas as pd
 import polars as pl
 import pytest
 
@@ -24,7 +26,6 @@ def remedy(analysis, pattern):
 @pytest.mark.parametrize(
     ("value", "dtype", "expected"),
     [
-        *((timedelta(seconds=0.25), pl.Duration(unit), 0.25) for unit in ("ms", "us", "ns")),
         (time(0, 1), pl.Time, 60),
         (date(1970, 1, 2), pl.Date, 86_400),
         (1500, pl.Datetime("ms"), 1.5),
@@ -38,6 +39,39 @@ def test_advised_conversion_gives_seconds(value, dtype, expected):
     code = remedy(lambda: analytics.percentiles(frame), r"(pl\.col.*)")
     converted = frame.with_columns(eval(code))
     assert analytics.percentiles(converted)["p50"].item() == pytest.approx(expected)
+
+
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [
+        (pd.Series([time(0, 1)]), 60),
+        (pd.Series([date(1970, 1, 2)]), 86_400),
+        (pd.Series(["1970-01-01 00:00:01.5"], dtype="datetime64[ms]"), 1.5),
+        (pd.Series(["0.25"]), 0.25),
+        (pd.Series(["0.25"], dtype="category"), 0.25),
+        (pd.Series(["0.25", 0.25]), 0.25),
+        (pd.Series([True]), 1),
+    ],
+)
+def test_advised_conversion_is_written_for_pandas(values, expected):
+    names = {"frame": values.to_frame("duration"), "series": values, "pd": pd}
+    for given in (names["frame"], values):
+        code = remedy(partial(analytics.percentiles, given), r" with (.*)")
+        assert analytics.percentiles(eval(code, names))["p50"].item() == pytest.approx(expected)
+
+
+def test_advised_renaming_is_written_for_pandas():
+    frame = CALLS.with_columns(ewma=1.0).to_pandas()
+    series = frame.set_index("time")["ewma"]
+    for given in (frame, frame.set_index("ewma"), series):
+        code = remedy(partial(analytics.ewma, given), r"first with (.*)")
+        assert analytics.ewma(eval(code, {"frame": given, "series": given}))["ewma"][0] == 1
+
+
+def test_a_series_without_times_is_not_taken_for_one_value_per_second():
+    series = pd.Series(range(20), name="depth")
+    code = remedy(lambda: analytics.trend(series), r"give (\.rename_axis.*)")
+    assert analytics.trend(eval(f"series{code}")).slope_per_second == 1
 
 
 @pytest.mark.parametrize("value", ["250ms", [1.0]])

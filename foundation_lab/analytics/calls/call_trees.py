@@ -1,7 +1,7 @@
 """Where the time of requests goes: self time, critical path, and the map of services.
 
 The functions take `Recording.calls`, or any frame of polars or pandas with its columns `sequence`,
-`parent`, `start`, `time`, `kind`, `service`, `outcome` and `duration`.
+`parent`, `start`, `time`, `kind`, `service`, `outcome` and `duration`; times may be dates.
 
 The clocks of two machines differ. A server's span that lies up to 100 ms outside the successful
 span of its client, and is not longer, counts as if it were inside.
@@ -15,10 +15,10 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import (
     require_columns,
-    require_numbers,
     require_unused_names,
 )
-from foundation_lab.analytics.frames import Frame, as_polars
+from foundation_lab.analytics.display import with_units
+from foundation_lab.analytics.frames import Frame, Timed, as_polars, values_of
 from foundation_lab.analytics.samples.percentiles import percentiles
 from foundation_lab.recording.call_roles import kinds_with_role
 from foundation_lab.recording.traces.agents import KINDS
@@ -106,9 +106,8 @@ def self_times(calls: Frame) -> Frame:
         >>> self_times(calls)["self_time"].to_list()
         [2.0, 1.0, 3.0]
     """
-    rows, back = _calls(calls)
-    require_unused_names(rows, ["self_time"])
-    _require_seconds(rows)
+    rows, timed = _timed_calls(calls)
+    require_unused_names(rows, ["self_time"], calls)
     callers = (
         rows.select(**_AS_CALLER)
         .join(rows.select("parent").drop_nulls(), on="parent", how="semi")
@@ -135,7 +134,7 @@ def self_times(calls: Frame) -> Frame:
         covered, left_on="sequence", right_on="parent", how="left", maintain_order="left"
     )
     own = pl.col("duration") - pl.col("covered").fill_null(0)
-    return back(joined.with_columns(self_time=own.clip(lower_bound=0)).drop("covered"))
+    return timed.restored(joined.with_columns(self_time=own.clip(lower_bound=0)).drop("covered"))
 
 
 def critical_path(calls: Frame, correlation_id: str | None = None) -> Frame:
@@ -162,8 +161,7 @@ def critical_path(calls: Frame, correlation_id: str | None = None) -> Frame:
         >>> critical_path(calls).sort("duration")["service"][-1]
         'db'
     """
-    rows, back = _calls(calls, "correlation_id")
-    _require_seconds(rows)
+    rows, timed = _timed_calls(calls, "correlation_id")
     rows = request_calls(rows, correlation_id)
     root = rows.row(0, named=True)
     inside = by_parent(rows)
@@ -171,7 +169,8 @@ def critical_path(calls: Frame, correlation_id: str | None = None) -> Frame:
     steps = [
         {**step, "duration": step["time"] - step["start"]} for step in path_steps(root, inside)
     ]
-    return back(pl.DataFrame(steps[::-1], schema=schema))
+    path = timed.converted(pl.DataFrame(steps[::-1], schema=schema), "start", "time")
+    return with_units(path, ["duration"])
 
 
 def request_calls(calls: pl.DataFrame, correlation_id: str | None) -> pl.DataFrame:
@@ -233,7 +232,7 @@ def incoming(calls: Frame) -> Frame:
     return back(rows.filter(~pl.col("sequence").is_in(inner["inner"].implode())))
 
 
-def service_map(calls: Frame, pools: pl.DataFrame | None = None) -> Frame:
+def service_map(calls: Frame, pools: Any = None) -> Frame:
     """Return which service calls which, how often, with which errors and how long.
 
     Args:
@@ -255,7 +254,8 @@ def service_map(calls: Frame, pools: pl.DataFrame | None = None) -> Frame:
         >>> service_map(calls).filter(service="backend:db")["caller"].to_list()
         ['retry:payments_retry']
     """
-    rows, back = _calls(calls)
+    given, _, back = values_of(calls, "duration")
+    rows, _ = _calls(given)
     names = rows.select("sequence", caller=pl.format("{}:{}", "kind", "service"))
     pairs = rows.join(
         names, left_on="parent", right_on="sequence", how="left", maintain_order="left"
@@ -273,6 +273,7 @@ def service_map(calls: Frame, pools: pl.DataFrame | None = None) -> Frame:
         maintain_order="left",
     )
     if pools is not None:
+        pools, _ = as_polars(pools)
         require_columns(pools, "pools", ["service", "utilisation"])
         busy = pools.select("utilisation", service=pl.format("server:{}", "service"))
         result = result.join(busy, on="service", how="left")
@@ -296,9 +297,10 @@ def _calls(calls: Frame, *more: str) -> tuple[pl.DataFrame, Callable[[pl.DataFra
     return rows.with_columns(pl.col("parent").cast(rows.schema["sequence"])), back
 
 
-def _require_seconds(calls: pl.DataFrame) -> None:
-    for name in ("start", "time", "duration"):
-        require_numbers(calls, "calls", name)
+def _timed_calls(calls: Frame, *more: str) -> tuple[pl.DataFrame, Timed[Frame]]:
+    """Return the rows of `_calls` with times and durations in seconds, and the way back."""
+    timed = Timed.of(calls, column="duration", also=["start"])
+    return _calls(timed.rows, *more)[0], timed
 
 
 _MOST_SKEW: Final = 0.1

@@ -6,19 +6,19 @@ as that of one session.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.traced_messages import traced_messages
-from foundation_lab.analytics.frames import Frame, as_polars
+from foundation_lab.analytics.frames import Frame, as_polars, require_recording
 from foundation_lab.quantities import SignedSeconds, converts_arguments
+from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from foundation_lab.recording.recording import Recording
 
 SCHEMA: Final = {
     "from": pl.String,
@@ -92,6 +92,7 @@ def messages(
         >>> messages(recording, agent="ada").select("from", "to", "outcome").row(0)
         ('coordinator', 'ada', 'handled')
     """
+    require_recording(recording)
     if recording.facts.files and _FAMILY + "message_sent" not in recording.counts:
         traced = traced_messages(recording.calls)
         unknown = dict.fromkeys(SCHEMA.keys() - traced.columns)
@@ -182,7 +183,7 @@ def agent_activity(messages: Frame) -> Frame:
         >>> agent_activity(frame).rows()
         [('a', 1, 0, 1, 0.0, 5), ('b', 1, 1, 0, 2.0, 3)]
     """
-    rows, back = as_polars(messages)
+    rows, back = as_polars(_messages_of(messages))
     require_columns(rows, "messages", ("from", "to", "outcome", "work", "size"))
     sent = rows.group_by(agent="from").agg(
         sent=pl.len().cast(pl.Int64), sent_bytes=pl.col("size").sum()
@@ -249,6 +250,10 @@ def leading_messages(recording: Recording, sequences: Iterable[int]) -> list[str
 
 
 # -- private ---------------------------------------------------------------------------------------
+
+
+def _messages_of(given: Frame) -> Frame:
+    return cast("Frame", messages(given)) if isinstance(given, Recording) else given
 
 
 def _of_request(frame: pl.DataFrame, request: str) -> pl.Expr:

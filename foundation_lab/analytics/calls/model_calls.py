@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns
+from foundation_lab.analytics.frames import require_recording
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -54,6 +55,7 @@ def model_usage(
         >>> model_usage(sim.recording).select("agent_id", "calls", "failed").rows()
         [('ada', 1, 0)]
     """
+    require_recording(recording)
     calls = recording.frame("foundation.model.call")
     if "caller" not in calls.columns:  # an older recording
         calls = calls.with_columns(caller="agent_id", attempt=1)

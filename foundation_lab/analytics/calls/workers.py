@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.display import with_units
+from foundation_lab.analytics.frames import require_recording
 from foundation_lab.recording.call_roles import kinds_with_role
 
 if TYPE_CHECKING:
@@ -55,9 +57,7 @@ def worker_pools(recording: Recording) -> pl.DataFrame:
         >>> worker_pools(sim.recording)["finding"].item()
         'The only worker of api was busy for 4 s; 75 % of its time it waited for db.'
     """
-    if not hasattr(recording, "horizon"):
-        message = f"recording is a {type(recording).__name__}; give the recording itself"
-        raise TypeError(message)
+    require_recording(recording)
     columns = ["sequence", "time", "service_id", "work", "busy", "workers"]
     served = recording.frame("server.finished", columns)
     if served.is_empty():
@@ -65,9 +65,10 @@ def worker_pools(recording: Recording) -> pl.DataFrame:
     waits, (begin, end) = _waits(recording), recording.horizon
     servers = served.partition_by("service_id", maintain_order=True)
     rows = pl.DataFrame([_pool(each, waits, end - begin) for each in servers], schema=_SCHEMA)
-    return rows.sort(
+    busiest_first = rows.sort(
         "all_busy", "utilisation", descending=True, nulls_last=True, maintain_order=True
     )
+    return with_units(busiest_first, ["all_busy"])
 
 
 def _waits(recording: Recording) -> pl.DataFrame:

@@ -10,7 +10,14 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.arguments import group_columns, require_numbers
-from foundation_lab.analytics.frames import as_polars, has_time, time_column
+from foundation_lab.analytics.frames import (
+    has_time,
+    series_as_durations,
+    time_column,
+    with_time_index,
+)
+from foundation_lab.recording import dataframes
+from foundation_lab.recording.calls import OUTCOMES
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.field_names import is_private
 from foundation_lab.recording.traces import routes
@@ -22,10 +29,7 @@ if TYPE_CHECKING:
 BEFORE, AFTER = 0, 1
 NAMES: Final = ("before", "after")
 
-_OUTCOMES: Final = ("ok", "error", "timeout", "rejected", "cancelled")
 _OF_CALLS: Final = {"start", "outcome", "operation", "correlation_id", "parent", "sequence"}
-_OPERATIONS: Final = ("operation", "http.route", "endpoint", "path", "url", "uri")
-"""The first of these columns gives the routes of a frame that has none."""
 
 _RESULT: Final = re.compile(
     r"(?i)status|error|exception|fail|success|result|reason|flags|level|severity|message|msg"
@@ -109,7 +113,7 @@ def _rows(source: Any, name: str) -> pl.DataFrame:
         if source.clock.start is not None:  # each recording counts its seconds from 0
             rows = rows.with_columns(pl.col("time") + source.clock.start.timestamp())
     else:
-        rows, _ = as_polars(source)
+        rows = with_time_index(dataframes.to_polars(series_as_durations(source)), source)
         rows = pl.DataFrame([each for each in rows.iter_columns() if not each.dtype.is_nested()])
     if rows.is_empty():
         raise ValueError(f"{name} has no requests")
@@ -121,7 +125,7 @@ def _rows(source: Any, name: str) -> pl.DataFrame:
     rows = rows.with_columns(pl.col(pl.Categorical, pl.Enum, pl.Boolean).cast(pl.String))
     if "outcome" in rows.columns:
         _require_outcomes(rows["outcome"], name)
-    rows = rows.with_columns(duration=_durations(rows))
+    rows = rows.with_columns(duration=_durations(rows, source))
     if not has_time(rows):
         return rows
     times = _seconds(time_column(rows, "time"))
@@ -133,25 +137,25 @@ def _rows(source: Any, name: str) -> pl.DataFrame:
 
 def _require_outcomes(outcomes: pl.Series, name: str) -> None:
     given = outcomes.drop_nulls().unique(maintain_order=True)
-    if unknown := [each for each in given if each not in _OUTCOMES]:
+    if unknown := [each for each in given if each not in OUTCOMES]:
         raise ValueError(
-            f"{name} has the outcome {unknown[0]!r}, which is none of {', '.join(_OUTCOMES)}; "
+            f"{name} has the outcome {unknown[0]!r}, which is none of {', '.join(OUTCOMES)}; "
             "formats.read_calls(frame) converts statuses and other words"
         )
 
 
-def _durations(rows: pl.DataFrame) -> pl.Series:
+def _durations(rows: pl.DataFrame, source: object) -> pl.Series:
     if "duration" not in rows.columns or not rows["duration"].count():
         return pl.Series(dtype=pl.Float64).clear(len(rows))
     if rows["duration"].dtype != pl.Duration:
-        require_numbers(rows, "duration", "duration")
+        require_numbers(rows, "duration", "duration", source)
     seconds = _seconds(rows["duration"])
     return seconds.set(seconds < 0, None)  # proxies log -1 for a request without an answer
 
 
 def _seconds(values: pl.Series) -> pl.Series:
     if values.dtype == pl.Duration:
-        return values.dt.total_nanoseconds() / 1e9
+        return dataframes.in_seconds(values)
     return values.dt.epoch("us") / 1e6 if values.dtype.is_temporal() else values.cast(pl.Float64)
 
 
@@ -170,7 +174,7 @@ def _with_routes(rows: pl.DataFrame, side: np.ndarray) -> pl.DataFrame:
 
 
 def _source_of_routes(rows: pl.DataFrame) -> str | None:
-    return next((name for name in _OPERATIONS if name in rows.columns), None)
+    return next((name for name in routes.OPERATIONS if name in rows.columns), None)
 
 
 def _is_renamed(column: pl.Series, side: np.ndarray) -> bool:

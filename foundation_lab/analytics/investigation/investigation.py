@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.investigation.clues import Source, frame_of
 from foundation_lab.analytics.investigation.inquiry import Inquiry
 from foundation_lab.analytics.investigation.result import SERVICES, Investigation, Requests
@@ -47,7 +48,7 @@ _EVENTS: Final = {
 
 
 def investigate(
-    recording: Recording,
+    recording: Calls,
     *,
     at: Moment | None = None,
     start: Moment | None = None,
@@ -99,7 +100,8 @@ def investigate(
     calls; without a period, such a sample of the whole time is. The result's `scope` says which.
 
     Args:
-        recording: A recording, simulated or imported.
+        recording: A recording, simulated or imported. Or a frame of calls, of polars or pandas,
+            with a time, `duration` and `outcome`; further columns count as attributes.
         at: Explain the change at this time instead of the worst one: seconds, ``"5m"``, or with a
             wall clock ``"12:05"``, ``"2026-03-02 12:05"`` or a `datetime`.
         start: Compare the period from this time on with the rest of the recording.
@@ -118,6 +120,7 @@ def investigate(
         >>> found.status, found.service, found.evidence
         ('changed', 'search', 'strong')
     """
+    recording = as_recording(recording)
     asked = _asked(recording.clock, at, start, end)
     moment = None if at is None else recording.clock.seconds(at)
     if is_large(recording):

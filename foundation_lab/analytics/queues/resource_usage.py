@@ -11,6 +11,7 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.frames import as_polars
+from foundation_lab.recording.dataframes import in_seconds
 from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
@@ -166,4 +167,5 @@ def _changes(source: Any) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Any]]:
     frame, back = as_polars(source)
     require_columns(frame, "recording", _COLUMNS)
     texts = pl.col("resource", "change", "action").cast(pl.String)
-    return frame.select(_COLUMNS).with_columns(texts), back
+    lengths = [in_seconds(each) for each in frame if each.dtype == pl.Duration]
+    return frame.with_columns(lengths).select(_COLUMNS).with_columns(texts), back

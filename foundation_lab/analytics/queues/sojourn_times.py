@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.arguments import require_numbers
-from foundation_lab.analytics.frames import as_polars
-from foundation_lab.quantities import seconds
+from foundation_lab.analytics.arguments import require_columns, require_numbers
+from foundation_lab.analytics.frames import Timed, as_polars
+from foundation_lab.recording.dataframes import column_name
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
@@ -70,11 +70,15 @@ def littles_law(
         (1.0, 0.333333, 3.0)
     """
     rows, _ = as_polars(frame)
-    require_numbers(rows, "start", start)
-    require_numbers(rows, "end", end)
-    sojourns = rows.select(
-        pl.col(start).cast(pl.Float64).alias("start"), pl.col(end).cast(pl.Float64).alias("end")
-    ).drop_nulls("start")
+    start, end = column_name(start), column_name(end)
+    if end == "end" and end not in rows.columns and "time" in rows.columns:
+        end = "time"  # as in calls
+    for argument, name in (("start", start), ("end", end)):
+        require_columns(rows, argument, [name])
+        if not rows.schema[name].is_temporal():
+            require_numbers(rows, argument, name, frame)
+    timed = Timed.of(frame, start, also=[start, end])
+    sojourns = timed.rows.select(start=start, end=end).cast(pl.Float64).drop_nulls("start")
     backwards = sojourns.filter(pl.col("end") < pl.col("start"))
     if backwards.height > 0:
         raise ValueError(
@@ -83,7 +87,7 @@ def littles_law(
             "swap the columns or correct those rows"
         )
     begin, finish = (
-        _horizon(sojourns) if horizon is None else (seconds(end, "horizon") for end in horizon)
+        _horizon(sojourns) if horizon is None else (timed.seconds(e, "horizon") for e in horizon)
     )
     if not -math.inf < begin < finish < math.inf:
         raise ValueError(

@@ -12,12 +12,11 @@ from foundation_lab.analytics.arguments import (
     group_columns,
     require_confidence,
     require_count,
-    require_numbers,
     require_positive,
 )
 from foundation_lab.analytics.autocorrelation import correlation_time
 from foundation_lab.analytics.floats import magnitude
-from foundation_lab.analytics.frames import Frame, Timed, finite_rows, parts
+from foundation_lab.analytics.frames import Frame, Timed, as_floats, finite_rows, parts
 from foundation_lab.analytics.samples.intervals import is_too_short, mean_error, mean_interval
 
 if TYPE_CHECKING:
@@ -121,7 +120,7 @@ def finite(
     Raises:
         ValueError: A value is null, NaN or infinite.
     """
-    array = np.asarray(values, dtype=np.float64)
+    array = as_floats(argument, values)
     if not np.isfinite(array).all():
         raise ValueError(f"{argument} holds null, NaN or infinity; leave those values out")
     return array
@@ -306,16 +305,16 @@ def steady_state(
     """
     precision = require_positive("precision", precision)
     confidence = require_confidence(confidence)
-    timed = Timed.of(frame, time)
-    require_numbers(timed.rows, "column", column)
-    groups = group_columns(timed.rows, by, reserved=[*_SCHEMA, "value"])
+    timed = Timed.of(frame, time, column)
+    column = timed.column
+    groups = group_columns(timed.rows, by, reserved=[*_SCHEMA, "value"], given=frame)
     rows = finite_rows(timed.rows, column, groups).sort("time", maintain_order=True)
     found = [
         (*key, *_judged(part, precision, confidence))
         for key, part in parts(rows, timed.rows, groups)
     ]
     schema: dict[str, Any] = {name: rows.schema[name] for name in groups} | _SCHEMA
-    return timed.converted(pl.DataFrame(found, schema=schema, orient="row"), "time")
+    return timed.summary(pl.DataFrame(found, schema=schema, orient="row"), "time")
 
 
 def _judged(part: pl.DataFrame, precision: float, confidence: float) -> tuple[Any, ...]:

@@ -12,13 +12,13 @@ from foundation_lab.analytics.arguments import (
     require_columns,
     require_count,
     require_not_negative,
-    require_numbers,
     window_length,
 )
 from foundation_lab.analytics.floats import magnitude
 from foundation_lab.analytics.frames import Frame, Timed, as_polars
 from foundation_lab.analytics.series.windows import tumbled
 from foundation_lab.quantities import seconds
+from foundation_lab.recording.dataframes import column_name
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
@@ -89,10 +89,9 @@ def lag_correlation(
         (1.0, 1.0, 4)
     """
     length, max_lag = window_length(window, width), seconds(max_lag, "max_lag")
-    timed = Timed.of(frame, time)
-    rows = timed.rows
-    require_numbers(rows, "first", first)
-    require_numbers(rows, "second", second)
+    first, second = column_name(first), column_name(second)
+    timed = Timed.of(frame, time).with_numbers(frame, "first", first)
+    rows = timed.with_numbers(frame, "second", second).rows
     require_not_negative("max_lag", max_lag)
     min_pairs = require_count("min_pairs", min_pairs, least=3)
     leader, follower = _means(rows, first, length), _means(rows, second, length)

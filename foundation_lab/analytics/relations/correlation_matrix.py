@@ -12,7 +12,6 @@ from foundation_lab.analytics.arguments import (
     positive_seconds,
     require_columns,
     require_not_negative,
-    require_numbers,
 )
 from foundation_lab.analytics.floats import usual_step
 from foundation_lab.analytics.frames import Frame, Timed
@@ -20,6 +19,7 @@ from foundation_lab.analytics.relations.correlation import EQUAL_STRENGTH, pears
 from foundation_lab.analytics.relations.correlation_significance import Pair, deviations, p_values
 from foundation_lab.analytics.series.windows import align, every_window, numbered
 from foundation_lab.quantities import seconds
+from foundation_lab.recording import dataframes
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -89,14 +89,16 @@ def correlations(
     """
     timed = Timed.of(frame, time)
     if by is None:
-        names = _names(timed.rows, column, timed.name)
-        series, length = _averaged(timed.rows, names, window)
+        names = _names(timed.rows, column, [timed.name, *dataframes.index_columns(frame)])
+        series, length = _averaged(timed.with_numbers(frame, "column", *names).rows, names, window)
     else:
         if window is None:
             raise ValueError("window=None: give the length of a window, such as '1m'")
         if not (column is None or isinstance(column, str)):
             raise ValueError(f"column={column!r}: with `by`, give one column")
         length = seconds(window, "window")
+        if column := column or dataframes.series_name(frame):
+            timed = timed.with_numbers(frame, "column", column)
         needed = dict.fromkeys(["time", by, *([column] if column else [])])
         require_columns(timed.rows, "column", needed)
         windows = align(timed.rows.select(*needed), length, column, by)
@@ -125,17 +127,19 @@ def correlations(
 # -- series ----------------------------------------------------------------------------------------
 
 
-def _names(rows: pl.DataFrame, column: str | Sequence[str] | None, time: str) -> list[str]:
+def _names(
+    rows: pl.DataFrame, column: str | Sequence[str] | None, keys: Sequence[str]
+) -> list[str]:
+    """Return the given columns, or those with numbers or durations that are not among the keys."""
     if column is None:
         return [
             name
             for name, dtype in rows.schema.items()
-            if dtype.is_numeric() and name not in {"time", time} and not name.startswith("__")
+            if dtype.is_numeric() or (dtype == pl.Duration and name not in {"start", "end"})
+            if name not in {"time", *keys} and not name.startswith("__")
         ]
-    names = [column] if isinstance(column, str) else list(column)
-    for name in names:
-        require_numbers(rows, "column", name)
-    return names
+    labels = [column] if isinstance(column, (str, int)) else column
+    return [dataframes.column_name(label) for label in labels]
 
 
 def _averaged(

@@ -6,8 +6,9 @@ from typing import TYPE_CHECKING, Any, Literal, get_args
 
 import polars as pl
 
-from foundation_lab.analytics.arguments import require_columns, require_numbers
-from foundation_lab.analytics.frames import Frame, as_polars
+from foundation_lab.analytics.arguments import require_columns
+from foundation_lab.analytics.frames import Frame, Timed, as_polars, events_of
+from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -84,10 +85,11 @@ def affected(events: Frame, struck: Any, fault_id: str | Iterable[str]) -> Frame
         >>> affected(events, struck, "hang:db:1")["time"].to_list()
         [1.0, 2.0]
     """
-    strikes, _ = as_polars(struck)
+    is_recording = isinstance(struck, Recording)
+    strikes, _ = as_polars(struck.frame("fault.struck") if is_recording else struck)
     require_columns(strikes, "struck", [_KEY, "fault_id"])
     ids = [fault_id] if isinstance(fault_id, str) else list(fault_id)
-    return correlate(events, strikes.filter(pl.col("fault_id").is_in(ids)), how="semi")
+    return correlate(events_of(events), strikes.filter(pl.col("fault_id").is_in(ids)), how="semi")
 
 
 def journeys(events: Frame) -> Frame:
@@ -117,11 +119,10 @@ def journeys(events: Frame) -> Frame:
         >>> journeys(events).row(0)
         ('a', 1.0, 4.0, 3.0, 2, ['api'], ['asked', 'answered'])
     """
-    rows, back = as_polars(events)
-    require_columns(rows, "events", [_KEY, "service", "event"])
-    require_numbers(rows, "events", "time")
-    return back(
-        rows.filter(pl.col(_KEY).is_not_null())
+    timed = Timed.of(events_of(events))
+    require_columns(timed.rows, "events", [_KEY, "service", "event"])
+    found = (
+        timed.rows.filter(pl.col(_KEY).is_not_null())
         .group_by(_KEY, maintain_order=True)
         .agg(
             pl.col("time").min().alias("start"),
@@ -132,6 +133,7 @@ def journeys(events: Frame) -> Frame:
             pl.col("event").alias("names"),
         )
     )
+    return timed.converted(found, "start", "end")
 
 
 def causes(events: Frame, sequence: int) -> Frame:
@@ -153,7 +155,7 @@ def causes(events: Frame, sequence: int) -> Frame:
         >>> causes(events, 3)["sequence"].to_list()
         [0, 2, 3]
     """
-    rows, back = as_polars(events)
+    rows, back = as_polars(events_of(events))
     cause_of = _cause_of(rows, sequence)
     chain: list[int] = []
     now: int | None = sequence
@@ -182,7 +184,7 @@ def effects(events: Frame, sequence: int) -> Frame:
         >>> effects(events, 0)["sequence"].to_list()
         [1, 3]
     """
-    rows, back = as_polars(events)
+    rows, back = as_polars(events_of(events))
     reached = {sequence}
     for event, cause in _cause_of(rows, sequence).items():
         if cause in reached:

@@ -12,17 +12,16 @@ from foundation_lab.analytics.arguments import (
     positive_seconds,
     require_columns,
     require_confidence,
-    require_numbers,
 )
 from foundation_lab.analytics.floats import tolerance
 from foundation_lab.analytics.frames import (
     Frame,
     Timed,
-    as_polars,
     finite_rows,
     has_time,
     parts,
     sorted_by_time,
+    values_of,
 )
 from foundation_lab.analytics.samples.differences import (
     cliffs_delta,
@@ -94,19 +93,19 @@ def compare_samples(
     confidence = require_confidence(confidence)
     names = quantile_names(q)
     if window is None:
-        before, back = as_polars(first)
-        after, _ = as_polars(second)
+        before, earlier, back = values_of(first, column)
+        after, later, _ = values_of(second, column)
     else:
-        before, after, back = _periods(Timed.of(first, time), positive_seconds("window", window))
-    groups = group_columns(before, by, reserved=["statistic", *_RESULTS, "value"])
+        timed = Timed.of(first, time, column)
+        before, after = _periods(timed, positive_seconds("window", window))
+        earlier, later, back = timed.column, timed.column, timed.summary
+    groups = group_columns(before, by, reserved=["statistic", *_RESULTS, "value"], given=first)
     group_columns(after, by)
     if time != "time":
         require_columns(before, "time", [time])
         require_columns(after, "time", [time])
-    for frame in (before, after):
-        require_numbers(frame, "column", column)
     named = pl.concat([before.select(groups), after.select(groups)], how="vertical_relaxed")
-    sides = [_values(each, column, groups, time) for each in (before, after)]
+    sides = [_values(before, earlier, groups, time), _values(after, later, groups, time)]
     is_series = has_time(before, time) and has_time(after, time)
     rows: list[tuple[Any, ...]] = []
     for key in named.unique(maintain_order=True).iter_rows() if groups else [()]:
@@ -129,12 +128,12 @@ compare = compare_samples
 # -- private ---------------------------------------------------------------------------------------
 
 
-def _periods(timed: Timed[Frame], length: float) -> tuple[pl.DataFrame, pl.DataFrame, Any]:
-    """Return the rows of the period before the last, those of the last, and the way back."""
+def _periods(timed: Timed[Frame], length: float) -> tuple[pl.DataFrame, pl.DataFrame]:
+    """Return the rows of the period before the last, and those of the last."""
     rows = timed.rows.sort("time", maintain_order=True)
     times = rows["time"].cast(pl.Float64)
     age = ((pl.lit(times).max() - pl.lit(times)) / length + tolerance(times, length)).floor()
-    return rows.filter(age == 1), rows.filter(age == 0), timed.converted
+    return rows.filter(age == 1), rows.filter(age == 0)
 
 
 def _values(

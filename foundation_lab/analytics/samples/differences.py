@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from foundation_lab.analytics.arguments import require_confidence, require_numbers
+from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.autocorrelation import correlation_time
 from foundation_lab.analytics.floats import magnitude
-from foundation_lab.analytics.frames import as_polars, has_time, sorted_by_time
+from foundation_lab.analytics.frames import has_time, sorted_by_time, values_of
 from foundation_lab.analytics.samples.intervals import clustered_interval, mean_error
 from foundation_lab.analytics.samples.percentiles import measured
 
@@ -91,7 +91,7 @@ def quantile_difference(
     if not 0 < q < 1:
         raise ValueError(f"q={q!r} must lie between 0 and 1; write the 99th percentile as 0.99")
     confidence = require_confidence(confidence)
-    is_series = all(has_time(as_polars(frame)[0]) for frame in (first, second))
+    is_series = all(has_time(values_of(frame, column)[0]) for frame in (first, second))
     before, after = (
         _values(argument, frame, column, _needed(q))
         for argument, frame in (("first", first), ("second", second))
@@ -203,8 +203,7 @@ def _margins(
 
 
 def _values(argument: str, frame: Any, column: str, needed: int) -> Numbers:
-    rows, _ = as_polars(frame)
-    require_numbers(rows, "column", column)
+    rows, column, _ = values_of(frame, column)
     known = measured(sorted_by_time(rows), column).drop_nulls()
     values = known.filter(known.is_finite()).to_numpy()
     if len(values) < needed:

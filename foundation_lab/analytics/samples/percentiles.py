@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.arguments import group_columns, require_confidence, require_numbers
+from foundation_lab.analytics.arguments import group_columns, require_confidence
 from foundation_lab.analytics.frames import (
     Frame,
-    as_polars,
     has_time,
     in_order,
     sorted_by_time,
+    values_of,
 )
 from foundation_lab.analytics.samples.intervals import clustered_interval
 
@@ -64,10 +64,9 @@ def percentiles(
         >>> percentiles(calls, by="service", q=(0.5, 0.9)).row(0)
         ('db', 5, 3.0, 1.0, 5.0, 3.0, 4.6)
     """
-    rows, back = as_polars(frame)
-    require_numbers(rows, "column", column)
+    rows, column, back = values_of(frame, column)
     names = quantile_names(q)
-    groups = group_columns(rows, by, reserved=["count", "mean", "min", "max", *names])
+    groups = group_columns(rows, by, reserved=["count", "mean", "min", "max", *names], given=frame)
     if confidence is not None:
         confidence = require_confidence(confidence)
     original, is_series = rows, confidence is not None and has_time(rows)

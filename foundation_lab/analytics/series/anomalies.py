@@ -14,7 +14,6 @@ from foundation_lab.analytics.arguments import (
     group_columns,
     require_count,
     require_not_negative,
-    require_numbers,
     require_positive,
     require_unused_names,
 )
@@ -99,9 +98,9 @@ def anomalies(
         >>> found.select("time", "queue", "baseline", pl.col("score").round(3), "is_start").rows()
         [(5.0, 20, 10.0, 6.745, True)]
     """
-    timed = Timed.of(frame, time)
+    timed = Timed.of(frame, time, column)
+    column = timed.column
     given = timed.rows
-    require_numbers(given, "column", column)
     groups = group_columns(given, by)
     given = timed.in_time_order(groups).rows
     length = (
@@ -113,7 +112,9 @@ def anomalies(
     require_not_negative("refractory", refractory)
     min_deviation = require_not_negative("min_deviation", min_deviation)
     min_points = require_count("min_points", min_points, least=2)
-    require_unused_names(given, ["baseline", "spread", "score", "points", "episode", "is_start"])
+    require_unused_names(
+        given, ["baseline", "spread", "score", "points", "episode", "is_start"], frame
+    )
     value = pl.col(column).cast(pl.Float64)
     rows = (
         given.with_row_index(_ROW)

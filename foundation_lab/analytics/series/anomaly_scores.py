@@ -10,7 +10,6 @@ from numpy.lib.stride_tricks import sliding_window_view
 
 from foundation_lab.analytics.arguments import (
     group_columns,
-    require_numbers,
     require_unused_names,
 )
 from foundation_lab.analytics.frames import Frame, Timed
@@ -85,10 +84,10 @@ def anomaly_scores(
         >>> scores.filter(pl.col("score") > 1).select("time", "queue", "expected").rows()
         [(150, 9, 3.0)]
     """
-    timed = Timed.of(frame, time)
+    timed = Timed.of(frame, time, column)
+    column = timed.column
     rows = timed.rows
-    require_numbers(rows, "column", column)
-    require_unused_names(rows, _RESULTS)
+    require_unused_names(rows, _RESULTS, frame)
     groups = group_columns(rows, by)
     rows = timed.in_time_order(groups).rows
     values = rows[column].cast(pl.Float64)

@@ -9,7 +9,6 @@ import polars as pl
 from foundation_lab.analytics.arguments import (
     group_columns,
     positive_seconds,
-    require_numbers,
     require_unused_names,
 )
 from foundation_lab.analytics.floats import tolerance, window_numbers
@@ -63,10 +62,10 @@ def baseline(
         >>> bands.filter(pl.col("value") < pl.col("low")).select("time", "value", "expected").rows()
         [(302400, 2, 9.0)]
     """
-    timed = Timed.of(frame, time)
+    timed = Timed.of(frame, time, column)
+    column = timed.column
     rows = timed.rows
-    require_numbers(rows, "column", column)
-    require_unused_names(rows, ["expected", "low", "high"])
+    require_unused_names(rows, ["expected", "low", "high"], frame)
     groups = group_columns(rows, by)
     length, cycle = positive_seconds("window", window), positive_seconds("period", period)
     if not 0 < coverage < 1:

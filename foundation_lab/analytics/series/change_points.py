@@ -9,7 +9,6 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import (
     require_count,
-    require_numbers,
     require_positive,
 )
 from foundation_lab.analytics.floats import magnitude
@@ -80,8 +79,8 @@ def change_points(
         >>> change_points(load).select("time", "before", "after").rows()
         [(20, 5.5, 8.5)]
     """
-    timed = Timed.of(frame, time).in_time_order()
-    require_numbers(timed.rows, "column", column)
+    timed = Timed.of(frame, time, column).in_time_order()
+    column = timed.column
     least = require_count("least", least, least=2)
     strictness = require_positive("strictness", strictness)
     points = timed.rows.select("time", value=pl.col(column).cast(pl.Float64))
@@ -107,7 +106,7 @@ def change_points(
     found = pl.DataFrame(rows, schema=schema, orient="row")
     instants = points["time"]
     dated = found.with_columns(instants[found[name]].alias(name) for name in names)
-    return timed.converted(dated, *names)
+    return timed.summary(dated, *names)
 
 
 # -- private ---------------------------------------------------------------------------------------

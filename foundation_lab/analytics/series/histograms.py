@@ -11,9 +11,15 @@ from foundation_lab.analytics.arguments import (
     group_columns,
     positive_seconds,
     require_count,
-    require_numbers,
 )
-from foundation_lab.analytics.frames import Frame, Timed, as_polars, finite_rows, in_order
+from foundation_lab.analytics.frames import (
+    Frame,
+    Timed,
+    as_floats,
+    finite_rows,
+    in_order,
+    values_of,
+)
 from foundation_lab.analytics.series.windows import every_window, numbered
 
 if TYPE_CHECKING:
@@ -58,9 +64,10 @@ def histogram(
         >>> histogram(calls, bins=2).rows()
         [(1.0, 3.0, 3, 0.75), (3.0, 5.0, 1, 0.25)]
     """
-    given, back = as_polars(frame)
-    require_numbers(given, "column", column)
-    groups = group_columns(given, by, reserved=["low", "high", "count", "share", "value"])
+    given, column, back = values_of(frame, column)
+    groups = group_columns(
+        given, by, reserved=["low", "high", "count", "share", "value"], given=frame
+    )
     rows = finite_rows(given, column, groups).select(*groups, "value")
     edges = bin_edges(rows["value"].to_numpy(), bins, scale)
     counted = with_bins(rows, edges).group_by(*groups, "bin").agg(pl.len().alias("count"))
@@ -88,7 +95,7 @@ def bin_edges(
     if scale not in get_args(Scale):
         raise ValueError(f"scale={scale!r} is unknown; give one of {', '.join(get_args(Scale))}")
     if np.ndim(bins) > 0:
-        edges = np.asarray(bins, dtype=np.float64)
+        edges = as_floats("bins", bins)
         if len(edges) < 2 or not np.isfinite(edges).all() or not (np.diff(edges) > 0).all():
             raise ValueError(f"bins={bins!r} must ascend; give a number, or two edges or more")
         return edges
@@ -151,9 +158,8 @@ def cdf(frame: Frame, column: str = "duration", by: str | Sequence[str] = ()) ->
         >>> cdf(pl.DataFrame({"duration": [2.0, 1.0, 2.0, 5.0]})).rows()
         [(1.0, 0.25), (2.0, 0.75), (5.0, 1.0)]
     """
-    given, back = as_polars(frame)
-    require_numbers(given, "column", column)
-    groups = group_columns(given, by, reserved=["value", "share"])
+    given, column, back = values_of(frame, column)
+    groups = group_columns(given, by, reserved=["value", "share"], given=frame)
     values = finite_rows(given, column, groups).select(*groups, "value")
     counted = values.group_by([*groups, "value"]).agg(count=pl.len()).sort("value")
     share = pl.col("count").cum_sum() / pl.col("count").sum()
@@ -200,10 +206,13 @@ def heat_map(
         [(0.0, 1.0, 2.0, 2), (0.0, 2.0, 3.0, 0), (10.0, 1.0, 2.0, 0), (10.0, 2.0, 3.0, 1)]
     """
     length = positive_seconds("window", window)
-    timed = Timed.of(frame, time)
-    require_numbers(timed.rows, "column", column)
+    timed = Timed.of(frame, time, column)
+    column = timed.column
     groups = group_columns(
-        timed.rows, by, reserved=["time", "low", "high", "count", "value", "window", "bin"]
+        timed.rows,
+        by,
+        reserved=["time", "low", "high", "count", "value", "window", "bin"],
+        given=frame,
     )
     rows = finite_rows(timed.rows, column, groups)
     windows, start = numbered(rows["time"], length)
@@ -223,4 +232,4 @@ def heat_map(
         )
         .select(*groups, "time", "low", "high", "count")
     )
-    return timed.converted(in_order(cells, timed.rows, groups), "time")
+    return timed.summary(in_order(cells, timed.rows, groups), "time")

@@ -11,7 +11,6 @@ from foundation_lab.analytics.arguments import (
     group_columns,
     positive_seconds,
     require_count,
-    require_numbers,
     require_unused_names,
 )
 from foundation_lab.analytics.floats import tick_count, ticks
@@ -61,10 +60,10 @@ def moving_average(
         >>> moving_average(load, "queue", window=10.0)["moving_average"].to_list()
         [1.0, 2.0, 5.5]
     """
-    timed = Timed.of(frame, time)
+    timed = Timed.of(frame, time, column)
+    column = timed.column
     rows = timed.rows
-    require_numbers(rows, "column", column)
-    require_unused_names(rows, ["moving_average"])
+    require_unused_names(rows, ["moving_average"], frame)
     groups = group_columns(rows, by)
     rows = timed.in_time_order(groups).rows
     window = positive_seconds("window", window)
@@ -127,10 +126,10 @@ def ewma(
         [0.0, 6.0]
     """
     half = positive_seconds("half_life", half_life)
-    timed = Timed.of(frame, time)
+    timed = Timed.of(frame, time, column)
+    column = timed.column
     rows = timed.rows
-    require_numbers(rows, "column", column)
-    require_unused_names(rows, ["ewma"])
+    require_unused_names(rows, ["ewma"], frame)
     groups = group_columns(rows, by)
     rows = timed.in_time_order(groups).rows
 

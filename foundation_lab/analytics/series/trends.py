@@ -11,7 +11,6 @@ import polars as pl
 from foundation_lab.analytics.arguments import (
     group_columns,
     require_confidence,
-    require_numbers,
 )
 from foundation_lab.analytics.autocorrelation import autocorrelations, summed
 from foundation_lab.analytics.frames import Frame, Timed, finite_rows, parts
@@ -86,8 +85,8 @@ def trend(
         ('increasing', 1.0, 0.2)
     """
     confidence = require_confidence(confidence)
-    rows = Timed.of(frame, time).rows
-    require_numbers(rows, "column", column)
+    timed = Timed.of(frame, time, column)
+    rows, column = timed.rows, timed.column
     points = _points(rows, column, ())
     _require_enough(points, column)
     return _tested(points, confidence)
@@ -131,10 +130,10 @@ def trends(
         [('a', 'increasing', 1.0), ('b', 'none', 0.0)]
     """
     confidence = require_confidence(confidence)
-    timed = Timed.of(frame, time)
-    require_numbers(timed.rows, "column", column)
+    timed = Timed.of(frame, time, column)
+    column = timed.column
     names = [each.name for each in fields(Trend)]
-    groups = group_columns(timed.rows, by, reserved=[*names, "time", "value"])
+    groups = group_columns(timed.rows, by, reserved=[*names, "time", "value"], given=frame)
     found = []
     for key, part in parts(_points(timed.rows, column, groups), timed.rows, groups):
         is_enough = part.height >= _MIN_VALUES and part["time"].n_unique() > 1

@@ -22,6 +22,7 @@ from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.samples.percentiles import VALUE, measured, quantiles
 from foundation_lab.quantities import seconds
+from foundation_lab.recording import dataframes
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -88,11 +89,22 @@ def tumbling(
         [(0.0, 2, 0.2, 3.0), (10.0, 1, 0.1, 5.0), (20.0, 0, 0.0, None), (30.0, 1, 0.1, 7.0)]
     """
     length = window_length(window, width)
-    timed = Timed.of(frame, time)
+    timed = Timed.of(frame, time, _column_or_series(frame, column))
     start, end = timed.seconds(start, "start"), timed.seconds(end, "end")
-    windows = tumbled(timed.rows, length, column, by, start=start, end=end, q=q)
+    windows = tumbled(
+        timed.rows, length, timed.column or None, by, start=start, end=end, q=q, given=frame
+    )
     windows = windows if fill else windows.filter(pl.col("count") > 0)
-    return timed.converted(windows, "start", "end")
+    return timed.summary(windows, "start", "end")
+
+
+def _column_or_series(frame: Any, column: str | None) -> str | None:
+    """Return the column to summarise; without one, a series of numbers or durations itself."""
+    if column is not None or (name := dataframes.series_name(frame)) is None:
+        return column
+    dtype = dataframes.to_polars(frame.head(1)).schema[name]
+    is_measured = dtype.is_numeric() or dtype == pl.Duration
+    return name if is_measured and name != "time" else None
 
 
 def tumbled(
@@ -104,6 +116,7 @@ def tumbled(
     start: float | str | None,
     end: float | str | None,
     q: Sequence[float] | None = None,
+    given: object = None,
 ) -> pl.DataFrame:
     """Return what `tumbling` returns, of a frame with time in seconds; without `q` only means."""
     time = frame["time"].cast(pl.Float64)
@@ -117,7 +130,9 @@ def tumbled(
         summary.append(pl.col(VALUE).mean().alias("mean"))
         summary += [] if q is None else quantiles(values[0], q)
     results = [each.meta.output_name() for each in summary]
-    groups = group_columns(frame, by, reserved=["window", "start", "end", "rate", *results])
+    groups = group_columns(
+        frame, by, reserved=["window", "start", "end", "rate", *results], given=given
+    )
     start = _first_window_start(time, width) if start is None else seconds(start, "start")
     end = None if end is None else seconds(end, "end")
     windows = _windows(time, width, start)
@@ -238,13 +253,14 @@ def align(
         [(0.0, 1, 1), (1.0, 1, 0), (2.0, 1, 0)]
     """
     length = window_length(window, width)
-    timed = Timed.of(frame, time)
+    timed = Timed.of(frame, time, _column_or_series(frame, column))
+    column, by = timed.column or None, dataframes.column_name(by)
     require_columns(timed.rows, "by", [by])
     known = timed.rows
     if known[by].null_count():
         known = known.filter(pl.col(by).is_not_null())
     start, end = timed.seconds(start, "start"), timed.seconds(end, "end")
-    windows = tumbled(known, length, column, by, start=start, end=end)
+    windows = tumbled(known, length, column, by, start=start, end=end, given=frame)
     if (windows[by].cast(pl.String) == "time").any():
         raise ValueError(f"by={by!r} holds a series called 'time'; rename that series first")
     series = windows.select(
@@ -258,6 +274,7 @@ def align(
 # -- Rate, errors and durations of calls -----------------------------------------------------------
 
 _SUCCESS, _LENGTH = "__success", "__length"
+_TEXT: Final = (pl.String, pl.Categorical, pl.Enum)
 
 
 def red_metrics(
@@ -306,21 +323,21 @@ def red_metrics(
         [(0.0, 2, 0.2, 0.5, 0.2, 0.2)]
     """
     length = window_length(window, None)
-    timed = Timed.of(frame, time)
+    timed = Timed.of(frame, time, column)
+    column, outcome = timed.column, dataframes.column_name(outcome)
     require_columns(timed.rows, "outcome", [outcome])
-    require_numbers(timed.rows, "column", column)
-    groups = group_columns(timed.rows, by, reserved=["time", "error_ratio"])
+    groups = group_columns(timed.rows, by, reserved=["time", "error_ratio"], given=frame)
     calls = _without_pools(timed.rows)
-    is_trace = {*TREE} <= {*calls.columns} and calls.schema["kind"] == pl.String
+    is_trace = {*TREE} <= {*calls.columns} and calls.schema["kind"] in _TEXT
     if is_trace and not {"kind", "operation"} & {*groups}:
         calls = incoming(calls)
     is_success = _equal(calls[outcome], success)
     rows = calls.select("time", *groups, pl.col(column).alias(_LENGTH)).with_columns(
         is_success.cast(pl.Float64).alias(_SUCCESS)
     )
-    ratios = tumbled(rows, length, _SUCCESS, groups, start=None, end=None)
+    ratios = tumbled(rows, length, _SUCCESS, groups, start=None, end=None, given=frame)
     rows = rows.with_columns(pl.when(is_success).then(_LENGTH).alias(_LENGTH))
-    lengths = tumbled(rows, length, _LENGTH, groups, start=None, end=None, q=q)
+    lengths = tumbled(rows, length, _LENGTH, groups, start=None, end=None, q=q, given=frame)
     summaries = lengths.columns[lengths.columns.index("mean") :]
     result = ratios.select(
         *groups,
@@ -329,12 +346,12 @@ def red_metrics(
         "rate",
         (1 - pl.col("mean")).alias("error_ratio"),
     ).hstack(lengths.select(summaries))
-    return timed.converted(result, "time")
+    return timed.summary(result, "time")
 
 
 def _without_pools(calls: pl.DataFrame) -> pl.DataFrame:
     """Return the calls of a recording without the waits for connections, unless all are such."""
-    if calls.schema.get("kind") != pl.String or "parent" not in calls.columns:
+    if calls.schema.get("kind") not in _TEXT or "parent" not in calls.columns:
         return calls
     is_wait = calls.select(has_role("gate")).to_series()
     return calls.filter(~is_wait) if is_wait.any() and not is_wait.all() else calls
@@ -342,9 +359,7 @@ def _without_pools(calls: pl.DataFrame) -> pl.DataFrame:
 
 def _equal(outcomes: pl.Series, success: Any) -> pl.Series:
     """Return whether each outcome is the one of a success; refuse outcomes of another type."""
-    if outcomes.dtype != pl.Null and (
-        outcomes.dtype in (pl.String, pl.Categorical, pl.Enum)
-    ) != isinstance(success, str):
+    if outcomes.dtype != pl.Null and (outcomes.dtype in _TEXT) != isinstance(success, str):
         raise ValueError(
             f"success={success!r} cannot be compared with {outcomes.name!r}, which holds "
             f"{outcomes.dtype}; give the value of a successful call, such as "

@@ -21,6 +21,9 @@ MAX_ROUTES: Final = 50
 OTHER: Final = "other operations"
 """The route of operations that are still rare after their ids were replaced."""
 
+OPERATIONS: Final = ("operation", "http.route", "endpoint", "path", "url", "uri")
+"""The first of these columns gives the routes of a frame that has none."""
+
 _FEW: Final = 5
 """A word or a route that occurs less often is rare."""
 

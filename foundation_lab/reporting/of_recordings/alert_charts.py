@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from itertools import cycle
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import polars as pl
 
+from foundation_lab.analytics.frames import Timed
+from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.incidents import FAULT_FILL
@@ -198,7 +200,7 @@ def _label_points(canvas: Canvas, points: pl.DataFrame, colours: dict[str, str],
         )
 
 
-def error_budget(budgets: pl.DataFrame | Mapping[str, pl.DataFrame]) -> Chart:
+def error_budget(budgets: Any) -> Chart:
     """Return how much of an error budget is left over time.
 
     Args:
@@ -206,8 +208,8 @@ def error_budget(budgets: pl.DataFrame | Mapping[str, pl.DataFrame]) -> Chart:
             mapping from their names.
     """
     title = "Error budget"
-    named = {"left": budgets} if isinstance(budgets, pl.DataFrame) else dict(budgets)
-    named = {name: budget for name, budget in named.items() if budget.height}
+    given: Mapping[str, Any] = {"left": budgets} if is_frame(budgets) else dict(budgets)
+    named = {name: Timed.of(budget).rows for name, budget in given.items() if len(budget)}
     if not named:
         return empty_chart(title, "There were no events.")
     unit = unit_of(max(budget["time"][-1] for budget in named.values()))

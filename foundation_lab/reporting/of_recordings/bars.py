@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import polars as pl
 
+from foundation_lab.analytics.frames import require_recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Bars, Line
@@ -44,6 +45,7 @@ def breakers(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
         >>> [trace.name for trace in figure.data]
         ['closed']
     """
+    require_recording(recording)
     title = "States of circuit breakers"
     spans = breaker_spans(recording).filter(pl.col("duration") > 0)
     if spans.is_empty():
@@ -59,6 +61,7 @@ def incidents(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
 
     Of more than 30 rows, those with the most occurrences are shown.
     """
+    require_recording(recording)
     title = "Faults and alerts"
     what = pl.format("{} {}", "kind", "service")
     several = pl.col("plan").n_unique().over("kind", "service") > 1
@@ -157,6 +160,7 @@ def metric(
     Raises:
         ValueError: `width` gives no points or too many, or the recording has no wall-clock start.
     """
+    require_recording(recording)
     from foundation_lab.telemetry.metrics import Counter, Histogram, Summary  # noqa: PLC0415  (slow to load)
 
     title = shortened(str(metric))

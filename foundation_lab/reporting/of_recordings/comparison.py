@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import polars as pl
 
 from foundation_lab.analytics import tumbling
+from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.errors import UnknownName
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
@@ -31,7 +32,7 @@ MAX_RUNS = len(SERIES_COLOURS)
 
 
 def comparison(
-    recordings: Mapping[str, Recording],
+    recordings: Mapping[str, Calls],
     *,
     client: str | None = None,
     width: float | str | None = None,
@@ -61,6 +62,7 @@ def comparison(
         >>> [trace.name for trace in charts.comparison(runs).data if trace.showlegend]
         ['seed 1', 'seed 2']
     """
+    recordings = {name: as_recording(each) for name, each in recordings.items()}
     if not 1 <= len(recordings) <= MAX_RUNS:
         message = f"{len(recordings)} recordings; give 1 to {MAX_RUNS}"
         raise ValueError(message)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.frames import require_recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker, Steps
@@ -39,6 +40,7 @@ _DEPTH_CHANGES: Final[dict[type[Event], int]] = {
 
 def replicas(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     """Return the replicas that each autoscaler wanted, and those that were ready."""
+    require_recording(recording)
     title = "Replicas"
     rows = recording.frame(events.autoscaler.Evaluated, ["time", "service_id", "desired", "ready"])
     if rows.is_empty():
@@ -56,6 +58,7 @@ def replicas(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
 
 def queue_depth(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     """Return the messages in each queue, with those that consumers have not yet acknowledged."""
+    require_recording(recording)
     title = "Depth of queues"
     rows = _with_values(recording, _DEPTH_CHANGES)
     if rows.is_empty():
@@ -71,6 +74,7 @@ def queue_depth(recording: Recording, *, wall_clock: bool | None = None) -> Char
 
 def hit_ratio(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
     """Return the share of each cache's lookups that were hits."""
+    require_recording(recording)
     title = "Hit ratio of caches"
     rows = _with_values(recording, {events.cache.Hit: 100, events.cache.Miss: 0})
     if rows.is_empty():

@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.calls.recordings import Calls, as_recording
+from foundation_lab.analytics.frames import require_recording
 from foundation_lab.errors import UnknownName
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
@@ -49,7 +51,7 @@ _PERCENTILE_DASHES: Final[dict[str, Dash]] = {"p50": "solid", "p95": "dash", "p9
 
 
 def latency(
-    recording: Recording,
+    recording: Calls,
     *,
     client: str | None = None,
     outcome: str | None = "ok",
@@ -78,6 +80,7 @@ def latency(
         >>> [trace.name for trace in figure.data]
         ['p50', 'p95', 'p99']
     """
+    recording = as_recording(recording)
     title = "Latency of requests" if client is None else f"Latency of requests: {shortened(client)}"
     if outcome is not None and outcome not in OUTCOMES:
         raise UnknownName.among("outcome", outcome, OUTCOMES)
@@ -114,7 +117,7 @@ def latency(
 
 
 def throughput(
-    recording: Recording,
+    recording: Calls,
     *,
     client: str | None = None,
     width: float | str | None = None,
@@ -129,6 +132,7 @@ def throughput(
         >>> [trace.name for trace in figure.data]
         ['ok']
     """
+    recording = as_recording(recording)
     title = "Finished requests" if client is None else f"Finished requests: {shortened(client)}"
     finished = finished_by(recording, client)
     if finished.is_empty():
@@ -167,6 +171,7 @@ def pools(recording: Recording, *, wall_clock: bool | None = None) -> Chart:
         >>> [trace.name for trace in figure.data]
         ['in use', 'capacity']
     """
+    require_recording(recording)
     title = "Connections in use"
     active, waiting = active_connections(recording), waiting_owners(recording)
     if active.is_empty():
@@ -208,6 +213,7 @@ def event_rates(
     The family is the event name with the prefix ``foundation.`` and the last word removed. If there
     are more than 10 families, the 9 largest have their own lines and the others share one.
     """
+    require_recording(recording)
     title = "Events by family"
     counts = recording.counts
     if not counts:
@@ -233,6 +239,7 @@ def coordination(
     recording: Recording, *, width: float | str | None = None, wall_clock: bool | None = None
 ) -> Chart:
     """Return messages between agents per second, and the number of running sessions."""
+    require_recording(recording)
     title = "Coordination of agents"
     e = events.coordination
     kinds: tuple[tuple[str, pl.DataFrame, str, Dash], ...] = (

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import by_parent, critical_path, request_calls
+from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Bars
@@ -17,7 +18,6 @@ from foundation_lab.reporting.units import duration_text, moment_text, unit_of
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.units import Unit
 
@@ -28,7 +28,7 @@ _CALL_WIDTH = 0.3
 _PATH_WIDTH = 0.8
 
 
-def waterfall(recording: Recording, correlation_id: str | None = None) -> Chart:
+def waterfall(recording: Calls, correlation_id: str | None = None) -> Chart:
     """Return the calls of one request over time, coloured by outcome.
 
     Thick parts are the critical path: what the request waited for.
@@ -47,6 +47,7 @@ def waterfall(recording: Recording, correlation_id: str | None = None) -> Chart:
         >>> [trace.name for trace in figure.data]
         ['ok', 'ok']
     """
+    recording = as_recording(recording)
     title = "Calls of a request"
     if recording.calls.is_empty():
         return empty_chart(title, "No call ended in this recording.")

@@ -129,7 +129,8 @@ def heat_map(cells: pl.DataFrame, groups: Sequence[str]) -> Chart:
         canvas.notes.append(f"the first {len(shown)} of {len(parts)} groups")
     most = max(max(part["count"]) for _, part in shown)  # the panels share one legend
     for panel, (_, part) in enumerate(shown):
-        table = part.pivot(on="time", index="low", values="count").sort("low")
+        numbered = part.with_columns(pl.col("time").to_physical())  # durations cannot name columns
+        table = numbered.pivot(on="time", index="low", values="count").sort("low")
         counts = table.drop("low").to_numpy().astype(np.float64)
         times = part["time"].unique(maintain_order=True)  # the starts of the windows
         if len(times) > 1:

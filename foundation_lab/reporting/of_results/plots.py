@@ -9,7 +9,8 @@ import polars as pl
 
 from foundation_lab.analytics import Changes, Investigation, QuantileDifference, Trend
 from foundation_lab.analytics.arguments import group_columns
-from foundation_lab.analytics.frames import as_polars, time_column
+from foundation_lab.analytics.frames import Timed, as_polars, has_time, time_column, time_index
+from foundation_lab.recording import dataframes
 from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.of_recordings.investigation_chart import investigation
 from foundation_lab.reporting.of_results import (
@@ -47,6 +48,9 @@ _BY_COLUMNS: Final[dict[str, Callable[[pl.DataFrame, list[str]], Chart]]] = {
 _ADDED: Final = {"expected", "is_start", "moving_average", "ewma"}
 """Columns that some analyses add to the frame, which may be the result of another analysis."""
 
+_TIMES: Final = {"time", "start", "end", "low", "high"}
+"""The columns of results in which durations are times since the start."""
+
 _STEPS: Final = {"start", "time", "duration", "kind", "service", "outcome", "sequence"}
 """The columns of a critical path."""
 
@@ -63,7 +67,8 @@ def plot(
 
     Args:
         result: What an analysis returned: a frame of polars or pandas, a `Trend`, a
-            `QuantileDifference`, `Changes` or an `Investigation`. Other frames are drawn as lines.
+            `QuantileDifference`, `Changes` or an `Investigation`. Other frames, and series, are
+            drawn as lines.
         series: The frame that was analysed, as background of `change_points`, `anomalies` and
             `trend`; only `trend` needs it.
         column: The column that was analysed; needed if there are several numeric columns and none
@@ -84,6 +89,7 @@ def plot(
         >>> charts.plot(analytics.percentiles(calls, by="service")).layout.title.text
         'Percentiles'
     """
+    column = None if column is None else dataframes.column_name(column)
     if isinstance(result, Investigation):
         return investigation(result)
     if isinstance(result, Changes):
@@ -102,6 +108,8 @@ def _of_frame(
     rows, _ = as_polars(result)
     if rows.is_empty() and series is None:
         return empty_chart("Result", "The result has no rows.")
+    if time == "time" and not has_time(rows) and (index := time_index(rows, result)):
+        rows = rows.rename({index: time})
     rows, notes = last_window.without_doubtful_rate(rows, column)
     chart = _of_rows(rows, series, column, by, time)
     return replace(chart, notes=(*chart.notes, *notes))
@@ -112,7 +120,7 @@ def _of_rows(
 ) -> Chart:
     names = set(rows.columns)
     if names - {"operation"} == _STEPS:
-        return relation_plots.critical_path(rows)
+        return relation_plots.critical_path(Timed.of(rows, column="duration", also=["start"]).rows)
     is_series = bool(names & _ADDED) or column in names
     for columns, draw in _BY_COLUMNS.items():
         needed = columns.split()
@@ -137,7 +145,7 @@ def _of_series(
     time: str,
 ) -> Chart:
     names = set(rows.columns)
-    rows, at = _timed(rows, time if time in names else "time")
+    rows, at = _timed(rows, time if dataframes.column_name(time) in names else "time")
     given, given_at = (None, at) if series is None else _timed(series, time)
     if {"before", "after", "low", "high"} <= names:
         name = "" if given is None else series_plots.value_column(given, given_at, column)
@@ -175,7 +183,8 @@ def _groups(rows: pl.DataFrame, time: str, by: str | Sequence[str] | None) -> li
 
 
 def _timed(frame: Any, time: str) -> tuple[pl.DataFrame, str]:
-    """Return a frame with dates for text, and its time column."""
+    """Return a frame with dates for text and seconds for durations, and its time column."""
     rows, _ = as_polars(frame)
-    times = time_column(rows, time)
-    return rows.with_columns(times), times.name
+    times = time_column(rows, time, frame)
+    lengths = [each for each in rows if each.dtype == pl.Duration and each.name not in _TIMES]
+    return rows.with_columns(map(dataframes.in_seconds, lengths)).with_columns(times), times.name

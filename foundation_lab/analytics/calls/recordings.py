@@ -1,0 +1,219 @@
+"""A frame of calls as a recording, for `investigate` and the charts of calls."""
+
+from __future__ import annotations
+
+import re
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Any, Final
+
+import polars as pl
+
+from foundation_lab.analytics.arguments import require_finite_times
+from foundation_lab.analytics.calls.call_trees import requests
+from foundation_lab.analytics.frames import Timed, durations_fit, series_as_durations
+from foundation_lab.recording import dataframes
+from foundation_lab.recording.calls import OUTCOMES, SCHEMA
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import SPINE, Facts, TableFacts
+from foundation_lab.recording.storage.parts import stamped
+from foundation_lab.recording.traces.routes import OPERATIONS
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import TypeAlias
+
+Calls: TypeAlias = Any
+"""A recording, or a frame or series of calls; see `as_recording`."""
+
+_REQUEST, _CALL = "foundation.request.finished", "call.finished"
+_OTHER_HEADINGS: Final = "formats.read_calls(frame) reads other headings, units and statuses"
+
+_LIKE_OUTCOME: Final = re.compile(r"(?i)status|code|error|fail|success|result|^ok$")
+_LIKE_DURATION: Final = re.compile(r"(?i)duration|latency|elapsed|took|_time$|_[mun]?s$")
+"""Without `outcome` or `duration`, a frame that has such a column would be misread."""
+
+_EPOCH: Final = 1e9
+"""Seconds from this number on count from 1970: it is in 2001, and no run lasts 31 years."""
+
+_NO_SECONDS: Final = 1e11
+"""As seconds since 1970, this is after the year 5000; such times are in a smaller unit."""
+
+_IDLE: Final = 0.01
+"""Calls that come this close to an end of their recording, as a share of its length, reach it."""
+
+
+def as_recording(calls: Calls) -> Recording:
+    """Return a recording as it is, and a frame of calls as a recording that has only these.
+
+    A frame needs a time, and `duration` or `outcome`; a series holds durations. The other columns
+    of `Recording.calls` are optional, and all further columns become attributes.
+
+    Raises:
+        TypeError: It is neither a recording nor a frame.
+        ValueError: The frame has no rows or no times, or its columns are not those of calls.
+    """
+    if isinstance(calls, Recording):
+        return calls
+    if not dataframes.is_frame(calls):
+        raise TypeError(
+            f"a {type(calls).__name__} has no calls; give a recording, such as the result of "
+            "lab.run or formats.read, or a frame of calls"
+        )
+    rows, start = _in_seconds(calls)
+    _require_outcomes(rows)
+    rows = _completed(rows)
+    return Recording([_Calls(rows)], _facts(rows, start, dataframes.source_of(calls)))
+
+
+def _in_seconds(calls: Calls) -> tuple[pl.DataFrame, datetime | None]:
+    """Return calls with `start`, `time` and `duration` in seconds, and the date of second 0."""
+    given = series_as_durations(calls)
+    columns = dataframes.to_polars(given.head(1)).columns
+    edges = [name for name in ("start", "end") if name in columns]
+    timed = Timed.of(given, column="duration" if "duration" in columns else None, also=edges)
+    if timed.rows.is_empty():
+        raise ValueError("the frame has no rows; give one with calls")
+    require_finite_times(timed.rows["time"], timed.name)
+    rows = _with_start_and_end(timed.rows.select(pl.exclude("^__.*$")), timed.name)
+    first = rows.select(pl.min_horizontal("start", "time").min()).item()
+    if timed.origin is not None or first < _EPOCH:
+        return rows, timed.origin
+    if first >= _NO_SECONDS:
+        raise ValueError(f"column {timed.name!r} holds {first:.0f}, not seconds; {_OTHER_HEADINGS}")
+    origin = datetime.fromtimestamp(int(first), UTC)
+    return rows.with_columns(pl.col("start", "time") - int(first)), origin
+
+
+def _with_start_and_end(rows: pl.DataFrame, time: str) -> pl.DataFrame:
+    """Return calls with `start`, `time` and `duration`, of which any two give the third.
+
+    The column `time` of the rows is a copy of the one that the argument `time` names.
+    """
+    start, end, duration = (
+        pl.col(name).cast(pl.Float64) if name in rows.columns else pl.lit(None, pl.Float64)
+        for name in ("start", "end" if time == "start" else "time", "duration")
+    )
+    calls = rows.with_columns(
+        start=pl.coalesce(start, end - duration),
+        time=pl.coalesce(end, start + duration, start),
+        duration=duration if "duration" in rows.columns else end - start,
+    ).drop({"end", time} - {"start", "time"}, strict=False)
+    if "duration" not in rows.columns and not calls["duration"].count():
+        _refuse_other_heading(rows, "duration", _LIKE_DURATION)
+        if "outcome" not in rows.columns:
+            raise ValueError(f"the frame has neither 'duration' nor 'outcome'; {_OTHER_HEADINGS}")
+    if not durations_fit(calls):
+        raise ValueError(
+            f"column 'duration' is not the seconds from 'start' to the end; {_OTHER_HEADINGS}"
+        )
+    return calls
+
+
+def _require_outcomes(rows: pl.DataFrame) -> None:
+    """Raise ValueError if failures would count as successes, or successes as failures."""
+    if "outcome" not in rows.columns:
+        _refuse_other_heading(rows, "outcome", _LIKE_OUTCOME)
+        return
+    words = rows["outcome"].cast(pl.String).unique(maintain_order=True)
+    unknown = [each for each in words if each not in OUTCOMES]
+    is_recorded = {"sequence", "parent"} <= set(rows.columns)  # own services have own outcomes
+    if unknown and not is_recorded:
+        raise ValueError(
+            f"the outcome {unknown[0]!r} is none of {', '.join(OUTCOMES)}; {_OTHER_HEADINGS}"
+        )
+
+
+def _refuse_other_heading(rows: pl.DataFrame, missing: str, similar: re.Pattern[str]) -> None:
+    if other := next(filter(similar.search, rows.columns), None):
+        raise ValueError(f"the frame has {other!r} but no column {missing!r}; {_OTHER_HEADINGS}")
+
+
+def _completed(rows: pl.DataFrame) -> pl.DataFrame:
+    """Return calls with all columns of `SCHEMA` and `SPINE`, and with `attributes`."""
+    if "sequence" not in rows.columns or "parent" not in rows.columns:
+        rows = rows.sort("time", maintain_order=True)
+        if "parent" in rows.columns and rows["parent"].count():
+            raise ValueError(f"the frame has 'parent' but no column 'sequence'; {_OTHER_HEADINGS}")
+        rows = rows.with_columns(sequence=pl.int_range(pl.len()), parent=None)
+    elif rows["sequence"].has_nulls() or rows["sequence"].is_duplicated().any():
+        raise ValueError("column 'sequence' is not unique; give the calls of one recording")
+    operation = next((name for name in (*OPERATIONS, "route") if name in rows.columns), None)
+    defaults = {"service": "calls", "kind": "client", "outcome": "ok"}
+    absent = {name: pl.lit(defaults.get(name)) for name in (*SCHEMA, "node") if name not in rows}
+    absent |= dict.fromkeys(("event", "process", "cause"), pl.lit(None))
+    if operation is not None:
+        absent["operation"] = pl.col(operation)
+    if "client" in absent:
+        absent["client"] = absent.get("service", pl.col("service"))
+    attributes = _attributes(rows if operation is None else rows.drop(operation))
+    calls = (
+        rows.with_columns(**absent, attributes=attributes)
+        .select(
+            *(pl.col(name).cast(dtype) for name, dtype in (SPINE | SCHEMA).items()), "attributes"
+        )
+        .with_columns(pl.col("duration", "start").fill_nan(None))
+        .sort("sequence")
+    )
+    has_parent = pl.col("parent").is_in(pl.col("sequence").implode())  # a filter may remove it
+    calls = calls.with_columns(pl.when(has_parent).then("parent"))
+    outermost = requests(calls)["sequence"]
+    is_request = pl.col("sequence").is_in(outermost.implode())
+    return calls.with_columns(
+        event=pl.when(is_request).then(pl.lit(_REQUEST)).otherwise(pl.lit(_CALL))
+    )
+
+
+def _attributes(rows: pl.DataFrame) -> pl.Series:
+    """Return the further columns with text, numbers or truth values as JSON objects."""
+    fields = {
+        "http.route" if each.name == "route" else each.name.removeprefix("attributes."): each
+        for each in rows.drop(*SCHEMA, "node", strict=False)
+        if each.dtype.is_numeric() or each.dtype in (pl.String, pl.Categorical, pl.Enum, pl.Boolean)
+        if each.count()
+    }
+    if not fields:
+        return pl.Series(dtype=pl.String).clear(len(rows))
+    return pl.DataFrame(fields).to_struct().struct.json_encode()
+
+
+def _facts(calls: pl.DataFrame, start: datetime | None, source: dataframes.Source | None) -> Facts:
+    """Return the facts of calls; they cover their own period, or that of their whole recording."""
+    since = calls.select(pl.min_horizontal("start", "time").min()).item()
+    until = calls.select(pl.max("time")).item()
+    whole = (0.0, until) if source is None else (source.since, source.until)
+    margin = _IDLE * (whole[1] - whole[0])
+    return Facts(
+        name="calls",
+        start=None if start is None else start.isoformat(),
+        since=whole[0] if 0 <= since - whole[0] <= margin else since,
+        until=whole[1] if 0 <= whole[1] - until <= margin else until,
+        files=("dataframe",),
+        sample_rate=None if source is None else source.sample_rate,
+    )
+
+
+class _Calls:
+    """A `Part` whose events are calls that know their start and their parent, as imported ones."""
+
+    def __init__(self, calls: pl.DataFrame) -> None:
+        self._spine = calls.select(*SPINE)
+        own = [name for name in SCHEMA if name not in {"time", "correlation_id"}]
+        own += ["attributes"] if calls["attributes"].count() else []
+        parts = calls.partition_by("event", as_dict=True)
+        self._tables = {str(name): rows.select(own) for (name,), rows in parts.items()}
+        self.tables = {
+            name: TableFacts(len(rows), {"duration": "s", "start": "s"})
+            for name, rows in self._tables.items()
+        }
+
+    def spine(self) -> pl.LazyFrame:
+        return self._spine.lazy()
+
+    def schema(self, name: str) -> pl.Schema:
+        return self._tables[name].schema
+
+    def table(self, name: str) -> pl.LazyFrame:
+        return self._tables[name].lazy()
+
+    def frame(self, name: str, columns: Sequence[str] | None = None) -> pl.LazyFrame:
+        return stamped(self.table(name), self.spine(), columns)

@@ -1,0 +1,265 @@
+"""Conversion between the frames and series of pandas and the frames of polars.
+
+foundation-lab computes with polars. Every function that takes a user's frame converts it here, and
+converts its result back here. pandas is never imported for a frame of polars.
+"""
+
+from __future__ import annotations
+
+import sys
+from datetime import datetime, timedelta
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import polars as pl
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    import pandas as pd
+
+UNNAMED_SERIES: Final = "value"
+"""The column of a series without a name."""
+
+_SOURCE: Final = "foundation_lab"
+"""The key in `attrs` of pandas under which a frame keeps its `Source`."""
+
+_ZONES: Final = {
+    timedelta(hours=4.5): "Asia/Kabul",
+    timedelta(hours=5.5): "Asia/Kolkata",
+    timedelta(hours=5.75): "Asia/Kathmandu",
+    timedelta(hours=6.5): "Asia/Yangon",
+    timedelta(hours=9.5): "Australia/Darwin",
+}
+"""polars has only offsets of whole hours. These zones keep another offset all year."""
+
+_ONE_KIND: Final = {
+    "string", "bytes", "boolean", "integer", "integer-na", "floating", "mixed-integer-float",
+    "decimal", "date", "time", "timedelta", "timedelta64", "datetime64", "empty",
+}  # fmt: skip
+"""The results of pandas' `infer_dtype` for objects that Arrow converts with their meaning."""
+
+
+class Source(NamedTuple):
+    """What a frame of `Recording.to_pandas` keeps of its recording, also when it is filtered.
+
+    Attributes:
+        start: The date of second 0 in ISO 8601, if the recording has one.
+        since: The first second of the recording.
+        until: Its last second.
+        sample_rate: The share of all traces that it has, if that is below 1.
+    """
+
+    start: str | None
+    since: float
+    until: float
+    sample_rate: float | None
+
+
+def is_pandas(frame: object) -> bool:
+    """Return whether a value is a frame or a series of pandas."""
+    pandas = sys.modules.get("pandas")  # it is imported if there is such a value
+    return pandas is not None and isinstance(frame, (pandas.DataFrame, pandas.Series))
+
+
+def is_frame(frame: object) -> bool:
+    """Return whether `to_polars` takes a value."""
+    return isinstance(frame, (pl.DataFrame, pl.LazyFrame, pl.Series)) or is_pandas(frame)
+
+
+def to_polars(frame: Any) -> pl.DataFrame:
+    """Return a frame or a series of polars or pandas as a frame of polars.
+
+    Of pandas, each named level of the index becomes a column, and an unnamed one with times
+    becomes `time`, unless there is such a column. NaN and NaT become null, categories their values,
+    and periods their starts. Objects of several kinds in one column become text.
+
+    Raises:
+        TypeError: It is neither a frame nor a series.
+        ValueError: Two columns have the same name.
+
+    Examples:
+        >>> import pandas as pd
+        >>> to_polars(pd.Series([200, "-"], pd.to_timedelta([0, 1], unit="s"))).columns
+        ['time', 'value']
+    """
+    if isinstance(frame, pl.DataFrame):
+        return frame
+    if isinstance(frame, pl.LazyFrame):
+        return frame.collect()
+    if isinstance(frame, pl.Series):
+        return frame.to_frame(series_name(frame))
+    if not is_pandas(frame):
+        raise TypeError(f"{type(frame).__name__} is not a frame; give one of polars or pandas")
+    table = _as_table(frame)
+    columns = {name: table.index.get_level_values(level) for level, name in _levels(table)}
+    for label, values in table.items():
+        if (name := column_name(label)) in columns:
+            raise ValueError(f"the frame has two columns {name!r}; rename one, or leave it out")
+        columns[name] = values
+    return pl.DataFrame([_column(values).alias(name) for name, values in columns.items()])
+
+
+def like(given: Any, result: pl.DataFrame) -> Any:
+    """Return a result in the library of the frame or series that it was computed from."""
+    if isinstance(given, pl.LazyFrame):
+        return result.lazy()
+    if not is_pandas(given):
+        return result
+    converted = result.to_pandas()
+    for label, dtype in _as_table(given).dtypes.items():
+        name = column_name(label)
+        is_category = dtype == "category" and result.schema.get(name) == pl.String
+        if is_category and set(result[name].drop_nulls().unique()) <= set(dtype.categories):
+            converted[name] = converted[name].astype(dtype)
+    if _SOURCE in given.attrs:
+        converted.attrs[_SOURCE] = given.attrs[_SOURCE]
+    return converted
+
+
+def with_columns(given: Any, columns: Iterable[pl.Series]) -> Any:
+    """Return a frame with new or replaced columns; one of pandas keeps its index and its types."""
+    if not is_pandas(given):
+        return like(given, to_polars(given).with_columns(columns))
+    table = _as_table(given).copy()
+    labels = {column_name(label): label for label in table.columns}
+    levels = {name: level for level, name in _levels(table)}
+    for column in columns:
+        values = column.to_pandas().array
+        if column.name in levels:
+            index = table.index.to_frame(index=False)
+            index.isetitem(levels[column.name], values)
+            table.index = index.set_index(list(index.columns)).index.set_names(table.index.names)
+        else:
+            table[labels.get(column.name, column.name)] = values
+    is_one_series = given.ndim == 1 and table.shape[1] == 1
+    return table.iloc[:, 0].rename(given.name) if is_one_series else table
+
+
+def indexed_by_time(rows: pl.DataFrame, source: Source) -> pd.DataFrame:
+    """Return rows of a recording as a frame of pandas whose index is the column `time`."""
+    frame = rows.to_pandas().set_index("time")
+    frame.attrs[_SOURCE] = source._asdict()  # pandas writes `attrs` to Parquet as JSON
+    return frame
+
+
+def source_of(frame: Any) -> Source | None:
+    """Return what a frame keeps of its recording; nothing if it has its own regular windows."""
+    if not is_pandas(frame) or _SOURCE not in frame.attrs or getattr(frame.index, "freq", None):
+        return None
+    return Source(**frame.attrs[_SOURCE])
+
+
+def column_name(label: object) -> str:
+    """Return the name in polars of a column that pandas labels with any value.
+
+    >>> column_name(0), column_name(("time", "")), column_name(("duration", "max"))
+    ('0', 'time', "('duration', 'max')")
+    """
+    if isinstance(label, tuple) and label and all(part == "" for part in label[1:]):
+        return str(label[0])
+    return str(label)
+
+
+def series_name(frame: Any) -> str | None:
+    """Return the column that a series becomes; ``None`` for anything else."""
+    if isinstance(frame, pl.Series):
+        return frame.name or UNNAMED_SERIES
+    if is_pandas(frame) and frame.ndim == 1:
+        return UNNAMED_SERIES if frame.name is None else column_name(frame.name)
+    return None
+
+
+def index_columns(frame: Any) -> list[str]:
+    """Return the columns of `to_polars` that come from an index."""
+    return [name for _, name in _levels(_as_table(frame))] if is_pandas(frame) else []
+
+
+def in_seconds(lengths: pl.Series) -> pl.Series:
+    """Return a column of durations, of any resolution, as seconds."""
+    if getattr(lengths.dtype, "time_unit", None) == "ns":
+        return lengths.dt.total_nanoseconds() / 1e9
+    return lengths.dt.total_microseconds() / 1e6  # nanoseconds overflow after 292 years
+
+
+# -- Private ---------------------------------------------------------------------------------------
+
+
+def _as_table(frame: Any) -> Any:
+    return frame.to_frame(series_name(frame)) if frame.ndim == 1 else frame
+
+
+def _levels(table: Any) -> Iterator[tuple[int, str]]:
+    """Yield the position and the name of each level of the index that becomes a column."""
+    taken = {column_name(label) for label in table.columns}
+    for level, label in enumerate(table.index.names):
+        if label is None and not _holds_times(table.index.get_level_values(level)):
+            continue
+        name = "time" if label is None else column_name(label)
+        if name not in taken:
+            taken.add(name)
+            yield level, name
+
+
+def _holds_times(index: Any) -> bool:
+    return index.dtype.kind in "mM" or index.inferred_type in {"period", "datetime", "date"}
+
+
+def _column(given: Any) -> pl.Series:
+    """Return a column or a level of an index as a series of polars."""
+    import pandas as pd  # noqa: PLC0415  (heavy; the caller has imported it)
+    import pyarrow as pa  # noqa: PLC0415
+
+    values = pd.Series(given.array, dtype=given.dtype, name="", copy=False)
+    if isinstance(values.dtype, pd.CategoricalDtype):
+        codes = pl.Series(values.cat.codes.to_numpy(), dtype=pl.Int64)
+        return _column(values.cat.categories).gather(codes.set(codes < 0, None))
+    if isinstance(values.dtype, pd.SparseDtype):
+        values = values.sparse.to_dense()
+    elif isinstance(values.dtype, pd.PeriodDtype):
+        values = values.dt.start_time
+    elif isinstance(values.dtype, pd.IntervalDtype) or _is_mixed(values):
+        return _as_text(values)
+    try:
+        column: pl.Series = pl.from_pandas(_in_known_zone(values))
+    except (pa.ArrowException, pl.exceptions.PolarsError, OverflowError, TypeError):
+        return _as_text(values)  # such as complex numbers, or lists of mixed values
+    return column.cast(pl.String) if column.dtype in (pl.Categorical, pl.Enum) else column
+
+
+def _is_mixed(values: Any) -> bool:
+    """Return whether a column holds objects of several kinds.
+
+    Arrow would refuse most of them, but it takes a number beside a timedelta for microseconds, and
+    a date without a zone beside one with a zone for UTC.
+    """
+    import pandas as pd  # noqa: PLC0415  (heavy; the caller has imported it)
+
+    if values.dtype != object:
+        return False
+    known = values.dropna()
+    kind = pd.api.types.infer_dtype(known)
+    if kind == "datetime":
+        return len({each.tzinfo is None for each in known}) > 1
+    return kind not in _ONE_KIND and not all(map(pd.api.types.is_list_like, known))
+
+
+def _as_text(values: Any) -> pl.Series:
+    cells = zip(values, values.isna(), strict=True)
+    return pl.Series(
+        [None if is_missing else str(each) for each, is_missing in cells], dtype=pl.String
+    )
+
+
+def _in_known_zone(values: Any) -> Any:
+    """Return dates in a zone that polars has; in UTC if it has none with their offset."""
+    import pandas as pd  # noqa: PLC0415  (heavy; the caller has imported it)
+
+    if values.dtype == object:
+        first = next(iter(values.dropna()), None)
+        has_zones = isinstance(first, datetime) and first.tzinfo is not None
+        return pd.to_datetime(values, utc=True) if has_zones else values  # their offsets may differ
+    has_zone = getattr(getattr(values.dtype, "pyarrow_dtype", values.dtype), "tz", None) is not None
+    offset = values.dt.tz.utcoffset(None) if has_zone else None  # None if it is not fixed
+    if offset is None or not offset % timedelta(hours=1):
+        return values
+    return values.dt.tz_convert(_ZONES.get(offset, "UTC"))

@@ -1,0 +1,50 @@
+"""A notebook shows results with units where these are certain; the frames keep their numbers."""
+
+import pickle
+import re
+
+import pandas as pd
+import polars as pl
+import pytest
+
+from foundation_lab import analytics
+
+CALLS = pl.DataFrame(
+    {"start": 0.0, "time": 1.31, "duration": 1.31, "outcome": ["ok"] * 16 + ["error"] * 3}
+)
+
+
+def shown(frame):
+    return re.findall(r"<td[^>]*>([^<]*)</td>", frame._repr_html_())
+
+
+@pytest.mark.parametrize("calls", [CALLS, CALLS.to_pandas()], ids=["polars", "pandas"])
+def test_a_result_shows_units_and_stays_a_plain_frame(calls):
+    result = analytics.red_metrics(calls, q=[0.5])
+    assert shown(result) == ["0 s", "19", "0.317", "15.78 %", "1.31 s", "1.31 s"]
+    assert type(result) is type(calls)
+    assert result["p50"][0] == 1.31
+    assert pickle.loads(pickle.dumps(result)).equals(result)
+    assert "1.31 s" not in shown(result.head())
+
+
+def test_timedeltas_are_shown_as_durations():
+    lengths = pd.Series(pd.to_timedelta([250], unit="ms"))
+    assert shown(analytics.percentiles(lengths, q=[0.5])) == ["1", *["250 ms"] * 4]
+
+
+def test_durations_that_the_user_converted_get_no_unit():
+    in_milliseconds = CALLS.with_columns(pl.col("duration") * 1000)
+    for frame in (in_milliseconds, in_milliseconds.select("duration")):
+        assert shown(analytics.percentiles(frame, q=[0.5])) == ["19", *["1,310"] * 4]
+
+
+def test_a_result_that_was_changed_in_place_gets_no_units():
+    result = analytics.percentiles(CALLS.to_pandas(), q=[0.5])
+    result["p50"] *= 1000
+    assert shown(result)[-1] == "1310.0"
+
+
+def test_a_long_result_shows_its_first_and_last_rows():
+    cells = shown(analytics.cdf(pl.DataFrame({"duration": range(1, 101)})))
+    assert cells[:2] + cells[24:26] + cells[-2:] == ["1", "1 %", "…", "…", "100", "100 %"]

@@ -1,0 +1,460 @@
+"""Every public analysis and chart gives the same values for polars, pandas and a recording."""
+
+import dataclasses
+import inspect
+from datetime import timedelta
+from functools import cache
+
+import msgspec
+import numpy as np
+import pandas as pd
+import polars as pl
+import pytest
+import simpy
+from polars.testing import assert_frame_equal
+
+from foundation_lab import analytics, formats, lab
+from foundation_lab.reporting import charts
+
+START = pd.Timestamp("2026-03-02 10:00", tz="UTC")
+
+
+@cache
+def recording():
+    return lab.run("failing_database", until=4)
+
+
+@cache
+def bank():
+    def visit(env, counter):
+        with counter.request() as turn:
+            yield turn
+            yield env.timeout(2)
+
+    with lab.record() as runs:
+        env = simpy.Environment()
+        counter = simpy.Resource(env)
+        for _ in range(3):
+            env.process(visit(env, counter))
+        env.run()
+    return runs[0]
+
+
+@cache
+def slowed():
+    """Return 20 minutes of a log; in the last third, version 2 of one route is 5 times slower."""
+    draw = np.random.default_rng(1)
+    count = 3000
+    ends = np.sort(draw.uniform(0, 1200, count))
+    paths, versions = draw.choice(["/cart", "/users/"], count), draw.choice(["v1", "v2"], count)
+    is_slow = (ends > 800) & (paths == "/cart") & (versions == "v2")
+    rows = {
+        "time": START.timestamp() + ends,
+        "duration_ms": draw.lognormal(3, 0.2, count) * np.where(is_slow, 5, 1),
+        "path": [path if path == "/cart" else f"{path}{n}" for n, path in enumerate(paths)],
+        "status": 200,
+        "version": versions,
+    }
+    return formats.read_calls(pl.DataFrame(rows))
+
+
+# -- The forms in which users hold the same rows ---------------------------------------------------
+
+TIMES = ("time", "start", "end")
+
+
+def lengths(frame, names):
+    return frame.assign(**{n: pd.to_timedelta(frame[n], unit="s") for n in names if n in frame})
+
+
+def with_timedeltas(rows):
+    frame = lengths(rows.to_pandas(), (*TIMES, "duration"))
+    return frame.set_index("time") if "time" in frame else frame
+
+
+def with_categories(frame):
+    texts = [name for name in frame if pd.api.types.infer_dtype(frame[name]) == "string"]
+    return frame.astype(dict.fromkeys(texts, "category"))
+
+
+def with_two_levels(frame):
+    levels = [name for name in ("service", "time") if name in frame]
+    return frame.set_index(levels) if levels else frame
+
+
+FORMS = {
+    "nullable, with two levels": lambda rows: with_two_levels(rows.to_pandas().convert_dtypes()),
+    "arrow": lambda rows: rows.to_pandas(use_pyarrow_extension_array=True),
+    "objects": lambda rows: rows.to_pandas().astype(object),
+    "timedeltas and categories": lambda rows: with_categories(with_timedeltas(rows)),
+    "categories of polars": lambda rows: rows.cast({pl.String: pl.Categorical}),
+}
+
+
+# -- One call of each public function --------------------------------------------------------------
+
+
+def calls():
+    return recording().calls
+
+
+def events():
+    return recording().events.head(400)
+
+
+def other_run():
+    return calls().select("time", pl.col("duration") * 1.1 + 1e-4)
+
+
+def side_by_side():
+    return analytics.align(calls(), 0.1, "duration").select(pl.nth(0), a=pl.nth(1), b=pl.nth(2))
+
+
+def lags():
+    return analytics.lag_correlation(side_by_side(), "a", "b", window=0.1, max_lag=0.3)
+
+
+def struck():
+    return events().select("correlation_id", fault_id=pl.lit("hang")).drop_nulls().head(1)
+
+
+MESSAGES = pl.DataFrame(
+    {"from": ["a", "b"], "to": ["b", "a"], "outcome": "handled", "work": [1.0, None], "size": 3}
+)
+BUDGET = pl.DataFrame({"time": [60.0, 120.0], "total": 9.0, "failed": 1.0, "left": [0.5, 0.25]})
+
+OF_CALLS = {
+    "align": lambda f, x: f(x, 1, "duration"),
+    "anomalies": lambda f, x: f(x, window=1, by="service", threshold=1),
+    "anomaly_scores": lambda f, x: f(x, by="service"),
+    "baseline": lambda f, x: f(x, "duration", window=1, period=2),
+    "cdf": lambda f, x: f(x, by="kind"),
+    "change_points": lambda f, x: f(x, "duration", strictness=0.1, least=50),
+    "compare": lambda f, x: f(x, window=2, by="service"),
+    "correlations": lambda f, x: f(x, "duration", "service", 0.1),
+    "critical_path": lambda f, x: f(x),
+    "effect_size": lambda f, x: f(x, other_run()),
+    "ewma": lambda f, x: f(x, half_life=1),
+    "heat_map": lambda f, x: f(x, window=1, bins=[0, 0.0123, 9]),
+    "histogram": lambda f, x: f(x, by="service", bins=4),
+    "incoming": lambda f, x: f(x),
+    "investigate": lambda f, x: f(x, start=2),
+    "lag_correlation": lambda f, x: f(x, "duration", "sequence", window=0.1, max_lag=0.2),
+    "littles_law": lambda f, x: f(x, horizon=(1, 3)),
+    "moving_average": lambda f, x: f(x, window=1, by="service"),
+    "percentiles": lambda f, x: f(x, by="service", confidence=0.9),
+    "quantile_difference": lambda f, x: f(x, other_run(), q=0.5),
+    "red_metrics": lambda f, x: f(x, window=1, by="service"),
+    "requests": lambda f, x: f(x),
+    "self_times": lambda f, x: f(x),
+    "service_map": lambda f, x: f(x),
+    "steady_state": lambda f, x: f(x, by="service"),
+    "trend": lambda f, x: f(x, "duration"),
+    "trends": lambda f, x: f(x, "duration", "service"),
+    "tumbling": lambda f, x: f(x, 1, "duration", by="outcome", start=0.5),
+    "latency": lambda f, x: f(x, width=1, wall_clock=False),
+    "throughput": lambda f, x: f(x, width=1, wall_clock=False),
+    "comparison": lambda f, x: f({"run": x}, width=1),
+    "waterfall": lambda f, x: f(x),
+}
+"""The functions that take calls, and so a recording, too."""
+
+OF_OTHER_FRAMES = {
+    "affected": lambda f, form: f(form(events()), form(struck()), "hang"),
+    "agent_activity": lambda f, form: f(form(MESSAGES)),
+    "best_lag": lambda f, form: f(form(lags())),
+    "causes": lambda f, form: f(form(events()), 200),
+    "correlate": lambda f, form: f(form(calls().head(20)), form(struck())),
+    "effects": lambda f, form: f(form(events()), 200),
+    "journeys": lambda f, form: f(form(events())),
+    "what_changed": lambda f, form: f(form(calls().head(160)), form(calls().tail(160))),
+    "resource_usage": lambda f, form: f(form(bank().frame("simpy.resource")), end=9),
+    "error_budget": lambda f, form: f(form(BUDGET)),
+    "plot": lambda f, form: f(form(calls().select("time", "duration"))),
+    **dict.fromkeys(
+        ("batch_means", "confidence_interval", "effective_sample_size", "run_length", "warm_up"),
+        lambda f, form: f(form(calls().select("duration"))["duration"]),
+    ),
+}
+
+OF_EVENTS = {
+    "known_messages": ("ada", 1),
+    "metric": (None,),
+    **dict.fromkeys(("messages", "model_usage", "worker_pools"), ()),
+    **dict.fromkeys(("breakers", "coordination", "event_rates", "hit_ratio", "incidents"), ()),
+    **dict.fromkeys(("pools", "queue_depth", "replicas"), ()),
+}
+"""The functions that need a recording's events, with their further arguments."""
+
+PUBLIC = {
+    name: each
+    for module in (analytics, charts)
+    for name in module.__all__
+    if inspect.isfunction(each := getattr(module, name))
+}
+
+
+def takes_rows(function):
+    """Return whether the first argument is more than a number or the result of an assessment."""
+    first = next(iter(inspect.signature(function).parameters.values()))
+    is_number = first.annotation in {"float", "int", "Sequence[float]"}
+    return not is_number and first.annotation not in {"Assessment", "Investigation"}
+
+
+def test_every_public_function_that_takes_rows_is_listed():
+    wanted = {name for name, function in PUBLIC.items() if takes_rows(function)}
+    assert wanted == {*OF_CALLS, *OF_OTHER_FRAMES, *OF_EVENTS}
+
+
+def run(name, form):
+    if name in OF_CALLS:
+        return OF_CALLS[name](PUBLIC[name], form(calls()))
+    return OF_OTHER_FRAMES[name](PUBLIC[name], form)
+
+
+@cache
+def expected_of(name):
+    return run(name, lambda rows: rows)
+
+
+def in_seconds(frame, origin):
+    """Return a frame of polars with text and floats; it does not use the product's conversion."""
+    frame = frame if isinstance(frame, pl.DataFrame) else pl.from_pandas(frame)
+    epoch = 0 if origin is None else pd.Timestamp(origin).value
+    return frame.with_columns(
+        (pl.col(pl.Datetime).dt.epoch("ns") - epoch) / 1e9,
+        pl.col(pl.Duration).dt.total_nanoseconds() / 1e9,
+        pl.col(pl.Categorical).cast(pl.String),
+    )
+
+
+def parts_of(result):
+    """Return the texts and numbers of a result that is not a frame; of a chart, its values."""
+    if isinstance(result, analytics.Investigation):
+        return [result.status, str(result.service), *result.during, *result.before]
+    if isinstance(result, analytics.Changes):
+        return result.sentences
+    if hasattr(result, "to_plotly_json"):
+        values = (t.x if getattr(t, "orientation", None) == "h" else t.y for t in result.data)
+        return [each for own in values if own is not None for each in own if each is not None]
+    if dataclasses.is_dataclass(result):
+        return list(dataclasses.astuple(result))
+    return np.ravel(result).tolist()
+
+
+def assert_same(found, expected, origin=None):
+    """Assert equal values; dates and timedeltas are rounded to nanoseconds or microseconds."""
+    if not isinstance(expected, pl.DataFrame):
+        assert parts_of(expected)
+        least = 1e-4 if hasattr(expected, "to_plotly_json") else 1e-8  # charts use smaller units
+        for own, wanted in zip(parts_of(found), parts_of(expected), strict=True):
+            is_text = isinstance(wanted, str)
+            assert own == (wanted if is_text else pytest.approx(wanted, 1e-5, least, nan_ok=True))
+        return
+    assert not expected.is_empty()
+    rows = in_seconds(found, origin).select(expected.columns)
+    rows = rows.cast(
+        {name: dtype for name, dtype in expected.schema.items() if not dtype.is_float()}
+    )
+    assert_frame_equal(rows, expected, check_dtypes=False, rel_tol=1e-5, abs_tol=2e-6)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", [*OF_CALLS, *OF_OTHER_FRAMES])
+def test_every_form_of_a_frame_gives_the_same_values(name):
+    for title, form in FORMS.items():
+        found, expected = run(name, form), expected_of(name)
+        if isinstance(expected, pl.DataFrame):
+            assert isinstance(found, pl.DataFrame if "polars" in title else pd.DataFrame)
+        try:
+            assert_same(found, expected)
+        except AssertionError as error:
+            error.add_note(f"The form of the frame: {title}")
+            raise
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", OF_CALLS)
+def test_a_recording_and_its_calls_for_pandas_give_the_same_values(name):
+    expected = OF_CALLS[name](PUBLIC[name], recording())
+    if name not in charts.__all__:  # the seconds after the last call are only in the recording
+        assert_same(expected_of(name), expected)
+    found = OF_CALLS[name](PUBLIC[name], recording().to_pandas("calls"))
+    assert_same(found, expected, recording().facts.start)
+
+
+@pytest.mark.parametrize("name", OF_EVENTS)
+def test_a_function_of_events_asks_for_the_recording(name):
+    with pytest.raises(TypeError, match=r"is a DataFrame.*give the recording itself"):
+        PUBLIC[name](pd.DataFrame({"time": [1.0]}), *OF_EVENTS[name])
+
+
+def test_a_recording_stands_for_its_events_where_events_are_needed():
+    for function in (analytics.causes, analytics.effects):
+        assert function(recording(), 200).equals(function(recording().events, 200))
+    assert analytics.journeys(recording()).equals(analytics.journeys(recording().events))
+    assert analytics.agent_activity(recording()).is_empty()
+    assert analytics.affected(recording(), recording(), "none").columns == events().columns
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "name", ["anomalies", "change_points", "critical_path", "ewma", "heat_map", "tumbling"]
+)
+def test_the_result_for_dates_and_for_timedeltas_can_be_drawn(name):
+    column = "duration" if name in {"anomalies", "ewma"} else None
+    expected = charts.plot(expected_of(name), column=column)
+    dated = recording().to_pandas("calls")[calls().drop("time").columns]
+    for frame in (dated, with_timedeltas(calls())):
+        assert_same(charts.plot(OF_CALLS[name](PUBLIC[name], frame), column=column), expected)
+
+
+# -- Series, and times of every resolution ---------------------------------------------------------
+
+STEP = pl.DataFrame({"time": np.arange(60) * 60.0, "cpu": [2.0, 3.0] * 15 + [8.0, 9.0] * 15})
+OF_SERIES = {
+    "change_points": analytics.change_points,
+    "compare": lambda x, **column: analytics.compare(x, window="30m", **column),
+    "percentiles": lambda x, **column: analytics.percentiles(x, confidence=0.9, **column),
+    "trend": analytics.trend,
+    "tumbling": lambda x, **column: analytics.tumbling(x, "10min", **column),
+}
+
+
+@pytest.mark.parametrize("name", OF_SERIES)
+@pytest.mark.parametrize(
+    ("unit", "zone", "label", "index"),
+    [
+        ("s", None, None, None),
+        ("ms", "Europe/Berlin", "cpu", "ts"),
+        ("us", "+05:30", 0, "time"),
+        ("ns", "-03:30", ("cpu", "max"), None),
+    ],
+)
+def test_a_series_of_any_resolution_and_zone_is_its_own_column(name, unit, zone, label, index):
+    dates = (START + pd.to_timedelta(STEP["time"], unit="s")).tz_convert(zone).as_unit(unit)
+    lengths = pd.to_timedelta(STEP["cpu"], unit="s").as_unit(unit)
+    expected = OF_SERIES[name](STEP, column="cpu")
+    for values in (STEP["cpu"].to_numpy(), lengths.array):
+        series = pd.Series(values, dates.rename(index), name=label)
+        assert_same(OF_SERIES[name](series), expected, START)
+
+
+def test_bins_and_lists_of_timedeltas_are_seconds():
+    edges = pd.to_timedelta([0, 5, 10], unit="s")
+    for bins in (edges, list(edges), edges.to_series(), [timedelta(seconds=s) for s in (0, 5, 10)]):
+        assert analytics.histogram(STEP, "cpu", bins=bins)["count"].to_list() == [30, 30]
+    with pytest.raises(ValueError, match="holds dates"):
+        analytics.warm_up(START + edges)
+
+
+def test_rows_come_back_with_their_timedeltas_and_categories():
+    frame = with_timedeltas(calls().head(9)).astype({"service": "category"})
+    found = analytics.ewma(frame)
+    assert found["duration"].tolist() == frame["duration"].tolist()
+    assert found["service"].dtype == frame["service"].dtype
+
+
+def test_columns_may_have_numbers_as_names():
+    frame = STEP.with_columns(host=pl.lit("a")).to_pandas().set_axis([0, 1, 2], axis=1)
+    assert analytics.tumbling(frame, "1h", 1, by=2, time=0)["mean"].item() == 5.5
+
+
+def test_dates_beside_seconds_are_refused():
+    mixed = recording().dated(calls(), "time")
+    with pytest.raises(ValueError, match=r"'time' holds Datetime.* and 'start' holds Float64"):
+        analytics.self_times(mixed)
+
+
+# -- The calls of a recording in pandas ------------------------------------------------------------
+
+
+def test_calls_are_ready_for_resample():
+    frame = slowed().to_pandas("calls")
+    assert frame.index[0] - START < pd.Timedelta("5s")
+    assert set(frame["route"]) == {"/cart", "/users/{id}"}
+    slowest = frame.resample("1min")["duration"].quantile(0.9)
+    (change,) = analytics.change_points(slowest)["time"]
+    assert change == START + pd.Timedelta("13min")
+    assert analytics.tumbling(slowest, "5min")["start"][0] == START
+
+
+def test_a_run_without_a_wall_clock_has_timedeltas():
+    run = lab.run("first_run", until=1)
+    run.facts = msgspec.structs.replace(run.facts, start=None)
+    assert run.to_pandas("requests").resample("500ms").size().sum() == 54
+
+
+def test_a_filtered_frame_keeps_the_windows_of_its_recording():
+    frame = recording().to_pandas("calls")
+    found = analytics.red_metrics(frame[frame["sequence"] > 400], window=1)
+    expected = analytics.red_metrics(calls().filter(pl.col("sequence") > 400), window=1)
+    assert_same(found, expected, recording().facts.start)
+
+
+@pytest.mark.parametrize("days", [-7, 7])
+def test_a_frame_whose_times_were_moved_loses_no_rows(days):
+    moved = recording().to_pandas("calls").shift(days, freq="D")
+    assert analytics.tumbling(moved, "1m")["count"].tolist() == [len(moved)]
+
+
+@pytest.mark.slow
+def test_investigate_gives_the_same_answer_for_the_frame():
+    expected = analytics.investigate(slowed()).sentences
+    assert "route = /cart and version = v2" in " ".join(expected)
+    frame = slowed().to_pandas("calls")
+    assert analytics.investigate(frame).sentences == expected
+    own = pd.DataFrame(frame[["duration", "outcome", "version"]].assign(path=frame["operation"]))
+    assert "route = /cart and version = v2" in str(analytics.investigate(own))
+    assert analytics.investigate(frame[frame["version"] == "v1"]).status == "unchanged"
+
+
+@pytest.mark.parametrize(
+    ("columns", "message"),
+    [
+        ({"time": [1.0], "duration": [1.0], "status": [500]}, "'status' but no column 'outcome'"),
+        ({"time": [1.0], "latency_ms": [1.0]}, "'latency_ms' but no column 'duration'"),
+        ({"time": [1.0], "duration": [1.0], "outcome": [200]}, "outcome '200' is none of"),
+        ({"start": [1.0], "time": [2.0], "duration": [1000.0]}, "not the seconds from 'start'"),
+        ({"time": [1_772_445_600_000], "duration": [1.0]}, "1772445599999, not seconds"),
+        (
+            {"time": [1.0, 2.0], "sequence": [1, 1], "parent": None, "outcome": "ok"},
+            "'sequence' is not unique",
+        ),
+        ({"time": [START, pd.NaT]}, "holds null"),
+        ({"time": []}, "no rows"),
+        ({"time": [1.0], "p99": [2.0]}, "neither 'duration' nor 'outcome'"),
+    ],
+)
+def test_calls_that_would_be_misread_are_refused(columns, message):
+    with pytest.raises(ValueError, match=message):
+        analytics.investigate(pd.DataFrame(columns))
+
+
+def test_a_series_of_calls_holds_seconds_unless_its_name_says_otherwise():
+    series = pd.Series([0.25] * 3, pd.date_range(START, periods=3), name="latency")
+    assert analytics.investigate(series).during.p50 == 0.25
+    assert analytics.what_changed(series, series).requests == (3, 3)
+    with pytest.raises(ValueError, match="'latency_ms' is not in seconds"):
+        analytics.investigate(series.rename("latency_ms"))
+
+
+@pytest.mark.parametrize("time", ["time", "timestamp", "start"])
+def test_seconds_since_1970_are_dates(time):
+    ends = START.timestamp() + np.arange(1.0, 9.0)
+    frame = pd.DataFrame({time: ends - (time == "start"), "duration": 1.0})
+    found = analytics.investigate(frame)
+    assert (found.clock.start, found.clock.length, found.during.p50) == (START, 8, 1)
+
+
+def test_dated_and_with_attributes_keep_the_index_and_the_types():
+    frame = slowed().calls.to_pandas().iloc[[7, 3]].astype({"service": "category"})
+    dated, described = slowed().dated(frame), slowed().with_attributes(frame)
+    expected = slowed().dated(slowed().with_attributes())[[7, 3]]
+    assert dated["time"].tolist() == expected["time"].to_list()
+    assert described["version"].tolist() == expected["version"].to_list()
+    for each in (dated, described):
+        assert (each.index.tolist(), each["service"].dtype) == ([7, 3], "category")
+    assert frame["time"].dtype == float
+    series = slowed().dated(frame.set_index("time")["duration"])
+    assert (series.name, series.index.tolist()) == ("duration", expected["time"].to_list())
