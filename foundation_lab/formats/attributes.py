@@ -26,7 +26,7 @@ from foundation_lab.recording.texts.secrets import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable, Mapping, Sequence
 
 MAX_FIELDS: Final = 40
 """Of a log or a table, only so many columns are kept, besides those that the user names."""
@@ -69,6 +69,10 @@ _CONTENT: Final = re.compile(
 """The keys under which tracers of agents keep prompts, answers and the data of tools."""
 
 _INNER_OBJECT: Final = r'":\[?\{"'
+_NESTED: Final = (dict, list)
+
+_ENCODER: Final = msgspec.json.Encoder()
+_OBJECTS: Final = msgspec.json.Decoder(dict[str, Any])
 
 _ADDRESS_VALUE: Final = (
     r"^(?:for=)?(?:(?:\d{1,3}\.){3}\d{1,3}(?::\d+)?"  # IPv4
@@ -199,16 +203,27 @@ def json_without_secrets(texts: pl.Series) -> pl.Series:
     if affected.is_empty():
         return texts
     # Each text is cleaned by itself, since a pattern could otherwise remove a quotation mark.
-    objects = [
-        {key: _masked(value) for key, value in msgspec.json.decode(text).items()}
-        for text in affected
-    ]
-    values = pl.Series(
-        list({text for each in objects for text in _texts_in(each)}), dtype=pl.String
+    objects: list[dict[str, Any]] = _OBJECTS.decode_lines("\n".join(affected))
+    values = [value for each in objects for value in each.values()]
+    found = {value for value in values if isinstance(value, str)}
+    nested = [value for value in values if isinstance(value, _NESTED)]
+    originals = pl.Series(list(found.union(_texts_in(nested))), dtype=pl.String)
+    cleaned = dict(
+        zip(originals.to_list(), column_without_secrets(originals).to_list(), strict=True)
     )
-    cleaned = dict(zip(values, column_without_secrets(values), strict=True))
-    encoded = [msgspec.json.encode(_replaced(each, cleaned)).decode() for each in objects]
-    return texts.replace(affected, pl.Series(encoded, dtype=pl.String))
+    for each in objects:
+        for key, value in each.items():
+            if isinstance(value, str):
+                each[key] = cleaned[value]
+            elif isinstance(value, _NESTED):
+                each[key] = _replaced(_masked(value), cleaned)
+    return texts.replace(affected, json_texts(objects))
+
+
+def json_texts(objects: Sequence[Mapping[str, Any]]) -> pl.Series:
+    """Return the JSON of each object."""
+    lines = pl.Series([_ENCODER.encode_lines(objects).decode()])
+    return lines.str.split("\n")[0].head(len(objects))
 
 
 # -- Private ---------------------------------------------------------------------------------------
@@ -278,4 +293,4 @@ def _replaced(value: object, texts: Mapping[str, str]) -> object:
         return {key: _replaced(each, texts) for key, each in value.items()}
     if isinstance(value, list):
         return [_replaced(each, texts) for each in value]
-    return texts[value] if isinstance(value, str) else value
+    return texts.get(value, value) if isinstance(value, str) else value

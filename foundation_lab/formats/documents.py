@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import re
 from types import GenericAlias
-from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, get_origin
 
 import msgspec
 
-from foundation_lab.formats.pieces import Lines, length_of_value, pieces
+from foundation_lab.formats.pieces import Items, Lines, length_of_value, pieces
 from foundation_lab.formats.tabular.columns import HEADINGS, find
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
@@ -54,22 +54,28 @@ def documents(
 
 
 def streamed_documents(
-    path: Path, parts: Iterable[bytes], kind: type[Document], contents: Contents
+    path: Path,
+    parts: Iterable[bytes],
+    kind: type[Document],
+    contents: Contents,
+    faultless: type[Any] | None = None,
 ) -> Iterator[tuple[str, Document]]:
     """Yield what `documents` does, from a text in parts of which only a few are in memory.
 
     If the list in a large document is a field of `kind`, each of its items comes as a document of
-    its own, all with the same position.
+    its own, all with the same position. `faultless` is tried first: a type with the same fields
+    that also decodes what `kind` leaves in JSON, which saves a pass over most documents.
     """
-    search = _Search(path, kind, contents, expects_many=True)
+    search = _Search(path, kind, contents, first_tries=(faultless, kind) if faultless else (kind,))
     for piece in pieces(parts):
         if isinstance(piece, Lines):
             yield from search.in_lines(piece)
         elif not piece.key or (piece.key in WRAPPERS and piece.key not in search.own):
-            yield from search.in_value(f"line {piece.line}, item {piece.number}", piece.text)
+            yield from search.in_items(piece)
         else:
-            document = b'{"%s":[%s]}' % (piece.key.encode(), piece.text)
-            yield from search.in_value(f"line {piece.line}", memoryview(document))
+            for text in piece.texts:
+                document = b'{"%s":[%s]}' % (piece.key.encode(), text)
+                yield from search.in_value(f"line {piece.line}", memoryview(document))
 
 
 class _Search(Generic[Document]):
@@ -79,21 +85,24 @@ class _Search(Generic[Document]):
         path: The file.
         kind: The type.
         contents: Receives what cannot be read, and what servers say about their answers.
-        expects_many: Whether a value that begins with a key of the type is decoded at once,
-            without a look at its other keys. That saves two passes over each document.
+        first_tries: The types as which a value that begins with a key of `kind` is decoded at
+            once, without a look at its other keys. That saves two passes over each document.
 
     Attributes:
         own: The keys of the type.
     """
 
     def __init__(
-        self, path: Path, kind: type[Document], contents: Contents, *, expects_many: bool = False
+        self, path: Path, kind: type[Document], contents: Contents, first_tries: Sequence[Any] = ()
     ) -> None:
         self._path, self._contents = path, contents
         self._one = msgspec.json.Decoder(kind, strict=False)
-        self._several = msgspec.json.Decoder(GenericAlias(list, kind), strict=False)
-        self.own = frozenset(getattr(kind, "__struct_encode_fields__", ()))
-        self._first_keys = {key.encode() for key in self.own} if expects_many else set()
+        self._tries_of_one, self._tries_of_list = (
+            [msgspec.json.Decoder(each, strict=False) for each in kinds]
+            for kinds in (first_tries, [GenericAlias(list, each) for each in first_tries])
+        )
+        self.own = frozenset(getattr(get_origin(kind) or kind, "__struct_encode_fields__", ()))
+        self._first_keys = {key.encode() for key in self.own} if first_tries else set()
 
     def in_lines(self, lines: Lines) -> Iterator[tuple[str, Document]]:
         """Yield the documents in the outermost values of a text."""
@@ -124,6 +133,17 @@ class _Search(Generic[Document]):
                 yield from self.in_value(f"line {line}", view[offset:end])
                 offset = end
 
+    def in_items(self, items: Items) -> Iterator[tuple[str, Document]]:
+        """Yield the documents in items of a large list."""
+        position = f"line {items.line}"
+        if len(items.texts) > 1:
+            together = memoryview(b"[%s]" % b",".join(items.texts))
+            if found := self._at_once(position, together, items.first):
+                yield from found
+                return
+        for number, text in enumerate(items.texts, start=items.first):
+            yield from self.in_value(f"{position}, item {number}", memoryview(text))
+
     def in_value(self, position: str, value: memoryview) -> Iterator[tuple[str, Document]]:
         """Yield the documents in a value: itself, its items, or what an answer of an API wraps."""
         path, contents, own = self._path, self._contents, self.own
@@ -151,18 +171,23 @@ class _Search(Generic[Document]):
             except (msgspec.DecodeError, UnicodeDecodeError) as error:
                 contents.skip(path, position, f"unexpected content ({error})")
 
-    def _at_once(self, position: str, value: memoryview) -> list[tuple[str, Document]]:
+    def _at_once(
+        self, position: str, value: memoryview, first: int = 1
+    ) -> list[tuple[str, Document]]:
         """Return the documents in a faultless one or list of them; for other values, none."""
         beginning = _FIRST_KEY.match(value) if self._first_keys else None
         if beginning is None or beginning[2] not in self._first_keys:
             return []
-        try:
-            if not beginning[1]:
-                return [(position, self._one.decode(value))]
-            items = enumerate(self._several.decode(value), start=1)
-            return [(f"{position}, item {number}", item) for number, item in items]
-        except (ValueError, RecursionError):
-            return []  # the slower way says what is wrong
+        is_list = beginning[1]
+        for decoder in self._tries_of_list if is_list else self._tries_of_one:
+            try:
+                decoded = decoder.decode(value)
+            except (ValueError, RecursionError):
+                continue  # the slower way says what is wrong
+            if is_list:
+                return [(f"{position}, item {n}", item) for n, item in enumerate(decoded, first)]
+            return [(position, decoded)]
+        return []
 
 
 def _wrapped(level: dict[str, msgspec.Raw], *, lists_only: bool) -> msgspec.Raw | None:

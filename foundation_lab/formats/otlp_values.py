@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import base64
 import binascii
+import re
 from typing import Any, Final
 
 import msgspec
 
 SPAN_KINDS: Final = ("internal", "server", "client", "producer", "consumer")
 """The kinds of spans; OpenTelemetry numbers them from 1."""
+
+_ZEROS: Final = re.compile(",0+,")
 
 
 class Value(msgspec.Struct, rename="camel", gc=False):
@@ -48,12 +51,12 @@ Attributes = list[KeyValue] | None
 
 def plain(attributes: Attributes) -> dict[str, Any]:
     """Return attributes as plain values by name."""
-    # Most values are texts or whole numbers, and a call for each would cost a tenth of an import.
-    return {
-        each.key: (each.value and (each.value.string_value or each.value.int_value))
-        or value_of(each.value)
-        for each in attributes or ()
-    }
+    values = {}
+    for each in attributes or ():
+        value = each.value
+        # Most values are texts or whole numbers, and a call for each would cost a tenth more.
+        values[each.key] = (value and (value.string_value or value.int_value)) or value_of(value)
+    return values
 
 
 def identifier(text: str | None) -> str:
@@ -72,6 +75,18 @@ def identifier(text: str | None) -> str:
     return text.lower()
 
 
+def identifiers(texts: list[str | None]) -> list[str | None]:
+    """Return `identifier` of each text, or ``None`` for no id. Most need no change, and no call.
+
+    >>> identifiers(["5b8e", "", None]), identifiers(["5B8E", "0000"])
+    (['5b8e', None, None], ['5b8e', None])
+    """
+    joined = f",{','.join(filter(None, texts))},"
+    if "=" in joined or joined != joined.lower() or _ZEROS.search(joined):
+        return [identifier(text) or None for text in texts]
+    return [text or None for text in texts]
+
+
 def value_of(value: Value | None) -> Any:
     """Return a plain value."""
     if value is None or value.string_value is not None:
@@ -80,5 +95,7 @@ def value_of(value: Value | None) -> Any:
         return [value_of(each) for each in value.array_value.values or ()]
     if value.kvlist_value is not None:
         return plain(value.kvlist_value.values)
-    plainly = (value.int_value, value.double_value, value.bool_value, value.bytes_value)
-    return next((each for each in plainly if each is not None), None)
+    for each in (value.int_value, value.double_value, value.bool_value):
+        if each is not None:
+            return each
+    return value.bytes_value

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import msgspec
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterable, Iterator
+    from collections.abc import Generator, Iterable, Iterator, Sequence
 
 SIZE = 1 << 21
 """The bytes that are collected before a cut. From 1 to 4 MB, the speed is the same."""
@@ -28,8 +28,18 @@ BETWEEN_DOCUMENTS: Final = re.compile(rb"[}\]]\r?\n(?=[{\[])")
 _OPENING: Final = re.compile(rb'\s*((?:\{\s*"(\w+)"\s*:\s*){0,3})\[')
 """The beginning of a document up to its first list; the groups are the objects and the last key."""
 
+_SHORT_ITEM: Final = 1 << 12
+"""Shorter items, such as single spans, are cut apart many at once; it takes a third of the time."""
+
+_MANY_ITEMS: Final = 1 << 18
+"""The bytes of such items that are cut apart at once."""
+
+_NEXT_ITEM: Final = re.compile(rb'[}\]]\s*,[\s\[]*\{\s*"\w+"')
+"""The end of an item and the next one up to its first key."""
+
 _TRAILING: Final = re.compile(r"trailing characters \(byte (\d+)\)")
 _ANY: Final = msgspec.json.Decoder(msgspec.Raw)
+_LIST: Final = msgspec.json.Decoder(list[msgspec.Raw])
 
 
 class Lines(NamedTuple):
@@ -39,23 +49,23 @@ class Lines(NamedTuple):
     line: int = 1
 
 
-class Item(NamedTuple):
-    """An item of the list in a large document.
+class Items(NamedTuple):
+    """Consecutive items of the list in a large document.
 
     Attributes:
-        text: Its JSON.
+        texts: The JSON of each.
         line: The first line of the document.
-        number: Its place in the list, from 1.
+        first: The place of the first one in the list, from 1.
         key: The key of the list; empty if the document is the list.
     """
 
-    text: memoryview
+    texts: Sequence[memoryview | msgspec.Raw]
     line: int
-    number: int
+    first: int
     key: str
 
 
-def pieces(parts: Iterable[bytes]) -> Iterator[Lines | Item]:
+def pieces(parts: Iterable[bytes]) -> Iterator[Lines | Items]:
     """Yield the pieces of a text that arrives in parts.
 
     After the items of a large document comes the document itself, with those items removed.
@@ -65,7 +75,7 @@ def pieces(parts: Iterable[bytes]) -> Iterator[Lines | Item]:
         if end := _last_cut(stream.text):
             line = stream.line
             yield Lines(stream.take(end), line)
-        elif len(stream.text) > LONGEST and (opening := _OPENING.match(stream.text)):
+        elif len(stream.text) >= LONGEST and (opening := _OPENING.match(stream.text)):
             yield from _items(stream, opening)
     yield Lines(stream.text, stream.line)
 
@@ -129,11 +139,21 @@ def _last_cut(text: bytes) -> int:
     return 0
 
 
-def _items(stream: _Stream, opening: re.Match[bytes]) -> Generator[Item]:
+def _like_next(text: bytes, begin: int) -> int:
+    """Guess where a later item ends: at a place that looks like the one just before `begin`.
+
+    Returns 0 if there is none.
+    """
+    border = _NEXT_ITEM.match(text, begin - len(b"},"))
+    return text.rfind(border[0], begin, begin + _MANY_ITEMS) + 1 if border else 0
+
+
+def _items(stream: _Stream, opening: re.Match[bytes]) -> Generator[Items]:
     """Take the items of the list with which a stream begins, until it ends or one is damaged."""
     key, line, number = (opening[2] or b"").decode(), stream.line, 0
     stream.take(opening.end())
     begin, has_more = 0, True
+    singly = 0  # the bytes that are cut item by item, because a guess at many was wrong
     while True:
         text = memoryview(stream.text)[begin:]
         try:
@@ -152,8 +172,16 @@ def _items(stream: _Stream, opening: re.Match[bytes]) -> Generator[Item]:
         follower = bytes(text[length : length + 1])
         if follower not in (b",", b"]"):
             break
-        number += 1
-        yield Item(text[:length], line, number, key)
-        begin += length + (follower == b",")
+        yield Items([text[:length]], line, number + 1, key)
+        number, begin = number + 1, begin + length + (follower == b",")
+        singly -= length
+        if length < _SHORT_ITEM and singly <= 0 and (alike := _like_next(stream.text, begin)):
+            try:
+                texts = _LIST.decode(b"[%s]" % stream.text[begin:alike])
+            except (msgspec.DecodeError, RecursionError):
+                singly = alike - begin
+            else:
+                yield Items(texts, line, number + 1, key)
+                number, begin = number + len(texts), stream.text.index(b",", alike) + 1
     stream.take(begin)
     stream.text = re.sub(rb"\s", b"", opening[0]) + stream.text

@@ -374,7 +374,17 @@ def _read_json(path: Path, head: bytes, options: Options, contents: Contents) ->
 
 def _read_documents(path: Path, form: _Format, contents: Contents) -> None:
     contents.note(path, form.name)
-    form.reader(path, _parts_in_utf8(path), contents)
+    form.reader(path, _Parts(path), contents)
+
+
+class _Parts:
+    """The text of a file in UTF-8; each iteration reads it again."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+
+    def __iter__(self) -> Iterator[bytes]:
+        return _parts_in_utf8(self._path)
 
 
 def _parts_in_utf8(path: Path) -> Iterator[bytes]:

@@ -58,7 +58,11 @@ def test_no_piece_is_much_larger_than_an_item(monkeypatch):
     text = json.dumps({"data": [{"number": n, "text": '"]},'} for n in range(200)], "total": 1})
     parts = (text[first : first + 30].encode() for first in range(0, len(text), 30))
     *items, rest = pieces.pieces(parts)
-    assert [json.loads(bytes(item.text))["number"] for item in items] == list(range(200))
+    numbered = [each for item in items for each in enumerate(item.texts, start=item.first - 1)]
+    assert [(n, n) for n in range(200)] == [
+        (n, json.loads(bytes(t))["number"]) for n, t in numbered
+    ]
+    assert 1 < max(len(item.texts) for item in items) < 10
     assert json.loads(rest.text) == {"data": [], "total": 1}
 
 

@@ -3,7 +3,7 @@
 | file | chunks |
 |---|---|
 | lines of OpenTelemetry's JSON | ranges of lines |
-| other traces of OpenTelemetry or Jaeger | one, which is read as a stream |
+| other traces of OpenTelemetry, Jaeger or Zipkin | one, which is read as a stream |
 | a log or a table in text | ranges of lines, each read as a copy below the headings |
 | any other | one, which must fit into the memory |
 
@@ -26,7 +26,6 @@ from foundation_lab.formats.large.estimate import HEAD, Size
 from foundation_lab.formats.pieces import BETWEEN_DOCUMENTS
 from foundation_lab.formats.recognition import read_file, reader_of_stream
 from foundation_lab.formats.traces.otlp import read_otlp
-from foundation_lab.formats.traces.zipkin import read_zipkin
 from foundation_lab.tables.encodings import unicode_encoding
 from foundation_lab.tables.files import PART, compression_of, read_parts
 from foundation_lab.tables.layout import MAX_LINES_ABOVE
@@ -93,16 +92,12 @@ class Chunk(NamedTuple):
             yield b"".join(waiting)
 
 
-def chunks_of(
-    file: File, size: Size, options: Options, contents: Contents, scratch: Path
-) -> list[Chunk]:
+def chunks_of(file: File, size: Size, options: Options, scratch: Path) -> list[Chunk]:
     """Return the chunks of a file; `scratch` is a folder for trials."""
     if size.memory <= MEMORY:
         return [Chunk(file, size)]
     head = next(read_parts(file.path, HEAD), b"")
     reader, is_utf8 = reader_of_stream(head), unicode_encoding(head).startswith("utf-8")
-    if reader is read_zipkin:  # the parts of a span may lie anywhere in the file
-        return [Chunk(file, size.times(contents.selection.sample_rate))]
     if reader is not None:
         whole = Chunk(file, size, "stream")
         has_ranges = reader is read_otlp and unicode_encoding(head) == "utf-8"

@@ -86,7 +86,7 @@ class LargeImport:
             chunks = [
                 chunk
                 for file, size in zip(files, sizes, strict=True)
-                for chunk in chunks_of(file, size, self._options, self.contents, self._folder)
+                for chunk in chunks_of(file, size, self._options, self._folder)
             ]
             largest = self._require_room(chunks)
             with Workers(self._execution, largest) as workers:

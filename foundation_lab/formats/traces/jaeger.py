@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import lru_cache, partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 
 import msgspec
 from msgspec.structs import astuple
@@ -12,6 +12,7 @@ from foundation_lab.formats.documents import streamed_documents
 from foundation_lab.formats.otlp_values import identifier
 from foundation_lab.formats.schema import nanoseconds
 from foundation_lab.formats.traces.spans import (
+    PROCESSES,
     UNREADABLE,
     BlockDecoder,
     Process,
@@ -22,14 +23,21 @@ from foundation_lab.formats.traces.spans import (
 from foundation_lab.quantities import seconds
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Iterable
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
 
+_Form = TypeVar("_Form")
+"""The form of spans in a document: decoded, or still in JSON."""
 
 _LIMITS: Final = (20, 100)
 """The numbers of traces that the UI and the API return by default."""
+
+_OF_STATUS: Final = frozenset(
+    ("error", "error.kind", "error.message", "otel.status_code", "otel.status_description")
+)
+"""The tags that `_take_status` reads."""
 
 
 class _Tag(msgspec.Struct, rename="camel", gc=False):
@@ -75,24 +83,42 @@ class _Span(_Ids):
     tags: list[_Tag] | None = None
 
 
-class _Trace(msgspec.Struct):
-    spans: list[msgspec.Raw]
+class _Trace(msgspec.Struct, Generic[_Form]):
+    spans: list[_Form]
     trace: Any = msgspec.field(default=None, name="traceID")  # the key that a trace begins with
-    processes: dict[str, msgspec.Raw] | None = None
+    processes: msgspec.Raw = msgspec.Raw(b"null")
 
 
 _SPANS: Final = BlockDecoder(_Span, "traceID", "traceId")
-_PROCESSES: Final = msgspec.json.Decoder(_Process | None, strict=False)
-_NO_PROCESS: Final = b"null"
+_PROCESS: Final = msgspec.json.Decoder(_Process | None, strict=False)
+_BY_ID: Final = msgspec.json.Decoder(dict[str, msgspec.Raw] | None)
+_NOTHING: Final = b"null"
+
+
+class _Processes(dict[str, tuple[str, Process]]):
+    """The services and processes of a trace by id; a damaged one affects only its own spans."""
+
+    def __init__(self, text: bytes) -> None:
+        self._texts = _BY_ID.decode(text) or {}
+
+    def __missing__(self, key: str) -> tuple[str, Process]:
+        return self.setdefault(key, _emitter(bytes(self._texts.get(key, _NOTHING))))
 
 
 def read_jaeger(path: Path, parts: Iterable[bytes], contents: Contents) -> None:
     """Add the traces of a file to the contents; see `streamed_documents`."""
-    spans, place = Spans(contents), 0
-    for place, (_, trace) in enumerate(streamed_documents(path, parts, _Trace, contents), start=1):
-        convert = partial(_span, trace.processes or {})
-        for index, error in spans.add_encoded(trace.spans, _SPANS, convert):
-            contents.skip(path, f"trace {place}, span {index + 1}", error)
+    spans, place = Spans(contents, has_raw_ids=True), 0
+    processes = lru_cache(PROCESSES)(_Processes)
+    faultless = _Trace[_Span] if contents.selection.sample_rate == 1 else None
+    traces = streamed_documents(path, parts, _Trace[msgspec.Raw], contents, faultless)
+    for place, (_, trace) in enumerate(traces, start=1):
+        try:
+            convert = partial(_span, processes(bytes(trace.processes)))
+        except UNREADABLE as error:
+            contents.skip(path, f"trace {place}", f"unexpected processes ({error})")
+            continue
+        for index, fault in spans.add_encoded(trace.spans, _SPANS, convert):
+            contents.skip(path, f"trace {place}, span {index + 1}", fault)
     spans.finish()
     if place in _LIMITS:
         limit = f"{place} traces, a default limit of Jaeger's search"
@@ -101,24 +127,28 @@ def read_jaeger(path: Path, parts: Iterable[bytes], contents: Contents) -> None:
 
 def read_jaeger_spans(path: Path, parts: Iterable[bytes], contents: Contents) -> None:
     """Add single spans, as Jaeger stores them, to the contents; see `streamed_documents`."""
-    spans = Spans(contents)
+    spans, unlisted = Spans(contents, has_raw_ids=True), _Processes(_NOTHING)
     for position, span in streamed_documents(path, parts, _Span, contents):
         try:
-            spans.add(_span({}, span))
+            spans.add(_span(unlisted, span))
         except UNREADABLE as error:
             contents.skip(path, position, error)
     spans.finish()
 
 
-@lru_cache(maxsize=4096)
+@lru_cache(PROCESSES)
 def _emitter(text: bytes) -> tuple[str, Process]:
     """Return the service and the process; each trace repeats the JSON of its processes."""
-    process = _PROCESSES.decode(text) or _Process()
+    process = _PROCESS.decode(text) or _Process()
     return process.service, Process.of(_attributes(process.tags))
 
 
 def _attributes(tags: list[_Tag] | None) -> dict[str, Any]:
-    return {tag.key: _typed_value(tag) if tag.value is None else tag.value for tag in tags or ()}
+    values = {}
+    for tag in tags or ():
+        value = tag.value
+        values[tag.key] = _typed_value(tag) if value is None else value
+    return values
 
 
 def _typed_value(tag: _Tag) -> Any:
@@ -138,15 +168,16 @@ def _nanoseconds(value: float | str) -> int:
 
 def _relatives(span: _Span, trace: str) -> tuple[str | None, str | None]:
     """Return the ids of the parent and of a linked span."""
-    match span.references:
-        case None | []:
-            return identifier(span.parent), None
-        case [only] if only.ref_type == "CHILD_OF" and only.trace == trace and only.span.strip("0"):
-            return identifier(only.span), None
-    own = {"", trace.lstrip("0")}
+    if not span.references:
+        return span.parent, None
+    first = span.references[0]
+    is_parent = first.ref_type == "CHILD_OF" and first.trace == trace and first.span.lstrip("0")
+    if is_parent and len(span.references) == 1:
+        return first.span, None
+    own = {"", identifier(trace).lstrip("0")}
     references = [
         (identifier(each.span or each.span_id), identifier(each.trace or each.trace_id), each)
-        for each in span.references or ()
+        for each in span.references
     ]
     same_trace = [(name, each) for name, of, each in references if of.lstrip("0") in own]
     # As in Jaeger, FOLLOWS_FROM names the parent if no CHILD_OF does.
@@ -157,36 +188,43 @@ def _relatives(span: _Span, trace: str) -> tuple[str | None, str | None]:
     return parent, others[0] if others else None
 
 
-def _span(processes: Mapping[str, msgspec.Raw], span: _Span) -> Span:
-    own_process = bytes(span.process) if span.process else _NO_PROCESS
-    is_listed = own_process == _NO_PROCESS and span.process_id in processes
-    service, process = _emitter(bytes(processes[span.process_id]) if is_listed else own_process)
-    trace = identifier(span.trace or span.trace_id)
+def _span(processes: _Processes, span: _Span) -> Span:
+    has_own = span.process and bytes(span.process) != _NOTHING
+    service, process = _emitter(bytes(span.process)) if has_own else processes[span.process_id]
+    trace = span.trace or span.trace_id
     parent, link = _relatives(span, trace)
     attributes, start = _attributes(span.tags), _nanoseconds(span.start_time)
+    kind = str(attributes.pop("span.kind", "internal"))
+    has_status = span.logs or not attributes.keys().isdisjoint(_OF_STATUS)
+    failed, message = _take_status(attributes, span.logs) if has_status else (False, "")
+    return Span(  # by position, since keywords take twice as long
+        trace,
+        span.span or span.span_id,
+        start,
+        start + _nanoseconds(span.duration),
+        service,
+        span.operation_name,
+        kind,
+        parent,
+        link,
+        failed,
+        message,
+        attributes,
+        process,
+    )
+
+
+def _take_status(attributes: dict[str, Any], logs: list[_Log] | None) -> tuple[bool, str]:
+    """Return whether a span failed, and its message; the tags that state this are removed."""
     has_error = "error" in attributes and str(attributes.pop("error")).lower() == "true"
     status = attributes.pop("otel.status_code", None)
-    exception, logged = _exception(span.logs) if span.logs else (None, None)
+    exception, logged = _exception(logs) if logs else (None, None)
     exception = exception or attributes.get("error.kind")
     if exception:
         attributes.setdefault("error.type", exception)
     # Jaeger moves the text in Zipkin's tag "error" to "error.message".
     message = attributes.pop("otel.status_description", None) or attributes.get("error.message")
-    return Span(
-        trace,
-        identifier(span.span or span.span_id),
-        start,
-        start + _nanoseconds(span.duration),
-        service,
-        span.operation_name,
-        str(attributes.pop("span.kind", "internal")),
-        parent,
-        link=link,
-        failed=has_error or status == "ERROR",
-        message=str(message or logged or ""),
-        attributes=attributes,
-        process=process,
-    )
+    return has_error or status == "ERROR", str(message or logged or "")
 
 
 def _exception(logs: list[_Log]) -> tuple[Any, Any]:

@@ -5,11 +5,12 @@ Source of the format: "OpenTelemetry Protocol File Exporter" and the JSON encodi
 
 from __future__ import annotations
 
-from collections import Counter
-from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from functools import lru_cache, partial
+from itertools import chain
+from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar
 
 import msgspec
+from msgspec.structs import astuple
 
 from foundation_lab.formats.documents import streamed_documents
 from foundation_lab.formats.metrics.otlp_metrics import read_metric
@@ -25,6 +26,7 @@ from foundation_lab.formats.traces.otlp_logs import LogRecord, LogRecords
 from foundation_lab.formats.traces.sampling import rate_of_span
 from foundation_lab.formats.traces.spans import (
     ORIGIN,
+    PROCESSES,
     UNREADABLE,
     BlockDecoder,
     Process,
@@ -38,6 +40,8 @@ if TYPE_CHECKING:
 
     from foundation_lab.formats.contents import Contents
 
+_Form = TypeVar("_Form")
+"""The form of spans in a document: decoded, or still in JSON."""
 
 KINDS: Final[dict[int | str | None, str]] = {
     spelling: name
@@ -96,9 +100,9 @@ class _Scope(msgspec.Struct, rename="camel"):
     name: str | None = None
 
 
-class _Scoped(msgspec.Struct, rename="camel"):
+class _Scoped(msgspec.Struct, Generic[_Form], rename="camel"):
     scope: _Scope | None = None
-    spans: list[msgspec.Raw] | None = None
+    spans: list[_Form] | None = None
     log_records: list[msgspec.Raw] | None = None
     metrics: list[msgspec.Raw] | None = None
 
@@ -107,37 +111,37 @@ class _Resource(msgspec.Struct, rename="camel"):
     attributes: Attributes = None
 
 
-class _OfResource(msgspec.Struct, rename="camel"):
-    resource: _Resource | None = None
-    scope_spans: list[_Scoped] | None = None
-    scope_logs: list[_Scoped] | None = None
-    scope_metrics: list[_Scoped] | None = None
+class _OfResource(msgspec.Struct, Generic[_Form], rename="camel"):
+    resource: msgspec.Raw = msgspec.Raw(b"null")
+    scope_spans: list[_Scoped[_Form]] | None = None
+    scope_logs: list[_Scoped[_Form]] | None = None
+    scope_metrics: list[_Scoped[_Form]] | None = None
     # The names before version 0.19 of the protocol.
-    instrumentation_library_spans: list[_Scoped] | None = None
-    instrumentation_library_logs: list[_Scoped] | None = None
-    instrumentation_library_metrics: list[_Scoped] | None = None
+    instrumentation_library_spans: list[_Scoped[_Form]] | None = None
+    instrumentation_library_logs: list[_Scoped[_Form]] | None = None
+    instrumentation_library_metrics: list[_Scoped[_Form]] | None = None
 
-    def scopes(self) -> Iterator[_Scoped]:
-        """Yield the parts of all kinds of telemetry."""
-        for name in self.__struct_fields__[1:]:
-            yield from getattr(self, name) or ()
+    def scopes(self) -> Iterator[_Scoped[_Form]]:
+        """Return the parts of all kinds of telemetry."""
+        return chain.from_iterable(filter(None, astuple(self)[1:]))
 
 
-class _Line(msgspec.Struct, rename="camel"):
-    resource_spans: list[_OfResource] | None = None
-    resource_metrics: list[_OfResource] | None = None
-    resource_logs: list[_OfResource] | None = None
-    batches: list[_OfResource] | None = None  # Tempo's name for resource_spans
+class _Line(msgspec.Struct, Generic[_Form], rename="camel"):
+    resource_spans: list[_OfResource[_Form]] | None = None
+    resource_metrics: list[_OfResource[_Form]] | None = None
+    resource_logs: list[_OfResource[_Form]] | None = None
+    batches: list[_OfResource[_Form]] | None = None  # Tempo's name for resource_spans
 
 
 def read_otlp(path: Path, parts: Iterable[bytes], contents: Contents) -> None:
     """Add spans, log records and metrics to the contents; see `streamed_documents`."""
     reader = _Reader(path, contents)
-    for position, line in streamed_documents(path, parts, _Line, contents):
-        lists = [line.resource_spans, line.resource_metrics, line.resource_logs, line.batches]
-        if all(part is None for part in lists):
+    faultless = _Line[_Span] if contents.selection.sample_rate == 1 else None
+    for position, line in streamed_documents(path, parts, _Line[msgspec.Raw], contents, faultless):
+        lists = astuple(line)
+        if lists.count(None) == len(lists):
             contents.skip(path, position, "no resourceSpans, resourceMetrics or resourceLogs")
-        for each in (each for part in lists for each in part or ()):
+        for each in chain.from_iterable(filter(None, lists)):
             reader.read(position, each)
     reader.finish()
 
@@ -150,6 +154,7 @@ def emitter_of(resource: dict[str, Any], contents: Contents) -> tuple[str, Proce
 
 
 _SPANS: Final = BlockDecoder(_Span, "traceId")
+_RESOURCES: Final = msgspec.json.Decoder(_Resource | None, strict=False)
 _LOG_RECORDS: Final = msgspec.json.Decoder(_LogRecord, strict=False)
 
 
@@ -158,16 +163,20 @@ class _Reader:
 
     def __init__(self, path: Path, contents: Contents) -> None:
         self._path, self._contents = path, contents
-        self._spans = Spans(contents)
+        self._spans = Spans(contents, has_raw_ids=True)
         self._logs = LogRecords(path, contents)
+        self._emitter = lru_cache(PROCESSES)(partial(_emitter, contents))
         self._position = ""
-        self._seen: Counter[str] = Counter()  # the items of each kind at that position so far
+        self._seen: dict[str, int] = {}  # the items of each kind at that position so far
 
-    def read(self, position: str, part: _OfResource) -> None:
+    def read(self, position: str, part: _OfResource[Any]) -> None:
         if position != self._position:
-            self._position, self._seen = position, Counter()
-        resource = plain(part.resource.attributes if part.resource else None)
-        service, process = emitter_of(resource, self._contents)
+            self._position, self._seen = position, {}
+        try:
+            resource, service, process = self._emitter(bytes(part.resource))
+        except UNREADABLE as error:
+            self._contents.skip(self._path, position, f"unexpected resource ({error})")
+            return
         for scoped in part.scopes():
             logger = (scoped.scope and scoped.scope.name) or ""
             if scoped.spans:
@@ -186,12 +195,12 @@ class _Reader:
         self._logs.finish()
 
     def _report(
-        self, what: str, items: list[msgspec.Raw], damaged: Iterator[tuple[int, Exception]]
+        self, what: str, items: list[Any], damaged: Iterable[tuple[int, Exception]]
     ) -> None:
+        before = self._seen.get(what, 0)
         for index, error in damaged:
-            number = self._seen[what] + index + 1
-            self._contents.skip(self._path, f"{self._position}, {what} {number}", error)
-        self._seen[what] += len(items)
+            self._contents.skip(self._path, f"{self._position}, {what} {before + index + 1}", error)
+        self._seen[what] = before + len(items)
 
     def _read_log(self, service: str, process: Process, logger: str, raw: msgspec.Raw) -> None:
         record = _LOG_RECORDS.decode(raw)
@@ -205,6 +214,13 @@ class _Reader:
             plain(record.attributes),
         )
         self._logs.add(decoded, service, process, logger)
+
+
+def _emitter(contents: Contents, text: bytes) -> tuple[dict[str, Any], str, Process]:
+    """Return the attributes, the service and the process of a resource in JSON."""
+    resource = _RESOURCES.decode(text)
+    attributes = plain(resource.attributes if resource else None)
+    return attributes, *emitter_of(attributes, contents)
 
 
 def _each(
@@ -226,19 +242,19 @@ def _span(service: str, process: Process, span: _Span) -> Span:
             if kind is not None:
                 attributes["error.type"] = kind
     status = span.status or _UNSET
-    return Span(
-        identifier(span.trace_id),
-        identifier(span.span_id),
+    return Span(  # by position, since keywords take twice as long
+        span.trace_id,
+        span.span_id,
         int(span.start_time_unix_nano),
         int(span.end_time_unix_nano),
         service,
         span.name or "",
         KINDS.get(span.kind, "internal"),
-        identifier(span.parent_span_id),
-        link=identifier(span.links[0].span_id) if span.links else None,
-        failed=status.code in FAILED,
-        message=status.message or "",
-        sample_rate=rate_of_span(span.trace_state, attributes) if span.trace_state else None,
-        attributes=attributes,
-        process=process,
+        span.parent_span_id,
+        span.links[0].span_id if span.links else None,
+        status.code in FAILED,
+        status.message or "",
+        attributes,
+        process,
+        rate_of_span(span.trace_state, attributes) if span.trace_state else None,
     )

@@ -6,6 +6,7 @@ Spans and log records are converted directly. Metrics are few, and take the way 
 from __future__ import annotations
 
 import base64
+from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
 
@@ -20,10 +21,10 @@ from foundation_lab.formats.metrics.otlp_metrics import read_metric
 from foundation_lab.formats.traces.otlp import KINDS, emitter_of
 from foundation_lab.formats.traces.otlp_logs import LogRecord, LogRecords
 from foundation_lab.formats.traces.sampling import rate_of_span
-from foundation_lab.formats.traces.spans import AT_ONCE, UNREADABLE, Process, Span, Spans
+from foundation_lab.formats.traces.spans import UNREADABLE, Process, Span, Spans
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
@@ -106,12 +107,8 @@ class Reader:
         self._spans.finish()
         self._logs.finish()
 
-    def _add_spans(self, spans: Any, resource: dict[str, Any]) -> Iterator[tuple[int, Exception]]:
-        service, process = emitter_of(resource, self._contents)
-        for first in range(0, len(spans), AT_ONCE):
-            block = [_span(service, process, each) for each in spans[first : first + AT_ONCE]]
-            for index, error in self._spans.add_all(block):
-                yield first + index, error
+    def _add_spans(self, spans: Any, resource: dict[str, Any]) -> Iterable[tuple[int, Exception]]:
+        return self._spans.add_all(spans[:], partial(_span, *emitter_of(resource, self._contents)))
 
     def _add_others(
         self, items: Any, signal: Signal, resource: dict[str, Any], scope: str

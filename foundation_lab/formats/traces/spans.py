@@ -7,7 +7,7 @@ span is decoded again span by span, to name that span. `Spans` has the rules tha
 from __future__ import annotations
 
 import re
-from itertools import compress
+from itertools import compress, repeat
 from types import GenericAlias
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 
@@ -15,14 +15,14 @@ import msgspec
 import polars as pl
 from msgspec.structs import astuple
 
-from foundation_lab.formats.attributes import json_without_secrets
-from foundation_lab.formats.otlp_values import identifier
+from foundation_lab.formats.attributes import json_texts, json_without_secrets
+from foundation_lab.formats.otlp_values import identifier, identifiers
 from foundation_lab.formats.outcomes import STATUS_CODES, of_span
 from foundation_lab.formats.schema import CALL, LATEST, ROWS
 from foundation_lab.formats.traces.sampling import OF_SAMPLERS, rate_of_span
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Mapping, Sequence
 
     from foundation_lab.formats.contents import Contents
     from foundation_lab.formats.selection import Selection
@@ -41,6 +41,9 @@ AT_ONCE = 2_000
 _BLOCKS_IN_FRAME: Final = 50
 """Frames of about 100,000 spans leave the reader, so that a large import can write them to disk."""
 
+PROCESSES: Final = 4096
+"""The number of decoded processes that a reader keeps; files repeat their JSON for each batch."""
+
 UNREADABLE: Final = (ValueError, OverflowError, RecursionError)
 """The errors of a damaged span; they include those of msgspec."""
 
@@ -54,7 +57,8 @@ _NOT_KEPT: Final = re.compile(
 
 They would be repeated in each span, and a command line may have secrets."""
 
-_ENCODER: Final = msgspec.json.Encoder()
+_INHERITED: Final = "inherited"
+"""The column with the attributes of the process, until they are joined with the span's own."""
 
 _EXCEPTION_TYPE: Final = re.compile(r'"exception\.type"\s*:\s*"([^"]+)"')
 
@@ -97,10 +101,10 @@ class Span(msgspec.Struct, gc=False):
         link: The id of a span in another trace that led to this one, if any.
         failed: Whether its status is an error.
         message: The status message.
-        outcome: The outcome, if the format states more than a failure.
-        sample_rate: The share of traces that its sampler keeps, if a field of the format states it.
         attributes: Its own attributes; `Spans` may change them.
         process: What emitted it.
+        sample_rate: The share of traces that its sampler keeps, if a field of the format states it.
+        outcome: The outcome, if the format states more than a failure.
     """
 
     trace: str
@@ -114,10 +118,10 @@ class Span(msgspec.Struct, gc=False):
     link: str | None = None
     failed: bool = False
     message: str = ""
-    outcome: str | None = None
-    sample_rate: float | None = None
     attributes: dict[str, Any] = {}
     process: Process = Process()
+    sample_rate: float | None = None
+    outcome: str | None = None
 
 
 class BlockDecoder(Generic[Decoded]):
@@ -147,10 +151,17 @@ class BlockDecoder(Generic[Decoded]):
 
 
 class Spans:
-    """Adds the spans of a file to the contents, as far as they are selected; `finish` ends it."""
+    """Adds the spans of a file to the contents, as far as they are selected; `finish` ends it.
 
-    def __init__(self, contents: Contents) -> None:
-        self._contents = contents
+    Args:
+        contents: Receives the rows.
+        has_raw_ids: Whether the ids are as the file has them, and need `identifier`.
+    """
+
+    def __init__(self, contents: Contents, *, has_raw_ids: bool = False) -> None:
+        self._contents, self._has_raw_ids = contents, has_raw_ids
+        self._blank = "0" if has_raw_ids else ""
+        self._is_selective = contents.selection.sample_rate < 1 or contents.selection.is_period
         self._waiting: list[Span] = []
         self._frames: list[pl.DataFrame] = []
 
@@ -160,68 +171,84 @@ class Spans:
         Raises:
             ValueError: The span has no id, or its times are impossible.
         """
-        _check([span])
+        _check([span], self._blank)
         self._extend([span])
 
-    def add_all(self, spans: list[Span]) -> Iterator[tuple[int, Exception]]:
-        """Add spans, and yield the index and the error of each damaged one."""
+    def add_all(
+        self, items: Sequence[Decoded], convert: Callable[[Decoded], Span]
+    ) -> list[tuple[int, Exception]]:
+        """Add spans in the form of a reader; return the index and the error of each damaged one."""
+        if len(items) > AT_ONCE:
+            return _in_blocks(items, lambda block: self.add_all(block, convert))
         try:
-            _check(spans)
-        except ValueError:
-            for index, span in enumerate(spans):
-                try:
-                    self.add(span)
-                except ValueError as error:
-                    yield index, error
-        else:
-            self._extend(spans)
+            spans = list(map(convert, items))
+            _check(spans, self._blank)
+        except UNREADABLE:
+            return self._add_each(items, convert)
+        self._extend(spans)
+        return []
 
     def add_encoded(
         self,
-        texts: Sequence[msgspec.Raw],
+        items: Sequence[Any],
         decoder: BlockDecoder[Decoded],
         convert: Callable[[Decoded], Span],
-    ) -> Iterator[tuple[int, Exception]]:
-        """Add spans in JSON, and yield the index and the error of each damaged one.
+    ) -> list[tuple[int, Exception]]:
+        """Do as `add_all` for spans that are either all in JSON or all decoded.
 
-        Spans outside the sample are neither decoded nor checked.
+        Spans in JSON that are outside the sample are neither decoded nor checked.
         """
-        selection = self._contents.selection
-        for first in range(0, len(texts), AT_ONCE):
-            block = texts[first : first + AT_ONCE]
-            try:
-                spans = list(map(convert, decoder.all(_sampled(block, decoder, selection))))
-                _check(spans)
-            except UNREADABLE:
-                for index, text in enumerate(block, start=first):
-                    try:
-                        self.add(convert(decoder.one.decode(text)))
-                    except UNREADABLE as error:
-                        yield index, error
-            else:
-                self._extend(spans)
+        if not items or not isinstance(items[0], msgspec.Raw):
+            return self.add_all(items, convert)
+        if len(items) > AT_ONCE:
+            return _in_blocks(items, lambda block: self.add_encoded(block, decoder, convert))
+        try:
+            sampled = _sampled(items, decoder, self._contents.selection)
+            spans = list(map(convert, decoder.all(sampled))) if sampled else []
+            _check(spans, self._blank)
+        except UNREADABLE:
+            return self._add_each(items, lambda text: convert(decoder.one.decode(text)))
+        self._extend(spans)
+        return []
 
     def finish(self) -> None:
         """Pass the remaining spans to the contents."""
         self._pack()
         rows = pl.concat(self._frames, how="diagonal")
         self._frames = []
+        rows = rows.with_columns(_all_attributes(rows), event=pl.lit(CALL)).drop(_INHERITED)
         self._contents.add(rows, dated=True, nested=True, is_sampled=True)
 
+    def _add_each(
+        self, items: Sequence[Any], convert: Callable[[Any], Span]
+    ) -> list[tuple[int, Exception]]:
+        damaged: list[tuple[int, Exception]] = []
+        for index, item in enumerate(items):
+            try:
+                self.add(convert(item))
+            except UNREADABLE as error:
+                damaged.append((index, error))
+        return damaged
+
     def _extend(self, spans: list[Span]) -> None:
-        selection = self._contents.selection
-        if selection.sample_rate < 1:
-            spans = list(compress(spans, selection.in_sample(span.trace for span in spans)))
-        if selection.is_period:
-            spans = [span for span in spans if selection.is_near(span.start)]
-        self._waiting += spans
+        self._waiting += self._selected(spans) if self._is_selective else spans
         if len(self._waiting) >= AT_ONCE:
             self._pack()
-        if len(self._frames) >= _BLOCKS_IN_FRAME:
-            self.finish()
+            if len(self._frames) >= _BLOCKS_IN_FRAME:
+                self.finish()
+
+    def _selected(self, spans: list[Span]) -> list[Span]:
+        selection = self._contents.selection
+        if selection.sample_rate < 1:
+            traces: Iterable[str] = (span.trace for span in spans)
+            traces = map(identifier, traces) if self._has_raw_ids else traces
+            spans = list(compress(spans, selection.in_sample(traces)))
+        if selection.is_period:
+            spans = [span for span in spans if selection.is_near(span.start)]
+        return spans
 
     def _pack(self) -> None:
-        self._frames.append(_rows(self._waiting, self._contents))
+        self._frames.append(_rows(self._waiting, self._contents, has_raw_ids=self._has_raw_ids))
         self._waiting = []
 
 
@@ -242,6 +269,16 @@ def _as_list(texts: Sequence[msgspec.Raw]) -> bytes:
     return b"[%s]" % b",".join(texts)
 
 
+def _in_blocks(
+    items: Sequence[Any], add: Callable[[Sequence[Any]], list[tuple[int, Exception]]]
+) -> list[tuple[int, Exception]]:
+    return [
+        (first + index, error)
+        for first in range(0, len(items), AT_ONCE)
+        for index, error in add(items[first : first + AT_ONCE])
+    ]
+
+
 def _sampled(
     texts: Sequence[msgspec.Raw], decoder: BlockDecoder[Any], selection: Selection
 ) -> Sequence[msgspec.Raw]:
@@ -250,10 +287,10 @@ def _sampled(
     return list(compress(texts, selection.in_sample(decoder.traces(texts))))
 
 
-def _check(spans: list[Span]) -> None:
-    """Raise `ValueError` if a span has no id, or if its times are impossible."""
+def _check(spans: list[Span], blank: str) -> None:
+    """Raise `ValueError` if an id has only `blank` characters, or if times are impossible."""
     for span in spans:
-        if not span.trace or not span.span:
+        if not span.trace.lstrip(blank) or not span.span.lstrip(blank):
             raise ValueError("a span without an id")
         if 0 < span.start <= span.end <= LATEST:
             continue
@@ -262,11 +299,11 @@ def _check(spans: list[Span]) -> None:
         raise ValueError(f"a span that ends {(span.start - span.end) / 1e9:g} s before it starts")
 
 
-def _rows(spans: list[Span], contents: Contents) -> pl.DataFrame:
+def _rows(spans: list[Span], contents: Contents, *, has_raw_ids: bool) -> pl.DataFrame:
     """Return the rows of spans. A rule is applied only if one of them has a key that it reads."""
     attributes = [span.attributes for span in spans]
     keys: set[str] = set().union(*attributes)
-    outcomes, errors = _outcomes(spans, keys)
+    outcomes, errors = _outcomes(spans, attributes, keys)
     columns: dict[str, list[Any]] = {
         "start": [span.start for span in spans],
         "end": [span.end for span in spans],
@@ -281,6 +318,9 @@ def _rows(spans: list[Span], contents: Contents) -> pl.DataFrame:
         "outcome": outcomes,
         "error": errors,
     }
+    if has_raw_ids:
+        for name in ("correlation_id", "span", "parent_span", "linked_span"):
+            columns[name] = identifiers(columns[name])
     rates = [span.sample_rate for span in spans]
     if not keys.isdisjoint(OF_SAMPLERS):
         rates = [span.sample_rate or rate_of_span(None, span.attributes) for span in spans]
@@ -289,14 +329,16 @@ def _rows(spans: list[Span], contents: Contents) -> pl.DataFrame:
     if f"{OWN}outcome" in keys:
         columns |= _exported(attributes, columns)
     rows = pl.DataFrame(columns, schema={name: ROWS[name] for name in columns})
-    return rows.with_columns(_kept_attributes(spans, keys, contents), event=pl.lit(CALL))
+    return rows.hstack(_kept_attributes(spans, keys, contents))
 
 
-def _outcomes(spans: list[Span], keys: set[str]) -> tuple[list[str], list[str | None]]:
+def _outcomes(
+    spans: list[Span], attributes: list[dict[str, Any]], keys: set[str]
+) -> tuple[list[str], list[str | None]]:
     """Return outcomes and errors. Most spans succeed, so each status code is judged only once."""
     may_have_failed = {row for row, span in enumerate(spans) if span.failed or span.outcome}
     for key in keys.intersection(STATUS_CODES):
-        codes = [str(span.attributes.get(key)) for span in spans]
+        codes = list(map(str, map(dict.get, attributes, repeat(key))))
         harmful = {code for code in set(codes) if of_span({key: code}, "", failed=False)[1]}
         may_have_failed.update(compress(range(len(codes)), map(harmful.__contains__, codes)))
     outcomes = ["ok"] * len(spans)
@@ -326,17 +368,43 @@ def _exported(
     return restored
 
 
-def _kept_attributes(spans: list[Span], keys: set[str], contents: Contents) -> pl.Series:
-    """Return the attributes of each span and of its process that the import keeps, as JSON."""
-    attributes = [
-        {**span.process.attributes, **span.attributes} if span.process.attributes
-        else span.attributes
-        for span in spans
-    ]  # fmt: skip
-    of_processes = {id(span.process): span.process.attributes for span in spans}
-    for key in sorted(keys.union(*of_processes.values())):
-        if key.startswith(OWN) or not contents.attributes.wants(key):
-            for each in attributes:
-                each.pop(key, None)
-    texts = _ENCODER.encode_lines(attributes).decode().split("\n")[:-1]
-    return json_without_secrets(pl.Series("attributes", texts, pl.String).replace("{}", None))
+def _kept_attributes(spans: list[Span], keys: set[str], contents: Contents) -> list[pl.Series]:
+    """Return the attributes that the import keeps as JSON: those of each span, and `_INHERITED`.
+
+    Those of a process are encoded once for all its spans, unless a span may override one.
+    """
+    own = [span.attributes for span in spans]
+    inherited = [span.process.attributes for span in spans]
+    distinct = dict(zip(map(id, inherited), inherited, strict=True))
+    inherited_keys: set[str] = set().union(*distinct.values())
+    unwanted = {
+        key
+        for key in sorted(keys | inherited_keys)
+        if key.startswith(OWN) or not contents.attributes.wants(key)
+    }
+    if (keys & inherited_keys) - unwanted:
+        own = [{**outer, **inner} for outer, inner in zip(inherited, own, strict=True)]
+        keys, inherited_keys = keys | inherited_keys, set()
+    for key in unwanted & keys:
+        for each in own:
+            each.pop(key, None)
+    if inherited_keys <= unwanted:
+        of_processes = pl.Series(dtype=pl.String).clear(len(spans))
+    else:
+        kept = [{k: v for k, v in each.items() if k not in unwanted} for each in distinct.values()]
+        places = {identity: place for place, identity in enumerate(distinct)}
+        of_processes = json_texts(kept).gather([places[id(each)] for each in inherited])
+    return [json_texts(own).alias("attributes"), of_processes.alias(_INHERITED)]
+
+
+def _all_attributes(rows: pl.DataFrame) -> pl.Series:
+    """Return one object for each row with the inherited attributes and its own, without secrets."""
+    own = json_without_secrets(rows["attributes"].replace("{}", None))
+    inherited = rows[_INHERITED].replace("{}", None)
+    if not inherited.count():
+        return own
+    distinct = inherited.drop_nulls().unique()
+    inherited = inherited.replace(distinct, json_without_secrets(distinct))
+    first, second = pl.col(_INHERITED), pl.col("attributes")
+    both = pl.concat_str(first.str.strip_suffix("}"), second.str.strip_prefix("{"), separator=",")
+    return pl.DataFrame([own, inherited]).select(attributes=pl.coalesce(both, second, first))[:, 0]
