@@ -68,7 +68,7 @@ _CONTENT: Final = re.compile(
 )
 """The keys under which tracers of agents keep prompts, answers and the data of tools."""
 
-_INNER_OBJECT: Final = r'":\[?\{"'
+_INNER_OBJECT: Final = r'[:\[]\{"'
 _NESTED: Final = (dict, list)
 
 _ENCODER: Final = msgspec.json.Encoder()
@@ -199,11 +199,12 @@ def json_without_secrets(texts: pl.Series) -> pl.Series:
     >>> json_without_secrets(pl.Series(['{"url":"/pay?key=4711","size":2}', None])).to_list()
     ['{"url":"/pay","size":2}', None]
     """
-    affected = texts.filter(may_have_secrets(texts) | texts.str.contains(_INNER_OBJECT)).unique()
-    if affected.is_empty():
+    rows = (may_have_secrets(texts) | texts.str.contains(_INNER_OBJECT)).arg_true()
+    if rows.is_empty():
         return texts
+    affected = texts.gather(rows).unique()
     # Each text is cleaned by itself, since a pattern could otherwise remove a quotation mark.
-    objects: list[dict[str, Any]] = _OBJECTS.decode_lines("\n".join(affected))
+    objects: list[dict[str, Any]] = _OBJECTS.decode_lines("\n".join(affected.to_list()))
     values = [value for each in objects for value in each.values()]
     found = {value for value in values if isinstance(value, str)}
     nested = [value for value in values if isinstance(value, _NESTED)]
@@ -217,13 +218,13 @@ def json_without_secrets(texts: pl.Series) -> pl.Series:
                 each[key] = cleaned[value]
             elif isinstance(value, _NESTED):
                 each[key] = _replaced(_masked(value), cleaned)
-    return texts.replace(affected, json_texts(objects))
+    return texts.clone().scatter(rows, texts.gather(rows).replace(affected, json_texts(objects)))
 
 
 def json_texts(objects: Sequence[Mapping[str, Any]]) -> pl.Series:
     """Return the JSON of each object."""
-    lines = pl.Series([_ENCODER.encode_lines(objects).decode()])
-    return lines.str.split("\n")[0].head(len(objects))
+    lines = _ENCODER.encode_lines(objects).decode().split("\n")
+    return pl.Series(lines[:-1], dtype=pl.String)
 
 
 # -- Private ---------------------------------------------------------------------------------------

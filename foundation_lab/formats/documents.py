@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, Generic, TypeVar, get_origin
 
 import msgspec
 
-from foundation_lab.formats.pieces import Items, Lines, length_of_value, pieces
+from foundation_lab.formats.pieces import Decoded, Lines, length_of_value, pieces
 from foundation_lab.formats.tabular.columns import HEADINGS, find
 
 if TYPE_CHECKING:
@@ -67,15 +67,16 @@ def streamed_documents(
     that also decodes what `kind` leaves in JSON, which saves a pass over most documents.
     """
     search = _Search(path, kind, contents, first_tries=(faultless, kind) if faultless else (kind,))
-    for piece in pieces(parts):
+    for piece in pieces(parts, search.items):
         if isinstance(piece, Lines):
             yield from search.in_lines(piece)
-        elif not piece.key or (piece.key in WRAPPERS and piece.key not in search.own):
-            yield from search.in_items(piece)
+        elif isinstance(piece, Decoded):
+            yield from _numbered(f"line {piece.line}", piece.items, piece.number)
+        elif search.lists_documents(piece.key):
+            yield from search.in_value(f"line {piece.line}, item {piece.number}", piece.text)
         else:
-            for text in piece.texts:
-                document = b'{"%s":[%s]}' % (piece.key.encode(), text)
-                yield from search.in_value(f"line {piece.line}", memoryview(document))
+            document = b'{"%s":[%s]}' % (piece.key.encode(), piece.text)
+            yield from search.in_value(f"line {piece.line}", memoryview(document))
 
 
 class _Search(Generic[Document]):
@@ -133,17 +134,6 @@ class _Search(Generic[Document]):
                 yield from self.in_value(f"line {line}", view[offset:end])
                 offset = end
 
-    def in_items(self, items: Items) -> Iterator[tuple[str, Document]]:
-        """Yield the documents in items of a large list."""
-        position = f"line {items.line}"
-        if len(items.texts) > 1:
-            together = memoryview(b"[%s]" % b",".join(items.texts))
-            if found := self._at_once(position, together, items.first):
-                yield from found
-                return
-        for number, text in enumerate(items.texts, start=items.first):
-            yield from self.in_value(f"{position}, item {number}", memoryview(text))
-
     def in_value(self, position: str, value: memoryview) -> Iterator[tuple[str, Document]]:
         """Yield the documents in a value: itself, its items, or what an answer of an API wraps."""
         path, contents, own = self._path, self._contents, self.own
@@ -171,23 +161,36 @@ class _Search(Generic[Document]):
             except (msgspec.DecodeError, UnicodeDecodeError) as error:
                 contents.skip(path, position, f"unexpected content ({error})")
 
-    def _at_once(
-        self, position: str, value: memoryview, first: int = 1
-    ) -> list[tuple[str, Document]]:
+    def lists_documents(self, key: str) -> bool:
+        """Return whether the list under a key has documents, and is not a field of one."""
+        return not key or (key in WRAPPERS and key not in self.own)
+
+    def items(self, key: str, text: bytes) -> list[Document]:
+        """Return the documents in a faultless list under a key; for any other text, none."""
+        found = self._faultless(memoryview(text)) if self.lists_documents(key) else None
+        return found or []
+
+    def _at_once(self, position: str, value: memoryview) -> list[tuple[str, Document]]:
         """Return the documents in a faultless one or list of them; for other values, none."""
+        found = self._faultless(value)
+        if isinstance(found, list):
+            return _numbered(position, found)
+        return [] if found is None else [(position, found)]
+
+    def _faultless(self, value: memoryview) -> Any:
         beginning = _FIRST_KEY.match(value) if self._first_keys else None
         if beginning is None or beginning[2] not in self._first_keys:
-            return []
-        is_list = beginning[1]
-        for decoder in self._tries_of_list if is_list else self._tries_of_one:
+            return None
+        for decoder in self._tries_of_list if beginning[1] else self._tries_of_one:
             try:
-                decoded = decoder.decode(value)
+                return decoder.decode(value)
             except (ValueError, RecursionError):
                 continue  # the slower way says what is wrong
-            if is_list:
-                return [(f"{position}, item {n}", item) for n, item in enumerate(decoded, first)]
-            return [(position, decoded)]
-        return []
+        return None
+
+
+def _numbered(position: str, items: list[Document], first: int = 1) -> list[tuple[str, Document]]:
+    return [(f"{position}, item {number}", item) for number, item in enumerate(items, first)]
 
 
 def _wrapped(level: dict[str, msgspec.Raw], *, lists_only: bool) -> msgspec.Raw | None:

@@ -84,7 +84,7 @@ def identifiers(texts: list[str | None]) -> list[str | None]:
     joined = f",{','.join(filter(None, texts))},"
     if "=" in joined or joined != joined.lower() or _ZEROS.search(joined):
         return [identifier(text) or None for text in texts]
-    return [text or None for text in texts]
+    return [text or None for text in texts] if "" in texts else texts
 
 
 def value_of(value: Value | None) -> Any:

@@ -6,17 +6,17 @@ at line breaks, or one document with a long list, which is cut into the items of
 
 from __future__ import annotations
 
-import io
 import re
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
+import numpy as np
 
 if TYPE_CHECKING:
-    from collections.abc import Generator, Iterable, Iterator, Sequence
+    from collections.abc import Callable, Generator, Iterable, Iterator
 
-SIZE = 1 << 21
-"""The bytes that are collected before a cut. From 1 to 4 MB, the speed is the same."""
+SIZE = 1 << 20
+"""The bytes that are collected before a cut; their copies stay in the processor's cache."""
 
 LONGEST = 1 << 24
 """A longer document is cut into items. A collector's lines are shorter, and are read whole or not
@@ -28,18 +28,14 @@ BETWEEN_DOCUMENTS: Final = re.compile(rb"[}\]]\r?\n(?=[{\[])")
 _OPENING: Final = re.compile(rb'\s*((?:\{\s*"(\w+)"\s*:\s*){0,3})\[')
 """The beginning of a document up to its first list; the groups are the objects and the last key."""
 
-_SHORT_ITEM: Final = 1 << 12
-"""Shorter items, such as single spans, are cut apart many at once; it takes a third of the time."""
+GUESSED = 1 << 17
+"""The bytes of items that are decoded together; their objects stay in the processor's cache."""
 
-_MANY_ITEMS: Final = 1 << 18
-"""The bytes of such items that are cut apart at once."""
-
-_NEXT_ITEM: Final = re.compile(rb'[}\]]\s*,[\s\[]*\{\s*"\w+"')
-"""The end of an item and the next one up to its first key."""
+_BORDER: Final = re.compile(rb'(\}\s*,\s*\{\s*"\w+")(?:\s*:\s*"\w*"(\s*,\s*"\w+"))?')
+"""The end of an item and the first key of the next; also its second key, if an id lies between."""
 
 _TRAILING: Final = re.compile(r"trailing characters \(byte (\d+)\)")
 _ANY: Final = msgspec.json.Decoder(msgspec.Raw)
-_LIST: Final = msgspec.json.Decoder(list[msgspec.Raw])
 
 
 class Lines(NamedTuple):
@@ -49,34 +45,47 @@ class Lines(NamedTuple):
     line: int = 1
 
 
-class Items(NamedTuple):
-    """Consecutive items of the list in a large document.
+class Item(NamedTuple):
+    """An item of the list in a large document.
 
     Attributes:
-        texts: The JSON of each.
+        text: Its JSON.
         line: The first line of the document.
-        first: The place of the first one in the list, from 1.
+        number: Its place in the list, from 1.
         key: The key of the list; empty if the document is the list.
     """
 
-    texts: Sequence[memoryview | msgspec.Raw]
+    text: memoryview
     line: int
-    first: int
+    number: int
     key: str
 
 
-def pieces(parts: Iterable[bytes]) -> Iterator[Lines | Items]:
+class Decoded(NamedTuple):
+    """Consecutive items that were decoded together, with `line` and `number` of the first."""
+
+    items: list[Any]
+    line: int
+    number: int
+
+
+def pieces(
+    parts: Iterable[bytes], decode: Callable[[str, bytes], list[Any]]
+) -> Iterator[Lines | Item | Decoded]:
     """Yield the pieces of a text that arrives in parts.
 
     After the items of a large document comes the document itself, with those items removed.
+
+    Finding the end of an item costs a pass over it. So `decode` gets the key of the list and a
+    guess at many items, as a list in JSON. If it returns no items, they come one by one.
     """
     stream = _Stream(iter(parts))
     while stream.fill():
         if end := _last_cut(stream.text):
-            line = stream.line
-            yield Lines(stream.take(end), line)
+            yield Lines(stream.text[:end], stream.line)
+            stream.drop(end)
         elif len(stream.text) >= LONGEST and (opening := _OPENING.match(stream.text)):
-            yield from _items(stream, opening)
+            yield from _items(stream, opening, decode)
     yield Lines(stream.text, stream.line)
 
 
@@ -95,10 +104,9 @@ def length_of_value(text: memoryview) -> int:
     return len(text)
 
 
-def line_breaks(text: bytes) -> int:
-    """Return the number of line breaks in a text; for long lines, faster than `bytes.count`."""
-    lines = sum(1 for _ in io.BytesIO(text))
-    return lines - (bool(text) and not text.endswith(b"\n"))
+def line_breaks(text: bytes | memoryview) -> int:
+    """Return the number of line breaks in a text; faster than `bytes.count`."""
+    return int(np.count_nonzero(np.frombuffer(text, np.uint8) == ord("\n")))
 
 
 class _Stream:
@@ -121,11 +129,10 @@ class _Stream:
         self.text = b"".join(added)
         return missing <= 0
 
-    def take(self, end: int) -> bytes:
-        """Remove the beginning of the text, and return it."""
-        taken, self.text = self.text[:end], self.text[end:]
-        self.line += line_breaks(taken)
-        return taken
+    def drop(self, end: int) -> None:
+        """Remove the beginning of the text."""
+        self.line += line_breaks(memoryview(self.text)[:end])
+        self.text = self.text[end:]
 
 
 def _last_cut(text: bytes) -> int:
@@ -139,23 +146,22 @@ def _last_cut(text: bytes) -> int:
     return 0
 
 
-def _like_next(text: bytes, begin: int) -> int:
-    """Guess where a later item ends: at a place that looks like the one just before `begin`.
-
-    Returns 0 if there is none.
-    """
-    border = _NEXT_ITEM.match(text, begin - len(b"},"))
-    return text.rfind(border[0], begin, begin + _MANY_ITEMS) + 1 if border else 0
-
-
-def _items(stream: _Stream, opening: re.Match[bytes]) -> Generator[Items]:
+def _items(
+    stream: _Stream, opening: re.Match[bytes], decode: Callable[[str, bytes], list[Any]]
+) -> Generator[Item | Decoded]:
     """Take the items of the list with which a stream begins, until it ends or one is damaged."""
-    key, line, number = (opening[2] or b"").decode(), stream.line, 0
-    stream.take(opening.end())
-    begin, has_more = 0, True
-    singly = 0  # the bytes that are cut item by item, because a guess at many was wrong
+    key, line, number = (opening[2] or b"").decode(), stream.line, 1
+    begin, has_more = opening.end(), True
+    next_guess = begin + 1  # a guess needs the end of an item, and a wrong one is not repeated
     while True:
         text = memoryview(stream.text)[begin:]
+        if begin >= next_guess:
+            end = _later_border(stream.text, begin)
+            if end and (items := decode(key, b"[%s]" % text[: end - begin])):
+                yield Decoded(items, line, number)
+                number, begin = number + len(items), stream.text.index(b",", end) + 1
+                continue
+            next_guess = end or begin + GUESSED
         try:
             length = length_of_value(text)
             is_cut_short = length == len(text)  # what follows the item has not arrived
@@ -166,22 +172,27 @@ def _items(stream: _Stream, opening: re.Match[bytes]) -> Generator[Items]:
         if is_cut_short and not has_more:
             break
         if is_cut_short:
-            stream.take(begin)
-            begin, has_more = 0, stream.fill()
+            stream.drop(begin)
+            begin, next_guess, has_more = 0, 1, stream.fill()
             continue
         follower = bytes(text[length : length + 1])
         if follower not in (b",", b"]"):
             break
-        yield Items([text[:length]], line, number + 1, key)
+        yield Item(text[:length], line, number, key)
         number, begin = number + 1, begin + length + (follower == b",")
-        singly -= length
-        if length < _SHORT_ITEM and singly <= 0 and (alike := _like_next(stream.text, begin)):
-            try:
-                texts = _LIST.decode(b"[%s]" % stream.text[begin:alike])
-            except (msgspec.DecodeError, RecursionError):
-                singly = alike - begin
-            else:
-                yield Items(texts, line, number + 1, key)
-                number, begin = number + len(texts), stream.text.index(b",", alike) + 1
-    stream.take(begin)
+    stream.drop(begin)
     stream.text = re.sub(rb"\s", b"", opening[0]) + stream.text
+
+
+def _later_border(text: bytes, begin: int) -> int:
+    """Return the end of a later item, or 0: a place that looks like the one before `begin`.
+
+    The second key distinguishes Jaeger's traces from their spans.
+    """
+    border = _BORDER.match(text, begin - len(b"},"))
+    if border is None:
+        return 0
+    second_key = rb'\s*:\s*"\w*"' + re.escape(border[2]) if border[2] else b""
+    alike = re.compile(re.escape(border[1]) + second_key)
+    found = alike.search(text, min(begin + GUESSED, (begin + len(text)) // 2), begin + 2 * GUESSED)
+    return found.start() + 1 if found else 0

@@ -43,7 +43,7 @@ from foundation_lab.formats.metrics.metric_tables import (
 )
 from foundation_lab.formats.metrics.prometheus import read_listed_series, read_prometheus
 from foundation_lab.formats.options import NO_COLUMN
-from foundation_lab.formats.pieces import length_of_value
+from foundation_lab.formats.pieces import SIZE, length_of_value
 from foundation_lab.formats.tabular.call_tables import read_call_table
 from foundation_lab.formats.tabular.columns import HEADINGS, KNOWN, find, letters
 from foundation_lab.formats.tabular.dialects import TABLE, dialect_of
@@ -232,7 +232,7 @@ def read_file(path: Path, options: Options, contents: Contents) -> None:
 
 
 def _read_by_content(path: Path, options: Options, contents: Contents) -> None:
-    first = next(read_parts(path), b"")[:HEAD]
+    first = next(read_parts(path, HEAD), b"")
     head = _utf8(first)
     if not head.strip():
         raise EmptyFile(f"{path}: the file is empty")
@@ -388,7 +388,7 @@ class _Parts:
 
 
 def _parts_in_utf8(path: Path) -> Iterator[bytes]:
-    parts = read_parts(path)
+    parts = read_parts(path, SIZE)
     first = next(parts, b"")
     encoding = unicode_encoding(first)
     if encoding == "utf-8":

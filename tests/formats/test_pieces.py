@@ -2,13 +2,15 @@
 
 import gzip
 import json
+import random
 import warnings
 
 import pytest
 
 from foundation_lab import formats
 from foundation_lab.formats import pieces, recognition
-from foundation_lab.formats.traces import spans
+from foundation_lab.formats.contents import Contents
+from foundation_lab.formats.traces import spans, zipkin
 from foundation_lab.tables import files
 from tests.formats import random_traces
 from tests.formats.samples import of_service, span, write_lines
@@ -16,14 +18,17 @@ from tests.formats.samples import of_service, span, write_lines
 
 @pytest.fixture
 def in_small_pieces(monkeypatch):
-    def read(path, longest=700):
+    def read(path, longest=700, **arguments):
         with monkeypatch.context() as patch, warnings.catch_warnings():
             warnings.simplefilter("ignore", formats.NotAllRead)
             patch.setattr(pieces, "SIZE", 700)
             patch.setattr(pieces, "LONGEST", longest)
+            patch.setattr(pieces, "GUESSED", 300)
             patch.setattr(spans, "AT_ONCE", 3)
+            patch.setattr(zipkin, "AT_ONCE", 3)
+            patch.setattr(zipkin, "HELD", 5)
             patch.setattr(recognition, "_parts_in_utf8", lambda each: files.read_parts(each, 333))
-            return formats.read(path)
+            return formats.read(path, **arguments)
 
     return read
 
@@ -57,12 +62,8 @@ def test_no_piece_is_much_larger_than_an_item(monkeypatch):
     monkeypatch.setattr(pieces, "LONGEST", 100)
     text = json.dumps({"data": [{"number": n, "text": '"]},'} for n in range(200)], "total": 1})
     parts = (text[first : first + 30].encode() for first in range(0, len(text), 30))
-    *items, rest = pieces.pieces(parts)
-    numbered = [each for item in items for each in enumerate(item.texts, start=item.first - 1)]
-    assert [(n, n) for n in range(200)] == [
-        (n, json.loads(bytes(t))["number"]) for n, t in numbered
-    ]
-    assert 1 < max(len(item.texts) for item in items) < 10
+    *items, rest = pieces.pieces(parts, lambda key, text: [])
+    assert [json.loads(bytes(item.text))["number"] for item in items] == list(range(200))
     assert json.loads(rest.text) == {"data": [], "total": 1}
 
 
@@ -89,3 +90,57 @@ def test_a_damaged_span_has_its_number_beyond_the_first_block(tmp_path, in_small
     recording = in_small_pieces(path, longest=pieces.LONGEST)
     assert len(recording.calls) == 8
     assert "line 1, span 8: " in recording.facts.unread[0]
+
+
+def test_items_are_decoded_together_and_keep_their_numbers(monkeypatch):
+    monkeypatch.setattr(pieces, "SIZE", 900)
+    monkeypatch.setattr(pieces, "LONGEST", 900)
+    monkeypatch.setattr(pieces, "GUESSED", 200)
+    inner = [{"id": "a", "name": 1}] * 2  # only the second key distinguishes these from an item
+    text = json.dumps([{"id": "a", "number": n, "inner": inner} for n in range(1, 201)]).encode()
+    parts = (text[first : first + 30] for first in range(0, len(text), 30))
+    *found, _ = pieces.pieces(parts, lambda key, guess: json.loads(guess))
+    numbered = [
+        pair
+        for each in found
+        for items in [
+            each.items if isinstance(each, pieces.Decoded) else [json.loads(bytes(each.text))]
+        ]
+        for pair in enumerate((item["number"] for item in items), start=each.number)
+    ]
+    assert numbered == [(n, n) for n in range(1, 201)]
+    assert len(found) < 100
+
+
+def test_a_damaged_item_has_its_number_among_many(tmp_path, in_small_pieces):
+    made = random_traces.zipkin_list(random_traces.random_spans(1, 15))
+    made[23]["timestamp"] = "noon"
+    recording = in_small_pieces(write_lines(tmp_path / "traces.json", json.dumps(made)))
+    assert len(recording.calls) == len(made) - 1
+    assert "line 1, item 24: " in recording.facts.unread[0]
+
+
+@pytest.mark.parametrize("sample_rate", [1, 0.5])
+def test_parts_of_a_zipkin_span_may_lie_far_apart(tmp_path, in_small_pieces, sample_rate):
+    made = random_traces.zipkin_list(random_traces.random_spans(2, 20))
+    ends = [
+        {"traceId": each["traceId"][16:], "duration": each.pop("duration")}
+        | {key: each[key] for key in ("id", "localEndpoint")}
+        for each in made[::3]
+    ]
+    for end in ends:
+        made.insert(random.Random(end["id"]).randrange(1, len(made)), end)
+    path = write_lines(tmp_path / "traces.json", json.dumps(made))
+    whole = random_traces.zipkin_list(random_traces.random_spans(2, 20))
+    expected = formats.read(write_lines(tmp_path / "a", json.dumps(whole)), sample_rate=sample_rate)
+    assert in_small_pieces(path, sample_rate=sample_rate).digest == expected.digest
+
+
+def test_complete_zipkin_traces_leave_the_reader_before_the_file_ends(tmp_path, monkeypatch):
+    monkeypatch.setattr(zipkin, "AT_ONCE", 4)
+    monkeypatch.setattr(zipkin, "HELD", 8)
+    made = random_traces.zipkin_list(random_traces.random_spans(2, 40))
+    groups = list(zipkin._whole_traces(tmp_path, [json.dumps(made).encode()], Contents()))
+    traces = [{span.trace_id for _, span in group} for group in groups]
+    assert sum(map(len, traces)) == 40
+    assert max(map(len, groups)) <= 12

@@ -70,17 +70,16 @@ def _may_enclose(calls: pl.DataFrame) -> bool:
 
 def _parents_by_span(calls: pl.DataFrame) -> pl.DataFrame:
     spans = calls.select("correlation_id", "span", parent="sequence").drop_nulls("span")
+    keys = ["span"]  # a join by one text is much faster than by two
     if may_repeat(spans["span"]):
-        spans = spans.unique(["correlation_id", "span"], keep="last")
+        keys = ["correlation_id", "span"]
+        spans = spans.unique(keys, keep="last")
     return (
-        calls.select("sequence", "correlation_id", "parent_span")
-        .drop_nulls("parent_span")
-        .join(
-            spans,
-            left_on=["correlation_id", "parent_span"],
-            right_on=["correlation_id", "span"],
-            nulls_equal=True,
-        )
+        calls.select("sequence", "correlation_id", span="parent_span", trace="correlation_id")
+        .drop_nulls("span")
+        .select("sequence", "trace", *keys)
+        .join(spans, on=keys, nulls_equal=True)
+        .filter(pl.col("trace").eq_missing(pl.col("correlation_id")))
         .filter(pl.col("sequence") != pl.col("parent"))
         .select("sequence", "parent")
     )

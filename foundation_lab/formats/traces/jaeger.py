@@ -193,7 +193,12 @@ def _span(processes: _Processes, span: _Span) -> Span:
     service, process = _emitter(bytes(span.process)) if has_own else processes[span.process_id]
     trace = span.trace or span.trace_id
     parent, link = _relatives(span, trace)
-    attributes, start = _attributes(span.tags), _nanoseconds(span.start_time)
+    start, duration = span.start_time, span.duration
+    if isinstance(start, int) and isinstance(duration, int):
+        start, duration = start * 1000, duration * 1000
+    else:
+        start, duration = _nanoseconds(start), _nanoseconds(duration)
+    attributes = _attributes(span.tags)
     kind = str(attributes.pop("span.kind", "internal"))
     has_status = span.logs or not attributes.keys().isdisjoint(_OF_STATUS)
     failed, message = _take_status(attributes, span.logs) if has_status else (False, "")
@@ -201,7 +206,7 @@ def _span(processes: _Processes, span: _Span) -> Span:
         trace,
         span.span or span.span_id,
         start,
-        start + _nanoseconds(span.duration),
+        start + duration,
         service,
         span.operation_name,
         kind,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from itertools import compress, repeat
-from types import GenericAlias
+from types import GenericAlias, NoneType
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, TypeVar
 
 import msgspec
@@ -24,6 +24,7 @@ from foundation_lab.formats.traces.sampling import OF_SAMPLERS, rate_of_span
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
 
+    from foundation_lab.formats.attributes import AttributeFilter
     from foundation_lab.formats.contents import Contents
     from foundation_lab.formats.selection import Selection
 
@@ -58,7 +59,7 @@ _NOT_KEPT: Final = re.compile(
 They would be repeated in each span, and a command line may have secrets."""
 
 _INHERITED: Final = "inherited"
-"""The column with the attributes of the process, until they are joined with the span's own."""
+"""The column with the number of the attributes that a span inherits; see `_Attributes`."""
 
 _EXCEPTION_TYPE: Final = re.compile(r'"exception\.type"\s*:\s*"([^"]+)"')
 
@@ -162,6 +163,7 @@ class Spans:
         self._contents, self._has_raw_ids = contents, has_raw_ids
         self._blank = "0" if has_raw_ids else ""
         self._is_selective = contents.selection.sample_rate < 1 or contents.selection.is_period
+        self._attributes = _Attributes(contents.attributes)
         self._waiting: list[Span] = []
         self._frames: list[pl.DataFrame] = []
 
@@ -216,7 +218,8 @@ class Spans:
         self._pack()
         rows = pl.concat(self._frames, how="diagonal")
         self._frames = []
-        rows = rows.with_columns(_all_attributes(rows), event=pl.lit(CALL)).drop(_INHERITED)
+        attributes = self._attributes.joined(rows["attributes"], rows.drop_in_place(_INHERITED))
+        rows = rows.with_columns(attributes=attributes, event=pl.lit(CALL))
         self._contents.add(rows, dated=True, nested=True, is_sampled=True)
 
     def _add_each(
@@ -248,8 +251,11 @@ class Spans:
         return spans
 
     def _pack(self) -> None:
-        self._frames.append(_rows(self._waiting, self._contents, has_raw_ids=self._has_raw_ids))
-        self._waiting = []
+        spans, self._waiting = self._waiting, []
+        keys: set[str] = set().union(*[span.attributes for span in spans])
+        columns = _columns(spans, keys, has_raw_ids=self._has_raw_ids)
+        typed = [pl.Series(name, values, ROWS[name]) for name, values in columns.items()]
+        self._frames.append(pl.DataFrame([*typed, *self._attributes.of(spans, keys)]))
 
 
 def exception_in(event: object) -> str | None:
@@ -299,10 +305,9 @@ def _check(spans: list[Span], blank: str) -> None:
         raise ValueError(f"a span that ends {(span.start - span.end) / 1e9:g} s before it starts")
 
 
-def _rows(spans: list[Span], contents: Contents, *, has_raw_ids: bool) -> pl.DataFrame:
-    """Return the rows of spans. A rule is applied only if one of them has a key that it reads."""
+def _columns(spans: list[Span], keys: set[str], *, has_raw_ids: bool) -> dict[str, list[Any]]:
+    """Return the columns of spans. A rule is applied only if it reads one of their `keys`."""
     attributes = [span.attributes for span in spans]
-    keys: set[str] = set().union(*attributes)
     outcomes, errors = _outcomes(spans, attributes, keys)
     columns: dict[str, list[Any]] = {
         "start": [span.start for span in spans],
@@ -311,16 +316,16 @@ def _rows(spans: list[Span], contents: Contents, *, has_raw_ids: bool) -> pl.Dat
         "node": [span.process.node for span in spans],
         "correlation_id": [span.trace for span in spans],
         "span": [span.span for span in spans],
-        "parent_span": [span.parent or None for span in spans],
-        "linked_span": [span.link or None for span in spans],
+        "parent_span": [span.parent for span in spans],
+        "linked_span": [span.link for span in spans],
         "kind": [span.kind for span in spans],
         "operation": [span.name or None for span in spans],
         "outcome": outcomes,
         "error": errors,
     }
-    if has_raw_ids:
-        for name in ("correlation_id", "span", "parent_span", "linked_span"):
-            columns[name] = identifiers(columns[name])
+    for name in ("correlation_id", "span", "parent_span", "linked_span"):
+        ids = columns[name]
+        columns[name] = identifiers(ids) if has_raw_ids else [each or None for each in ids]
     rates = [span.sample_rate for span in spans]
     if not keys.isdisjoint(OF_SAMPLERS):
         rates = [span.sample_rate or rate_of_span(None, span.attributes) for span in spans]
@@ -328,8 +333,7 @@ def _rows(spans: list[Span], contents: Contents, *, has_raw_ids: bool) -> pl.Dat
         columns["sample_rate"] = rates
     if f"{OWN}outcome" in keys:
         columns |= _exported(attributes, columns)
-    rows = pl.DataFrame(columns, schema={name: ROWS[name] for name in columns})
-    return rows.hstack(_kept_attributes(spans, keys, contents))
+    return columns
 
 
 def _outcomes(
@@ -338,9 +342,12 @@ def _outcomes(
     """Return outcomes and errors. Most spans succeed, so each status code is judged only once."""
     may_have_failed = {row for row, span in enumerate(spans) if span.failed or span.outcome}
     for key in keys.intersection(STATUS_CODES):
-        codes = list(map(str, map(dict.get, attributes, repeat(key))))
+        codes = list(map(dict.get, attributes, repeat(key)))
+        if not {int, str, NoneType}.issuperset(map(type, codes)):
+            codes = list(map(str, codes))  # a list has no hash, and 500.0 is not a code
         harmful = {code for code in set(codes) if of_span({key: code}, "", failed=False)[1]}
-        may_have_failed.update(compress(range(len(codes)), map(harmful.__contains__, codes)))
+        if harmful:
+            may_have_failed.update(compress(range(len(codes)), map(harmful.__contains__, codes)))
     outcomes = ["ok"] * len(spans)
     errors: list[str | None] = [None] * len(spans)
     for row in may_have_failed:
@@ -368,43 +375,48 @@ def _exported(
     return restored
 
 
-def _kept_attributes(spans: list[Span], keys: set[str], contents: Contents) -> list[pl.Series]:
-    """Return the attributes that the import keeps as JSON: those of each span, and `_INHERITED`.
+class _Attributes:
+    """Encodes the attributes that an import keeps; those of a process once for all its spans."""
 
-    Those of a process are encoded once for all its spans, unless a span may override one.
-    """
-    own = [span.attributes for span in spans]
-    inherited = [span.process.attributes for span in spans]
-    distinct = dict(zip(map(id, inherited), inherited, strict=True))
-    inherited_keys: set[str] = set().union(*distinct.values())
-    unwanted = {
-        key
-        for key in sorted(keys | inherited_keys)
-        if key.startswith(OWN) or not contents.attributes.wants(key)
-    }
-    if (keys & inherited_keys) - unwanted:
-        own = [{**outer, **inner} for outer, inner in zip(inherited, own, strict=True)]
-        keys, inherited_keys = keys | inherited_keys, set()
-    for key in unwanted & keys:
-        for each in own:
-            each.pop(key, None)
-    if inherited_keys <= unwanted:
-        of_processes = pl.Series(dtype=pl.String).clear(len(spans))
-    else:
-        kept = [{k: v for k, v in each.items() if k not in unwanted} for each in distinct.values()]
-        places = {identity: place for place, identity in enumerate(distinct)}
-        of_processes = json_texts(kept).gather([places[id(each)] for each in inherited])
-    return [json_texts(own).alias("attributes"), of_processes.alias(_INHERITED)]
+    def __init__(self, choice: AttributeFilter) -> None:
+        self._choice = choice
+        self._inherited: list[Mapping[str, Any]] = []
 
+    def of(self, spans: list[Span], keys: set[str]) -> list[pl.Series]:
+        """Return the JSON of the spans' own attributes, which have these keys, and `_INHERITED`."""
+        own = [span.attributes for span in spans]
+        inherited = [span.process.attributes for span in spans]
+        identities = list(map(id, inherited))
+        distinct = dict(zip(identities, inherited, strict=True))
+        inherited_keys: set[str] = set().union(*distinct.values())
+        unwanted = {
+            key
+            for key in sorted(keys | inherited_keys)
+            if key.startswith(OWN) or not self._choice.wants(key)
+        }
+        if (keys & inherited_keys) - unwanted:  # a span's own value takes precedence
+            own = [{**outer, **inner} for outer, inner in zip(inherited, own, strict=True)]
+            keys, inherited_keys = keys | inherited_keys, set()
+        for key in unwanted & keys:
+            for each in own:
+                each.pop(key, None)
+        numbers: dict[int, int] = {}
+        for identity, each in distinct.items() if inherited_keys - unwanted else ():
+            numbers[identity] = len(self._inherited)
+            self._inherited.append({key: each[key] for key in each if key not in unwanted})
+        places = pl.Series(_INHERITED, list(map(numbers.get, identities)), pl.UInt32)
+        return [json_texts(own).alias("attributes"), places]
 
-def _all_attributes(rows: pl.DataFrame) -> pl.Series:
-    """Return one object for each row with the inherited attributes and its own, without secrets."""
-    own = json_without_secrets(rows["attributes"].replace("{}", None))
-    inherited = rows[_INHERITED].replace("{}", None)
-    if not inherited.count():
-        return own
-    distinct = inherited.drop_nulls().unique()
-    inherited = inherited.replace(distinct, json_without_secrets(distinct))
-    first, second = pl.col(_INHERITED), pl.col("attributes")
-    both = pl.concat_str(first.str.strip_suffix("}"), second.str.strip_prefix("{"), separator=",")
-    return pl.DataFrame([own, inherited]).select(attributes=pl.coalesce(both, second, first))[:, 0]
+    def joined(self, own: pl.Series, places: pl.Series) -> pl.Series:
+        """Return one object without secrets for each row of all results of `of` so far."""
+        own = json_without_secrets(own.replace("{}", None))
+        processes, self._inherited = self._inherited, []
+        if not processes:
+            return own
+        inherited = json_without_secrets(json_texts(processes).replace("{}", None)).gather(places)
+        first, second = pl.col("first"), pl.col("second")
+        both = pl.concat_str(
+            first.str.strip_suffix("}"), second.str.strip_prefix("{"), separator=","
+        )
+        parts = pl.DataFrame({"first": inherited, "second": own})
+        return parts.select(pl.coalesce(both, second, first)).to_series()

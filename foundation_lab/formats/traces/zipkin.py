@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from functools import lru_cache, partial
 from itertools import compress, islice
+from operator import eq
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
@@ -221,6 +222,8 @@ def _padded(ids: Iterable[str | None]) -> list[str]:
 def _merged(read: list[_Placed]) -> tuple[list[_Placed], _Shared]:
     """Return the spans, each in one part and with one spelling of its ids, and the shared ids."""
     traces = _whole_ids(list(dict.fromkeys(span.trace_id for _, span in read)))
+    if all(map(eq, traces, traces.values())) and _are_simple([span for _, span in read]):
+        return read, {}
     ids = _padded(span.id for _, span in read)
     parents = _padded(span.parent_id for _, span in read)
     first: dict[tuple[str, str], _Placed] = {}
@@ -239,6 +242,19 @@ def _merged(read: list[_Placed]) -> tuple[list[_Placed], _Shared]:
         return list(first.values()), {}
     merged = [each for key, only in first.items() for each in several.get(key, (only,))]
     return merged, {key: [span for _, span in same] for key, same in several.items()}
+
+
+def _are_simple(spans: list[_Span]) -> bool:
+    """Return whether all spans are of version 2, each with an id of its own in full length."""
+    ids = {span.id for span in spans}
+    spellings = [*ids, *({span.parent_id for span in spans} - ids - {None})]
+    return (
+        len(ids) == len(spans)
+        and set(map(len, spellings)) == {_DIGITS}
+        and identifiers(spellings) == spellings
+        and not any(span.binary_annotations or (span.shared and not span.kind) for span in spans)
+        and not any(mark.endpoint for span in spans for mark in span.annotations or ())
+    )
 
 
 def _whole_ids(traces: list[str]) -> dict[str, str]:
@@ -351,7 +367,7 @@ def _converted(shared: _Shared, span: _Span) -> Span:
     start, kind, endpoint = span.timestamp, span.kind, span.local_endpoint
     if not start or (span.duration is None and kind in {"CLIENT", "SERVER"}):
         raise ValueError("a span that has not begun or not ended")
-    tags = dict(span.tags) if span.tags else {}
+    tags = dict(span.tags or {}) if shared else span.tags or {}  # shared spans are compared
     if kind == "CLIENT" and span.remote_endpoint and span.remote_endpoint.service_name:
         tags.setdefault("peer.service", span.remote_endpoint.service_name)
     failed, message = tags.get("otel.status_code") == "ERROR", ""

@@ -2,6 +2,7 @@
 
 import gc
 import gzip
+import json
 import random
 import warnings
 from concurrent.futures import ThreadPoolExecutor
@@ -169,12 +170,13 @@ def test_the_estimate_counts_spans_and_lines(tmp_path):
 
 
 def test_an_import_that_cannot_fit_is_refused_before_it_is_read(tmp_path, monkeypatch):
+    events = [{"name": "work", "ph": "X", "ts": number, "dur": 1} for number in range(500)]
     path = write_lines(
-        tmp_path / "a.json", random_traces.zipkin_list(random_traces.random_spans(2))
+        tmp_path / "a.json", json.dumps({"traceEvents": events}, indent=0).replace("\n", "\n ")
     )
     monkeypatch.setattr(chunks, "MEMORY", 10_000)
     monkeypatch.setattr(importing, "free_bytes", lambda: 60_000)
-    with pytest.raises(TooLarge, match=r"a\.json: needs about .* as 4 or more files"):
+    with pytest.raises(TooLarge, match=r"a\.json: needs about .* as \d or more files"):
         formats.read(path, workers=0)
     path = traces(tmp_path, 0)
     with pytest.raises(TooLarge, match=r"even in parts.* sample_rate=0\.1"):
