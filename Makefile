@@ -9,7 +9,7 @@ WITHOUT_MANUAL = $(addprefix --deselect ,$(MANUAL_TESTS))
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types contracts sleeps test test-slow \
         test-manual test-downloads test-newer test-internals search coverage coverage-report floors latest bench docs manual gallery \
-        notebooks schema constraints clean
+        notebooks notebook-pages schema constraints clean
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -99,6 +99,9 @@ gallery:  ## draw the figures of the gallery and of docs/analytics.md
 
 notebooks:  ## run every notebook from top to bottom
 	$(BIN)pytest -q -n auto tests/notebooks
+
+notebook-pages:  ## write the notebooks with their outputs to notebooks/with_outputs
+	$(BIN)python docs/notebook_pages.py
 
 schema:  ## write the JSON Schema of scenario files, for editors
 	$(BIN)foundation-lab schema > scenarios/scenario.schema.json

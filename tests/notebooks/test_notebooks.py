@@ -61,6 +61,9 @@ def check_what_went_wrong(notebook: nbformat.NotebookNode) -> None:
 def check_real_telemetry(notebook: nbformat.NotebookNode) -> None:
     assert "The cause is probably stock" in str(displayed(notebook))
     assert "waits for stock" in views(notebook)[0]
+    rows = re.findall(r"┆ ([\d.]+) +" * 4, str(displayed(notebook)[-1]["text/plain"]))
+    assert len(rows) == 7
+    assert all(float(low) <= float(measured) <= float(high) for measured, _, low, high in rows)
 
 
 def check_first_run(notebook: nbformat.NotebookNode) -> None:

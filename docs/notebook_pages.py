@@ -1,0 +1,118 @@
+"""Run the notebooks, and write each with its outputs as a page of Markdown.
+
+    python docs/notebook_pages.py [NOTEBOOK ...]
+
+The pages go to ``notebooks/with_outputs``, where a code host or an editor shows them. Charts and
+views become SVG files, and all other outputs text. Without arguments, all notebooks run.
+"""
+
+import hashlib
+import json
+import os
+import re
+import shutil
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import nbformat
+from nbclient import NotebookClient
+from nbformat import NotebookNode
+
+NOTEBOOKS = Path(__file__).parents[1] / "notebooks"
+PAGES = NOTEBOOKS / "with_outputs"
+SVG = "image/svg+xml"
+VARIABLES = {
+    "FOUNDATION_LAB_PICTURES": "1",
+    # A notebook shows all columns of a frame, but its text has only eight by default.
+    "POLARS_FMT_MAX_COLS": "-1",
+    "POLARS_TABLE_WIDTH": "200",
+    "POLARS_FMT_TABLE_HIDE_COLUMN_DATA_TYPES": "1",
+    "POLARS_FMT_TABLE_HIDE_DATAFRAME_SHAPE_INFORMATION": "1",
+}
+CELL_SECONDS = 300
+"""The time limit of a cell, far above what one needs on a busy machine."""
+
+_COLOURS = re.compile(r"\x1b\[[\d;]*m")
+_LOCAL_FOLDERS = re.compile(
+    "|".join(re.escape(each) for each in (sys.prefix, sys.base_prefix, str(NOTEBOOKS.parent)))
+)
+"""Folders that appear in tracebacks, and differ between machines."""
+_NO_TEXT = re.compile(r"<[\w.]+ (object|at 0x\w+)>")
+"""What Python prints for an object that has only a form in HTML."""
+
+
+def main(names: list[str]) -> None:
+    """Write the pages of the named notebooks, or of all."""
+    os.environ.update(VARIABLES)
+    PAGES.mkdir(exist_ok=True)
+    for path in map(Path, names) if names else sorted(NOTEBOOKS.glob("*.ipynb")):
+        notebook = nbformat.read(path, as_version=4)
+        place = {"metadata": {"path": str(path.parent)}}
+        NotebookClient(notebook, timeout=CELL_SECONDS, resources=place).execute()
+        shutil.rmtree(PAGES / path.stem, ignore_errors=True)
+        for name, text in files(path.stem, notebook).items():
+            (PAGES / name).parent.mkdir(exist_ok=True)
+            (PAGES / name).write_text(text, encoding="utf-8", newline="\n")
+        print(PAGES / f"{path.stem}.md")
+    (PAGES / "README.md").write_text(index(), encoding="utf-8", newline="\n")
+
+
+def files(name: str, notebook: NotebookNode) -> dict[str, str]:
+    """Return the page of an executed notebook and its pictures, by their relative paths."""
+    parts, pictures = [stamp(notebook)], {}
+    for cell in notebook.cells:
+        if cell.cell_type != "code":
+            parts.append(cell.source)
+            continue
+        parts.append(_fenced(cell.source, "python"))
+        for kind, content in _outputs(cell):
+            if kind == SVG:
+                number = len(pictures) + 1
+                pictures[f"{name}/{number}.svg"] = content
+                parts.append(f"![Figure {number}]({name}/{number}.svg)")
+            else:
+                parts.append(_fenced(content, "text"))
+    return {f"{name}.md": "\n\n".join(parts) + "\n", **pictures}
+
+
+def stamp(notebook: NotebookNode) -> str:
+    """Return the first line of a page, which changes with the source of any cell."""
+    sources = json.dumps([(cell.cell_type, cell.source) for cell in notebook.cells])
+    digest = hashlib.sha256(sources.encode()).hexdigest()[:16]
+    return f"<!-- Written by `make notebook-pages` from the cells with the digest {digest}. -->"
+
+
+def index() -> str:
+    """Return the list of the pages."""
+    lines = [
+        "# The notebooks with their outputs",
+        "",
+        "The figures are still pictures here. To explore them, run `jupyter lab notebooks`.",
+        "",
+    ]
+    for path in sorted(NOTEBOOKS.glob("*.ipynb")):
+        heading = nbformat.read(path, as_version=4).cells[0].source.splitlines()[0]
+        lines.append(f"1. [{heading.removeprefix('# ')}]({path.stem}.md)")
+    return "\n".join(lines) + "\n"
+
+
+def _outputs(cell: NotebookNode) -> Iterator[tuple[str, str]]:
+    """Yield the type and the content of each picture and text that a cell shows."""
+    for output in cell.outputs:
+        data = output.get("data", {})
+        text = _COLOURS.sub("", output.get("text") or data.get("text/plain", "")).rstrip()
+        if SVG in data:
+            yield SVG, data[SVG]
+        elif text and not _NO_TEXT.fullmatch(text):
+            yield "text/plain", _LOCAL_FOLDERS.sub("…", text)
+
+
+def _fenced(text: str, language: str) -> str:
+    """Return a code block with a fence that is longer than any in the text."""
+    fence = "`" * max([3, *(len(ticks) + 1 for ticks in re.findall("`+", text))])
+    return f"{fence}{language}\n{text}\n{fence}"
+
+
+if __name__ == "__main__":
+    main(sys.argv[1:])

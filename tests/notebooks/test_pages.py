@@ -1,0 +1,56 @@
+"""The notebooks with their outputs, as pages for reading."""
+
+import re
+import sys
+
+import nbformat
+import pytest
+from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook, new_output
+
+from docs.notebook_pages import NOTEBOOKS, PAGES, files, index, stamp
+
+REMEDY = "run: make notebook-pages"
+
+
+@pytest.mark.parametrize("path", sorted(NOTEBOOKS.glob("*.ipynb")), ids=lambda path: path.stem)
+def test_page_was_made_from_the_present_cells_and_has_their_outputs(path):
+    page = PAGES / f"{path.stem}.md"
+    assert page.exists(), REMEDY
+    text = page.read_text(encoding="utf-8")
+    assert text.startswith(stamp(nbformat.read(path, as_version=4))), REMEDY
+    pictures = re.findall(r"^!\[Figure \d+\]\((.*)\)$", text, re.MULTILINE)
+    assert pictures or "```text" in text
+    assert {PAGES / name for name in pictures} == set(PAGES.glob(f"{path.stem}/*"))
+
+
+def test_index_lists_exactly_the_pages():
+    text = (PAGES / "README.md").read_text(encoding="utf-8")
+    assert text == index(), REMEDY
+    pages = {path.name for path in PAGES.glob("*.md")} - {"README.md"}
+    assert set(re.findall(r"\]\((.*)\)", text)) == pages
+
+
+def test_stamp_changes_with_a_cell_and_not_with_its_outputs():
+    notebook = new_notebook(cells=[new_code_cell("1 + 1")])
+    before = stamp(notebook)
+    notebook.cells[0].outputs.append(new_output("stream", text="2"))
+    assert stamp(notebook) == before
+    notebook.cells[0].source = "1 + 2"
+    assert stamp(notebook) != before
+
+
+def test_page_has_each_text_and_picture_after_its_cell():
+    outputs = [
+        new_output("stream", text=f"\x1b[31m```\x1b[0m {sys.base_prefix}/a.py\n"),
+        new_output("display_data", {"text/plain": "<IPython.core.display.HTML object>"}),
+        new_output("display_data", {"text/plain": "Figure", "image/svg+xml": "<svg/>"}),
+    ]
+    cells = [new_markdown_cell("# Why?"), new_code_cell("draw()", outputs=outputs)]
+    written = files("why", new_notebook(cells=cells))
+    assert written.pop("why.md").split("\n\n")[1:] == [
+        "# Why?",
+        "```python\ndraw()\n```",
+        "````text\n``` …/a.py\n````",
+        "![Figure 1](why/1.svg)\n",
+    ]
+    assert written == {"why/1.svg": "<svg/>"}
