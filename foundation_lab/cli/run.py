@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import math
 import os
-from contextlib import contextmanager, nullcontext
+import sys
+from contextlib import chdir, contextmanager, nullcontext, redirect_stdout
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import typer
 
@@ -53,6 +55,10 @@ if TYPE_CHECKING:
 )
 def run(
     scenario: ScenarioFile,
+    arguments: Annotated[
+        list[str] | None,
+        typer.Argument(metavar="[-- ARGUMENTS]", help="The arguments of a SimPy script."),
+    ] = None,
     variant: Annotated[str | None, typer.Option(help="One of the scenario's variants.")] = None,
     seed: Seed = None,
     until: Until = None,
@@ -93,8 +99,16 @@ def run(
         bool,
         typer.Option("--notify", help="Send the alerts to the scenario's notifiers after the run."),
     ] = False,
+    warm_up: Annotated[
+        float | None,
+        typer.Option(help="For a SimPy script: the time of the model from which figures count."),
+    ] = None,
 ) -> None:
-    """Run a scenario, save its recording and report, and print a summary.
+    """Run a scenario or a SimPy script, save its recording and report, and print a summary.
+
+    A file that ends in .py runs as it does with python, and its SimPy model is recorded: with
+    `foundation-lab run clinic.py -- --nurses 3`, the script gets the arguments after the `--`. The
+    seed, by default 0, seeds random and numpy.
 
     The hash in the default folder name includes the changes made with --set.
 
@@ -103,8 +117,27 @@ def run(
     """
     # A run needs no linear algebra, and each thread that numpy starts for it spins for a while.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
-    from foundation_lab.output.ownership import AGGREGATES, RECORDING, REPORT, REPORT_NAME
-    from foundation_lab.output.reservation import require_replaceable, reserved
+    saving = _Saving(out, force=force, has_report=report is not False, as_json=as_json, quiet=quiet)
+    if scenario.suffix == ".py":
+        of_scenarios = {
+            "--variant": variant,
+            "--until": until,
+            "--set": overrides,
+            "--keep": keep,
+            "--row-limit": row_limit,
+            "--notify": notify or None,
+        }
+        for option, value in of_scenarios.items():
+            if value is not None:
+                refuse(f"{option} is an option for a scenario; a script sets this itself")
+        _run_script(scenario, arguments or [], 0 if seed is None else seed, warm_up, saving)
+        return
+    if arguments or warm_up is not None:
+        extra = f"the argument {arguments[0]!r}" if arguments else "--warm-up"
+        refuse(f"{extra} is for a script that ends in .py, and {scenario} is a scenario")
+
+    from foundation_lab.output.ownership import AGGREGATES
+    from foundation_lab.output.reservation import reserved
     from foundation_lab.scenario.load import load_scenario, scenario_warnings
 
     chosen = load_scenario(
@@ -127,63 +160,106 @@ def run(
         with reserved(target, AGGREGATES, force=force, cli=True) as output:
             _aggregate(chosen, output, as_json=as_json, quiet=quiet, notify=notify)
         return
-    target = out if out is not None else Path("runs") / run_name(chosen)
-    with reserved(target, RECORDING, force=force, cli=True) as output:
-        page = output.path / REPORT_NAME if report is not False else None
-        if page is not None:
-            require_replaceable(page, REPORT, force=force, cli=True)
+    with saving.reserved(run_name(chosen)) as output:
         try:
-            _record(
-                chosen,
-                output,
-                row_limit=row_limit,
-                page=page,
-                as_json=as_json,
-                quiet=quiet,
-                notify=notify,
-            )
+            _record(chosen, output, saving, row_limit=row_limit, notify=notify)
         except MemoryError:
             refuse(f"out of memory; {REMEDY}")
 
 
+class _Saving(NamedTuple):
+    """Where a recording goes, and what is written and printed about it."""
+
+    out: Path | None
+    force: bool
+    has_report: bool
+    as_json: bool
+    quiet: bool
+
+    @contextmanager
+    def reserved(self, name: str) -> Iterator[Output]:
+        """Reserve the folder, by default ``runs/NAME``, before the run takes its time."""
+        from foundation_lab.output.ownership import RECORDING, REPORT, REPORT_NAME
+        from foundation_lab.output.reservation import require_replaceable, reserved
+
+        target = Path("runs") / name if self.out is None else self.out
+        with reserved(target, RECORDING, force=self.force, cli=True) as output:
+            if self.has_report:
+                require_replaceable(output.path / REPORT_NAME, REPORT, force=self.force, cli=True)
+            yield output
+
+
 def _record(
-    chosen: Scenario,
-    output: Output,
-    *,
-    row_limit: int | None,
-    page: Path | None,
-    as_json: bool,
-    quiet: bool,
-    notify: bool,
+    chosen: Scenario, output: Output, saving: _Saving, *, row_limit: int | None, notify: bool
 ) -> None:
     from foundation_lab import lab
-    from foundation_lab.cli.output_files import save
     from foundation_lab.errors import SimulationFailed
-    from foundation_lab.output.ownership import RECORDING
-    from foundation_lab.recording.storage.parquet_folder import write_folder
-    from foundation_lab.reporting import summarise
-    from foundation_lab.reporting.evidence import Evidence
-    from foundation_lab.reporting.summary.objectives import objectives
 
     failure = None
     try:
-        with _progress(chosen, shown=not quiet, in_memory=row_limit is None) as progress:
+        with _progress(chosen, shown=not saving.quiet, in_memory=row_limit is None) as progress:
             recording = lab.run(chosen, row_limit=row_limit, progress=progress, notify=notify)
     except SimulationFailed as error:
         failure, recording = error, error.recording
         if isinstance(error.__cause__, MemoryError):
             say(f"note: out of memory; {REMEDY}")
-    _report_sent(recording.facts, quiet=quiet)
-    saved = save(partial(write_folder, recording), output, RECORDING)
-    if chosen.alerts and not quiet:
+    _report_sent(recording.facts, quiet=saving.quiet)
+    saved = _saved(recording, output)
+    if chosen.alerts and not saving.quiet:
         _report_rules(chosen, recording)
-    if page is None and quiet and not as_json:
+    _conclude(recording, saved, saving, failure)
+
+
+def _run_script(
+    script: Path, arguments: list[str], seed: int, warm_up: float | None, saving: _Saving
+) -> None:
+    import hashlib
+
+    from foundation_lab import lab
+    from foundation_lab.errors import SimulationFailed
+
+    if warm_up is not None and not math.isfinite(warm_up):
+        refuse(f"--warm-up {warm_up}: give a number in the model's own unit of time")
+    if not script.is_file():
+        refuse(f"{script}: no such script")
+    digest = hashlib.sha256(script.read_bytes() + ascii((arguments, warm_up)).encode()).hexdigest()
+    with saving.reserved(f"{script.stem}-{seed}-{digest[:8]}") as output:
+        failure = None
+        try:
+            with chdir(Path.cwd()), redirect_stdout(sys.stderr if saving.as_json else sys.stdout):
+                recording = lab.run(script, seed=seed, arguments=arguments, warm_up=warm_up)
+        except SimulationFailed as error:
+            if error.recording is None:
+                raise
+            failure, recording = error, error.recording
+        for note in () if saving.quiet else recording.facts.notes:
+            say(f"note: {note}")
+        _conclude(recording, _saved(recording, output), saving, failure)
+
+
+def _saved(recording: Recording, output: Output) -> Saved:
+    from foundation_lab.cli.output_files import save
+    from foundation_lab.output.ownership import RECORDING
+    from foundation_lab.recording.storage.parquet_folder import write_folder
+
+    return save(partial(write_folder, recording), output, RECORDING)
+
+
+def _conclude(
+    recording: Recording, saved: Saved, saving: _Saving, failure: SimulationFailed | None
+) -> None:
+    """Write the report of a saved recording, print its summary, and end the command."""
+    from foundation_lab.reporting import summarise
+    from foundation_lab.reporting.evidence import Evidence
+    from foundation_lab.reporting.summary.objectives import objectives
+
+    as_json, quiet = saving.as_json, saving.quiet
+    if quiet and not (saving.has_report or as_json):
         verdicts = objectives(recording)
     else:
-        summary = summarise(recording)
+        summary, evidence, page = summarise(recording), Evidence(recording), None
         verdicts = summary.objectives
-        evidence = Evidence(recording)
-        if page is not None:
+        if saving.has_report:
             saved, page = _write_report(evidence, summary, saved)
         _print_summary(evidence, summary, saved.path, page, as_json=as_json, quiet=quiet)
     met = all(verdict.met for verdict in verdicts)
@@ -330,12 +406,15 @@ def _print_summary(
 
         from foundation_lab.cli.printing.terminal import render
 
+        if summary.run.is_simpy_model:  # after the output of a script, and before long tables
+            print_table(Text(f"\n{sentence}\n", "bold"))
         print_table(render(summary))
         if folder is not None:
             show(f"recording  {folder}")
         if page is not None:
             show(f"report     {page}")
-        print_table(Text(f"\n{sentence}", "bold"))
+        if not summary.run.is_simpy_model:
+            print_table(Text(f"\n{sentence}", "bold"))
 
 
 def _text(path: Path | None) -> str | None:

@@ -10,6 +10,7 @@ from contextlib import ExitStack, suppress
 from copy import deepcopy
 from dataclasses import KW_ONLY, dataclass, field
 from functools import cached_property, partial
+from pathlib import PurePath
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, TypeAlias, cast
 
 import numpy as np
@@ -226,6 +227,11 @@ class Experiment:
                 if getattr(self, name):
                     raise ValueError(f"{name} changes a scenario; set it inside the function")
             return None
+        if isinstance(self.source, str | PurePath) and str(self.source).endswith(".py"):
+            raise ValueError(
+                f"{self.source} is a script; in Python, give a function that runs it: "
+                f"lab.sweep(lambda seed: lab.run({str(self.source)!r}, seed=seed))"
+            )
         from foundation_lab.experiments.scenario_model import ScenarioSource  # noqa: PLC0415  (slow)
 
         if self.keep not in {None, "events", "aggregates"}:

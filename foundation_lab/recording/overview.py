@@ -23,14 +23,14 @@ def cells() -> ModuleType:
     return import_module("foundation_lab.reporting.cells")
 
 
-def line(kind: str, facts: Facts, events: int) -> str:
+def line(kind: str, facts: Facts, events: int, unit: str = "virtual seconds") -> str:
     """Return one line: name, seed, number of events, duration and status; or an import's period."""
     if facts.files:
         sample = f", {sample_text(facts)}" if facts.sample_rate else ""
         return f"<{kind} {facts.name!r}: {events:,} events {period_text(facts)}{sample}>"
     return (
         f"<{kind} {facts.name!r} seed={facts.seed}: {events:,} events in "
-        f"{facts.until:g} virtual seconds, {facts.status}>"
+        f"{facts.until:g} {unit}, {facts.status}>"
     )
 
 

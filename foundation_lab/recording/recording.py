@@ -29,6 +29,7 @@ from foundation_lab.recording.storage.parquet_folder import (
 from foundation_lab.recording.storage.parts import MemoryPart, parts_of
 from foundation_lab.recording.traces.attributes import requests_of, with_attributes
 from foundation_lab.telemetry.event import catalogue, fields_of
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import dotted, matcher, resolve
 
 if TYPE_CHECKING:
@@ -509,7 +510,8 @@ class Recording:
         return self.describe()
 
     def __repr__(self) -> str:
-        return overview.line("Recording", self.facts, len(self))
+        unit = "units of model time" if is_simpy_model(self.counts) else "virtual seconds"
+        return overview.line("Recording", self.facts, len(self), unit)
 
     def _repr_html_(self) -> str:
         return str(overview.cells().recording_cell(self))

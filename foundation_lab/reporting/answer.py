@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.recording.traces.attributes import with_routes
+from foundation_lab.reporting.summary import bottleneck
 from foundation_lab.reporting.summary.incidents import fault_plans
 from foundation_lab.reporting.units import count_text, duration_text, share_text
 
@@ -40,6 +41,11 @@ class Answer(NamedTuple):
 
 def answer(evidence: Evidence, summary: Summary) -> Answer:
     """Return what went wrong, when, and which service is probably the cause."""
+    if _is_about_a_model(summary):
+        finding, is_trouble = bottleneck.finding(summary)
+        other = _other_trouble(summary)
+        sentence = "; ".join([*other, finding])
+        return Answer(f"{sentence[0].upper()}{sentence[1:]}.", is_trouble or bool(other))
     found = evidence.found
     if found.start is not None:
         return Answer(_change(evidence), is_trouble=True)
@@ -68,6 +74,8 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
 
 def reasons(evidence: Evidence, summary: Summary) -> list[tuple[str, str]]:
     """Return the evidence for the answer, as headings and sentences."""
+    if _is_about_a_model(summary):
+        return bottleneck.evidence(summary)
     clock, lines = evidence.recording.clock, [*_causes(evidence.found), *clues(evidence.found)]
     if evidence.examples:
         lines += [*_course(evidence), *_slowest(evidence)]
@@ -90,6 +98,12 @@ def clues(found: Investigation) -> list[tuple[str, str]]:
     texts = "\n".join(f"{text}." for text in result.further_clues(found))
     named = {"Clues": texts, "Sources": result.basis(found)}
     return [(heading, text) for heading, text in named.items() if text]
+
+
+def _is_about_a_model(summary: Summary) -> bool:
+    """Return whether the answer is about a SimPy model, because no service has requests."""
+    has_only_resources = bool(summary.model_resources) and not summary.requests.started
+    return summary.run.is_simpy_model or has_only_resources
 
 
 def _change(evidence: Evidence) -> str:

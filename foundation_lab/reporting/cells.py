@@ -2,6 +2,7 @@
 
 The HTML has no script and no colours of its own except one bar, so it follows the theme and
 survives in notebooks that are not trusted. Values are written as in the terminal and the report.
+Only the picture of a SimPy model is a view, with the script of views.
 """
 
 from __future__ import annotations
@@ -18,7 +19,15 @@ from foundation_lab.reporting.summary.description import Column, cell_text
 from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL, total
 from foundation_lab.reporting.summary.summary import summarise
 from foundation_lab.reporting.tables import Table, tables
-from foundation_lab.reporting.units import duration_text, event_text, number_text, share_text
+from foundation_lab.reporting.units import (
+    duration_text,
+    event_text,
+    length_text,
+    number_text,
+    share_text,
+)
+from foundation_lab.reporting.views.resources import resources_of
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -32,6 +41,9 @@ if TYPE_CHECKING:
 
 MOST_EVENTS: Final = 500_000
 """The answer for more events takes several seconds, which is too long for showing a variable."""
+
+MOST_CHANGES: Final = 3_000_000
+"""The same limit for a SimPy model, which needs no investigation."""
 
 MOST_REQUESTS: Final = 5_000_000
 """The figures of more requests take seconds, and hundreds of megabytes."""
@@ -93,14 +105,15 @@ def _headline(recording: Recording) -> str:
     if facts.files:
         about = [overview.period_text(facts), *filter(None, [overview.sample_text(facts)])]
     else:
-        length = duration_text(facts.until - facts.since)
-        about = [f"seed {facts.seed}", f"{length} of virtual time", facts.status]
+        is_model = is_simpy_model(recording.counts)
+        length = length_text(facts.until - facts.since, is_simpy_model=is_model)
+        about = [f"seed {facts.seed}", length, facts.status]
     return f"<div><b>{_safe(facts.name)}</b> · {' · '.join(map(_safe, about))}</div>"
 
 
 def _findings(recording: Recording) -> list[str]:
     """Return the answer, the figures and the main tables, as far as they are quick to compute."""
-    if len(recording) > MOST_EVENTS:
+    if len(recording) > (MOST_CHANGES if is_simpy_model(recording.counts) else MOST_EVENTS):
         is_quick = recording.counts.get("foundation.request.finished", 0) <= MOST_REQUESTS
         hint = (
             f"With {len(recording):,} events, the answer takes a while: "
@@ -109,7 +122,14 @@ def _findings(recording: Recording) -> list[str]:
         return [_figures(total(recording)) if is_quick else "", _note(hint)]
     summary = summarise(recording)
     found = answer(Evidence(recording), summary)
-    return [_answer(found), _figures(summary.requests), *_main_tables(summary)]
+    figures = [_figures(summary.requests), *_main_tables(summary)]
+    return [_answer(found), *figures, *_resources(recording, summary)]
+
+
+def _resources(recording: Recording, summary: Summary) -> list[str]:
+    """Return the picture of the resources of a SimPy model, and the notes on its recording."""
+    view = resources_of(recording, summary, _MAIN_ROWS)
+    return [] if view is None else [view.output(), *map(_note, summary.imported)]
 
 
 def _answer(found: Answer) -> str:

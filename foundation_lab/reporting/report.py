@@ -190,7 +190,7 @@ def render(
         answer=answer(evidence, summary),
         reasons=reasons(evidence, summary),
         cards=_cards(evidence, summary),
-        views=_views(evidence),
+        views=_resources(recording, summary) + _views(evidence),
         key_figures=[each for each in figures if each.id in _KEY_FIGURES],
         figures=[each for each in figures if each.id not in _KEY_FIGURES],
         chart_colours=theme_rules(),
@@ -257,6 +257,13 @@ def _within_memory(recording: Recording) -> Recording:
     sample = between(recording, *recording.horizon, share=share)
     sample.facts = msgspec.structs.replace(sample.facts, notes=recording.facts.notes)
     return sample
+
+
+def _resources(recording: Recording, summary: Summary) -> list[Section]:
+    from foundation_lab.reporting.views.resources import resources_of
+
+    view = resources_of(recording, summary)
+    return [] if view is None else [Section("resources-over-time", view.title, view.fragment())]
 
 
 def _views(evidence: Evidence) -> list[Section]:

@@ -47,6 +47,8 @@ def tables(summary: Summary) -> tuple[Table, ...]:
         "objectives": summary.objectives,
         "clients": (*summary.clients, *total),
         "routes": summary.routes,
+        "model_resources": summary.model_resources,
+        "model_processes": summary.model_processes,
         "periods": summary.periods,
         "durations": summary.timings,
         "services": summary.services,

@@ -52,6 +52,17 @@ def duration_text(seconds: float | None) -> str:
     return f"{number_text(seconds / unit.seconds)} {unit.symbol}"
 
 
+def length_text(length: float, *, is_simpy_model: bool) -> str:
+    """Return the length of a run; that of a SimPy model is in its own unit.
+
+    >>> length_text(480.0, is_simpy_model=False), length_text(480.0, is_simpy_model=True)
+    ('8 min of virtual time', '480 units of model time')
+    """
+    if is_simpy_model:
+        return f"{number_text(length)} units of model time"
+    return f"{duration_text(length)} of virtual time"
+
+
 def moment_text(seconds: float | None) -> str:
     """Return a virtual time as on a clock, to a tenth of a second; a dash for None.
 

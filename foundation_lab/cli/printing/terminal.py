@@ -13,7 +13,7 @@ from foundation_lab.clock import Clock
 from foundation_lab.reporting.summary.description import times
 from foundation_lab.reporting.summary.incidents import fault_plans
 from foundation_lab.reporting.summary.objectives import LATENCIES
-from foundation_lab.reporting.tables import descriptions
+from foundation_lab.reporting.tables import cell_text, descriptions, tables as summary_tables
 from foundation_lab.reporting.units import (
     duration_text,
     event_text,
@@ -35,6 +35,7 @@ if TYPE_CHECKING:
 def render(summary: Summary) -> RenderableType:
     """Return the summary of a recording as tables."""
     tables = [
+        *_of_model(summary),
         _requests(summary),
         _latencies(summary),
         _routes(summary),
@@ -70,13 +71,34 @@ def _headline(summary: Summary | AggregateSummary) -> Text:
         return Text.assemble((run.name, "bold"), f" · {period}" * bool(run.start), f" · {length}")
     text = Text.assemble(
         (run.name, "bold"),
-        f" · seed {run.seed} · {duration_text(run.end - run.begin)} of virtual time · "
-        f"{run.events:,} events · ",
+        f" · seed {run.seed} · {run.length} · {run.events:,} events · ",
         (run.status, "green" if run.status == "complete" else "yellow"),
     )
     if run.error is not None:
         text.append(f"\n{run.error}", "red")
     return text
+
+
+def _of_model(summary: Summary) -> Iterator[Table]:
+    """Yield the resources and processes of a SimPy model, with the columns that fit a terminal."""
+    if not (summary.model_resources or summary.model_processes):
+        return
+    for each in summary_tables(summary):
+        if each.name not in {"model_resources", "model_processes"}:
+            continue
+        places = [
+            place
+            for place, (name, _) in enumerate(each.columns)
+            if name not in _ONLY_IN_REPORT
+            and (name not in _ONLY_IF_ANY or any(row[place] for row in each.rows))
+        ]
+        first, *others = (each.columns[place].name.replace(" ", "\n") for place in places)
+        table = plain_table(each.title, [first], others)
+        for row in each.rows[:_MAX_RESOURCES]:
+            table.add_row(*(Text(cell_text(row[at], each.columns[at].kind)) for at in places))
+        if hidden := len(each.rows) - table.row_count:
+            table.caption = f"{hidden:,} further rows are in the report"
+        yield table
 
 
 def _requests(summary: Summary | AggregateSummary) -> Table:
@@ -279,6 +301,9 @@ def plain_table(title: str, left: Sequence[str], right: Sequence[str]) -> Table:
 
 _MAX_ERRORS = 10
 _MAX_ROUTES = 10
+_MAX_RESOURCES = 20
+_ONLY_IN_REPORT = {"kind", "max queue", "mean hold", "capacity"}
+_ONLY_IF_ANY = {"utilisation", "withdrawn", "preempted", "failed"}
 
 _NOT_KEPT = Text(
     "Only aggregates were kept. Recording, report, alert history, states, faults, levels and "

@@ -8,6 +8,7 @@ from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.reporting.imported_tables import IMPORTED_EVENTS
 from foundation_lab.reporting.of_recordings import bars, levels, line_charts
 from foundation_lab.reporting.of_recordings.imported_metrics import imported_metrics
+from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -42,7 +43,8 @@ CHARTS: dict[str, ChartOfRecording] = {
 def charts_in_report(recording: Recording, metrics: Sequence[Metric]) -> dict[str, Chart]:
     """Return the usual charts, then those of declared metrics and of imported ones."""
     # The report labels the timeline itself, so the charts need no dates.
-    charts = {name: draw(recording, wall_clock=False) for name, draw in CHARTS.items()}
+    usual = {} if is_simpy_model(recording.counts) else CHARTS  # their axes are in seconds
+    charts = {name: draw(recording, wall_clock=False) for name, draw in usual.items()}
     # The rate of samples is only that of the scrapes, and calls have a chart of their own.
     is_imported_calls = recording.facts.files and recording.counts.keys() <= IMPORTED_EVENTS
     if recording.counts.keys() == {SAMPLE} or is_imported_calls:

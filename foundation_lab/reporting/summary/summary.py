@@ -57,7 +57,14 @@ from foundation_lab.reporting.summary.services.wrappers import (
     Retry,
     Timeout,
 )
+from foundation_lab.reporting.summary.simpy_models import (
+    ModelProcess,
+    ModelResource,
+    model_processes,
+    model_resources,
+)
 from foundation_lab.reporting.summary.spans import Tally, with_service
+from foundation_lab.reporting.units import length_text
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -128,6 +135,8 @@ class Summary(msgspec.Struct, frozen=True):
         imported: What was understood of imported files, and what was left out.
         servers: The servers.
         routes: The imported requests by route, or those to the endpoints of simulated servers.
+        model_resources: The resources of a SimPy model, the one with the longest queue first.
+        model_processes: The processes of a SimPy model, by name.
     """
 
     run: Run
@@ -164,6 +173,8 @@ class Summary(msgspec.Struct, frozen=True):
     imported: tuple[str, ...] = ()
     servers: tuple[Server, ...] = ()
     routes: tuple[Route, ...] = ()
+    model_resources: tuple[ModelResource, ...] = ()
+    model_processes: tuple[ModelProcess, ...] = ()
 
 
 def summarise(recording: Recording) -> Summary:
@@ -198,6 +209,8 @@ def summarise(recording: Recording) -> Summary:
         objectives=verdicts,
         periods=periods(recording, injected, verdicts),
         routes=routes(recording),
+        model_resources=model_resources(recording),
+        model_processes=model_processes(recording),
         failures=failures(recording),
         events=recording.counts,
         imported=tuple(understood(recording.facts)),
@@ -230,6 +243,8 @@ def run_of(source: Recording | Aggregates, begin: float, end: float) -> Run:
         events=len(source),
         digest=source.digest,
         is_imported=bool(facts.files),
+        is_simpy_model=events.simpy.is_simpy_model(source.counts),
+        warm_up=facts.warm_up,
     )
 
 
@@ -248,7 +263,12 @@ def _timings(recording: Recording) -> tuple[Timing, ...]:
     return tuple(sorted(found, key=lambda timing: (timing.service, timing.event)))
 
 
-WITH_OWN_TABLES = ("foundation.request.", "foundation.fault.", "foundation.alert.")
+WITH_OWN_TABLES = (
+    "foundation.request.",
+    "foundation.fault.",
+    "foundation.alert.",
+    events.simpy.PREFIX,
+)
 """Prefixes of the events whose durations are in other tables."""
 
 
@@ -269,6 +289,8 @@ class Run(msgspec.Struct, frozen=True):
         events: Number of events.
         digest: The digest of the recording or the aggregates.
         is_imported: Whether the events were read from files; seed and status then mean nothing.
+        is_simpy_model: Whether times are in the unknown unit of a SimPy model, and not seconds.
+        warm_up: The time from which the figures of a SimPy model count, if one was set.
     """
 
     name: str
@@ -281,6 +303,13 @@ class Run(msgspec.Struct, frozen=True):
     events: int
     digest: str
     is_imported: bool = False
+    is_simpy_model: bool = False
+    warm_up: float | None = None
+
+    @property
+    def length(self) -> str:
+        """The virtual time that it covers, as text."""
+        return length_text(self.end - self.begin, is_simpy_model=self.is_simpy_model)
 
 
 # -- Sessions of agents, per protocol --------------------------------------------------------------

@@ -7,6 +7,7 @@ same fragments.
 Start with `view`. `services` draws the playback, from `activity` and `layout`. `latencies` draws
 the explorer, from `filters`, `examples`, `listing` and `waterfalls`. `live` draws a running
 simulation. All use `drawing`.
+`resources` draws the queues of a SimPy model.
 """
 
 from foundation_lab.reporting.views.latencies import explore

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import warnings
-from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any
 
@@ -75,7 +74,7 @@ class Run:
         if watch is not None and (watch.name is not None or watch in self._first_states):
             watch.adjusted()
 
-    def emit_before_name(self, watch: Watch, *fields: Any) -> None:
+    def emit_before_name(self, watch: Watch, _name: None, *fields: Any) -> None:
         """Emit a change of a resource that has no name yet."""
         self._first_states.setdefault(watch, (watch.level(), watch.resource._capacity))
         self._held_back.append((watch, fields))
@@ -97,15 +96,15 @@ class Run:
         now = self._now()
         self.sim._now = self._start if changes[:from_setup] and self.sim is not self.env else now
         for watch, name in zip(unnamed, self._names.of(list(unnamed.values())), strict=True):
-            watch.name, watch.emit = name, partial(emit, name)
+            watch.name, watch.emit = name, emit
             state = (watch.level(), watch.resource._capacity)
             level, capacity = self._first_states.pop(watch, state)
             age = max(self.sim._now - watch.created, 0.0)
-            watch.emit("created", watch.kind, None, 0, age, level, 0, capacity)
+            emit(name, "created", watch.kind, None, 0, age, level, 0, capacity)
         for place, (watch, fields) in enumerate(changes):
             if place == from_setup:
                 self.sim._now = now
-            watch.emit(*fields)
+            emit(watch.name, *fields)
         self.sim._now = now
 
     # -- Processes -----------------------------------------------------------------------------

@@ -37,7 +37,7 @@ def run_script(
         EventsNotKept: The script ran no environment.
         SimulationFailed: It raised an exception, or ended with an exit code other than 0.
     """
-    file = expanded(path)
+    file = expanded(path).absolute()  # the script may change the working folder
     if not file.is_file():
         raise FileNotFoundError(f"{path}: no such script")
     error: BaseException | None = None
@@ -72,9 +72,13 @@ def run_script(
 def _as_main(file: Path, arguments: Sequence[str]) -> Iterator[None]:
     """Give a script its arguments and its folder; afterwards forget the modules of that folder.
 
-    The next run then imports them anew, with their edits and without the state of this run.
+    The next run then imports them anew, with their edits and without the state of this run. A
+    file such as ``statistics.py`` hides the module of that name, although it is imported already.
     """
-    folder, known = file.resolve().parent, set(sys.modules)
+    folder = file.resolve().parent
+    siblings = {each.stem for each in folder.glob("*.py")} - {file.stem, "__main__"}
+    hidden = {name: sys.modules.pop(name) for name in siblings & sys.modules.keys()}
+    known = set(sys.modules)
     with (
         replaced(sys, "argv", [str(file), *arguments]),
         replaced(sys, "path", [str(folder), *sys.path]),
@@ -89,6 +93,7 @@ def _as_main(file: Path, arguments: Sequence[str]) -> Iterator[None]:
                 is_beside = source == folder / f"{name}.py" or folder / package in source.parents
                 if is_beside and package not in known:
                     del sys.modules[name]
+            sys.modules.update(hidden)
 
 
 def _last(recordings: Sequence[Recording], file: Path) -> Recording | None:

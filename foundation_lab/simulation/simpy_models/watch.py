@@ -1,7 +1,8 @@
 """The changes of one resource, store or container as events.
 
-Each of SimPy's resources keeps its requests in lists. These are replaced by lists that report what
-enters and leaves them, which also covers subclasses, priorities and preemption.
+Each of SimPy's resources keeps its requests in lists. These are replaced by lists whose `append`,
+`pop` and `remove` are methods of a watch, which also covers subclasses, priorities and preemption.
+Those methods run several times for each request, so they repeat a few lines to save calls.
 """
 
 from __future__ import annotations
@@ -17,8 +18,8 @@ if TYPE_CHECKING:
 
     from foundation_lab.simulation.simpy_models.run import Run
 
-Since = tuple[int, float, "str | None"]
-"""The number of a request, the time at which its wait or hold began, and its process."""
+Since = tuple[int, float, "str | None", str]
+"""The number of a request, the time at which its wait or hold began, its process and its action."""
 
 _RARE_CHANGES: Final = ("insert", "extend", "clear", "__delitem__", "__setitem__", "__iadd__")
 """The methods of a list that SimPy does not call, but a model may."""
@@ -27,22 +28,21 @@ _RARE_CHANGES: Final = ("insert", "extend", "clear", "__delitem__", "__setitem__
 class Watch:
     """Emits the changes of a store or container; `SlotWatch` does so for a resource.
 
-    The methods run several times for each request, so they repeat a few lines to save calls.
-
     Attributes:
         kind: ``resource``, ``store``, ``container``, or ``other`` for a class of the model.
         name: The name in the recording, once it is known.
-        emit: Emits a `ResourceChanged` from its fields after the name.
+        emit: Emits a `ResourceChanged` from its fields.
     """
 
     def __init__(self, run: Run, resource: Any, kind: str) -> None:
-        self.run, self.resource, self.kind = run, resource, kind
+        self.resource, self.kind = resource, kind
         self.name: str | None = None
         self.created = float(run.env._now)
         self.emit: Callable[..., object] = partial(run.emit_before_name, self)
         self._env, self._sim, self._numbers = run.env, run.sim, run.request_numbers
         self._waiting: dict[Any, Since] = {}
         self._lists: dict[str, Any] = {}
+        self._queues: dict[str, Any] = {}
         self._replace_lists()
 
     def level(self) -> float:
@@ -58,154 +58,165 @@ class Watch:
 
     def adjusted(self) -> None:
         """Emit that the model has assigned a capacity, a level or items."""
-        self._changed("adjusted", self.kind, (0, float(self._env._now), None))
-
-    # -- Called by the lists ---------------------------------------------------------------------
-
-    def entered(self, request: Any, action: str) -> None:
-        """Emit that a request joined a queue."""
-        waiting = self._waiting
-        if request in waiting:  # a custom `append` has called `insert`
-            return
-        now = self._sim._now = float(self._env._now)
-        process = request.proc
-        number, owner = next(self._numbers), None if process is None else process.name
-        waiting[request] = number, now, owner
-        capacity = self.resource._capacity
-        self.emit("requested", action, owner, number, 0.0, self.level(), len(waiting), capacity)
-
-    def left(self, request: Any, action: str) -> None:
-        """Emit that a request left a queue."""
-        since = self._waiting.pop(request, None)
-        if since is not None:
-            self._changed("granted" if request.triggered else "withdrawn", action, since)
+        self._changed("adjusted", (0, float(self._env._now), None, self.kind))
 
     def compare(self) -> None:
         """Emit what a rare method has changed in the queues."""
-        queues = [own for name, own in self._lists.items() if name != "users"]
-        queued = {request: queue.action for queue in queues for request in queue}
+        queued = {request: action for action, queue in self._queues.items() for request in queue}
         for request in [each for each in self._waiting if each not in queued]:
-            is_put = isinstance(request, simpy.resources.base.Put)
-            self.left(request, queues[0 if is_put else -1].action)
+            self._left(request)
         for request, action in queued.items():
             if not request.triggered:
-                self.entered(request, action)
-
-    # -- Private -------------------------------------------------------------------------------
+                self._appender(action, _keep)(request)
 
     def _replace_lists(self) -> None:
-        self._replace("put_queue", "put", _reporting_queue)
-        self._replace("get_queue", "get", _reporting_queue)
+        self._replace_queue("put_queue", "put")
+        self._replace_queue("get_queue", "get")
 
-    def _replace(self, name: str, action: str, reporter: Callable[[Any], type]) -> Any:
+    def _replace(self, name: str) -> Any:
+        """Give the resource a list whose methods can be replaced, and return it."""
         given = getattr(self.resource, name)
-        cls = reporter(type(given))
+        cls = _watched(type(given))
         own = cls() if type(given) is list else given
         own.__class__ = cls  # a queue of another class keeps its attributes
-        own.watch, own.action = self, action
-        self._lists[name] = own
+        own.watch, self._lists[name] = self, own
         setattr(self.resource, name, own)
         return own
 
-    def _changed(self, change: str, action: str, since: Since) -> None:
-        number, began, owner = since
+    def _replace_queue(self, name: str, action: str) -> Any:
+        queue = self._queues[action] = self._replace(name)
+        plain_pop, plain_remove, waiting = queue.pop, queue.remove, self._waiting
+
+        def pop(index: int = -1) -> Any:
+            request = plain_pop(index)
+            if request in waiting:
+                self._popped(request)
+            return request
+
+        def remove(request: Any) -> None:
+            plain_remove(request)
+            self._left(request)
+
+        queue.append, queue.pop, queue.remove = self._appender(action, queue.append), pop, remove
+        return queue
+
+    def _appender(self, action: str, plain_append: Callable[[Any], None]) -> Callable[[Any], None]:
+        """Return a function that appends a request to a queue, and emits that."""
+        waiting, numbers, resource = self._waiting, self._numbers, self.resource
+        env, sim, level = self._env, self._sim, self.level
+
+        def append(request: Any) -> None:
+            plain_append(request)
+            if request in waiting:  # a custom `append` has called `insert`
+                return
+            now = sim._now = float(env._now)
+            number, process = next(numbers), request.proc
+            owner = None if process is None else process.name
+            waiting[request] = number, now, owner, action
+            self.emit(
+                self.name, "requested", action, owner, number, 0.0,
+                level(), len(waiting), resource._capacity,
+            )  # fmt: skip
+
+        return append
+
+    def _left(self, request: Any) -> None:
+        since = self._waiting.pop(request, None)
+        if since is not None:
+            self._changed("granted" if request.triggered else "withdrawn", since)
+
+    def _popped(self, request: Any) -> None:
+        self._left(request)
+
+    def _changed(self, change: str, since: Since) -> None:
+        number, began, owner, action = since
         now = self._sim._now = float(self._env._now)
-        level, capacity = self.level(), self.resource._capacity
-        self.emit(change, action, owner, number, now - began, level, len(self._waiting), capacity)
+        self.emit(
+            self.name, change, action, owner, number, now - began,
+            self.level(), len(self._waiting), self.resource._capacity,
+        )  # fmt: skip
 
 
 class SlotWatch(Watch):
     """Emits the changes of a resource, whose requests hold a slot after their wait."""
 
-    def _replace_lists(self) -> None:
-        self._holding: dict[Any, Since] = {}
-        self._preempts = isinstance(self.resource, simpy.PreemptiveResource)
-        self.resource.queue = self._replace("put_queue", "request", _reporting_queue)
-        self._replace("users", "request", _reporting_users)
-        self.level = self._holding.__len__  # type: ignore[method-assign]  # saves a call
-
-    def left(self, request: Any, action: str) -> None:
-        """Emit that a request left the queue, unless it is about to get a slot."""
-        if request in self._waiting and sys._getframe(2).f_code.co_name != "_trigger_put":
-            super().left(request, action)
-
-    def granted(self, request: Any) -> None:
-        """Emit that a request got a slot."""
-        waiting, holding = self._waiting, self._holding
-        if request not in waiting:  # `foundation_lab.Resource` skips an empty queue
-            self.entered(request, "request")
-        number, began, owner = waiting.pop(request)
-        now = self._sim._now = float(self._env._now)
-        holding[request] = number, now, owner
-        level, capacity = len(holding), self.resource._capacity
-        self.emit("granted", "request", owner, number, now - began, level, len(waiting), capacity)
-
-    def released(self, request: Any) -> None:
-        """Emit that a request lost its slot."""
-        holding = self._holding
-        if request not in holding:
-            return
-        number, began, owner = holding.pop(request)
-        is_preempted = self._preempts and sys._getframe(2).f_code.co_name == "_do_put"
-        change = "preempted" if is_preempted else "released"
-        now = self._sim._now = float(self._env._now)
-        waiting, capacity = len(self._waiting), self.resource._capacity
-        self.emit(change, "request", owner, number, now - began, len(holding), waiting, capacity)
-
     def compare(self) -> None:
         """Emit what a rare method has changed in the queue or among the users."""
         users = self._lists["users"]
         for request in [each for each in self._holding if each not in users]:
-            self.released(request)
+            self._changed("released", self._holding.pop(request))
         for request in [each for each in users if each not in self._holding]:
-            self.granted(request)
+            self._granter(_keep)(request)
         super().compare()
 
+    def _replace_lists(self) -> None:
+        self._holding: dict[Any, Since] = {}
+        self.level = self._holding.__len__  # type: ignore[method-assign]  # saves a call
+        self.resource.queue = self._replace_queue("put_queue", "request")
+        users = self._replace("users")
+        plain_pop = users.pop
+
+        def pop(index: int = -1) -> Any:
+            request = plain_pop(index)
+            self.compare()
+            return request
+
+        users.append, users.remove = self._granter(users.append), self._releaser(users.remove)
+        users.pop = pop
+
+    def _popped(self, request: Any) -> None:
+        # `foundation_lab.Resource` takes a request from the queue before it grants the slot.
+        if sys._getframe(2).f_code.co_name != "_trigger_put":
+            self._left(request)
+
+    def _granter(self, plain_append: Callable[[Any], None]) -> Callable[[Any], None]:
+        """Return a function that appends a request to the users, and emits that."""
+        waiting, holding, resource = self._waiting, self._holding, self.resource
+        env, sim, requested = self._env, self._sim, self._appender("request", _keep)
+
+        def append(request: Any) -> None:
+            plain_append(request)
+            if request not in waiting:  # `foundation_lab.Resource` skips an empty queue
+                requested(request)
+            number, began, owner, action = waiting.pop(request)
+            now = sim._now = float(env._now)
+            holding[request] = number, now, owner, action
+            self.emit(
+                self.name, "granted", action, owner, number, now - began,
+                len(holding), len(waiting), resource._capacity,
+            )  # fmt: skip
+
+        return append
+
+    def _releaser(self, plain_remove: Callable[[Any], None]) -> Callable[[Any], None]:
+        """Return a function that removes a request from the users, and emits that."""
+        waiting, holding, resource = self._waiting, self._holding, self.resource
+        env, sim = self._env, self._sim
+        preempts = isinstance(resource, simpy.PreemptiveResource)
+
+        def remove(request: Any) -> None:
+            plain_remove(request)
+            if request not in holding:  # the model has listed it twice
+                return
+            number, began, owner, action = holding.pop(request)
+            is_preempted = preempts and sys._getframe(1).f_code.co_name == "_do_put"
+            now = sim._now = float(env._now)
+            self.emit(
+                self.name, "preempted" if is_preempted else "released", action, owner, number,
+                now - began, len(holding), len(waiting), resource._capacity,
+            )  # fmt: skip
+
+        return remove
+
+
+def _keep(_request: Any) -> None:
+    """Change no list: the request is in its place already."""
+
 
 @cache
-def _reporting_queue(base: Any) -> type:
-    """Return a subclass of a queue that reports its changes."""
-    base_append, base_pop, base_remove = base.append, base.pop, base.remove
+def _watched(base: Any) -> type:
+    """Return a subclass of a list that reports the changes of its rare methods."""
 
-    def append(self: Any, request: Any) -> None:
-        base_append(self, request)
-        self.watch.entered(request, self.action)
-
-    def pop(self: Any, *index: int) -> Any:
-        request = base_pop(self, *index)
-        if request in self.watch._waiting:
-            self.watch.left(request, self.action)
-        return request
-
-    def remove(self: Any, request: Any) -> None:
-        base_remove(self, request)
-        self.watch.left(request, self.action)
-
-    return _subclass(base, append, pop, remove)
-
-
-@cache
-def _reporting_users(base: Any) -> type:
-    """Return a subclass of the list of users that reports its changes."""
-    base_append, base_pop, base_remove = base.append, base.pop, base.remove
-
-    def append(self: Any, request: Any) -> None:
-        base_append(self, request)
-        self.watch.granted(request)
-
-    def pop(self: Any, *index: int) -> Any:
-        request = base_pop(self, *index)
-        self.watch.released(request)
-        return request
-
-    def remove(self: Any, request: Any) -> None:
-        base_remove(self, request)
-        self.watch.released(request)
-
-    return _subclass(base, append, pop, remove)
-
-
-def _subclass(base: Any, *methods: Callable[..., Any]) -> type:
     def comparing(change: Callable[..., Any]) -> Callable[..., Any]:
         def method(self: Any, *arguments: Any) -> Any:
             result = change(self, *arguments)
@@ -217,8 +228,5 @@ def _subclass(base: Any, *methods: Callable[..., Any]) -> type:
     def as_plain_copy(self: Any, _protocol: int) -> tuple[Any, ...]:
         return list, (list(self),)
 
-    members = {
-        name: comparing(getattr(base, name)) for name in _RARE_CHANGES if hasattr(base, name)
-    }
-    members |= {method.__name__: method for method in methods}
-    return type(base.__name__, (base,), {**members, "__reduce_ex__": as_plain_copy})
+    rare = {name: comparing(getattr(base, name)) for name in _RARE_CHANGES if hasattr(base, name)}
+    return type(base.__name__, (base,), {**rare, "__reduce_ex__": as_plain_copy})

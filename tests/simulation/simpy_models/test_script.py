@@ -1,5 +1,6 @@
 """`lab.run` runs a SimPy script as Python does."""
 
+import statistics
 import sys
 
 import pytest
@@ -62,6 +63,13 @@ def test_next_run_sees_an_edited_sibling(script):
     lab.run(script)
     script.with_name("shop_settings.py").write_text("TILLS = 300")
     assert capacity(lab.run(script)) == 300
+
+
+def test_sibling_hides_an_imported_module_only_during_the_run(script):
+    script.with_name("statistics.py").write_text("TILLS = 7")
+    script.write_text(MODEL.replace("shop_settings", "statistics"))
+    assert capacity(lab.run(script)) == 7
+    assert sys.modules["statistics"] is statistics
 
 
 def test_last_environment_is_returned_with_a_note(script):

@@ -1,0 +1,117 @@
+"""Where the requests of a SimPy model wait, in sentences.
+
+The bottleneck is the resource with the longest mean queue: by Little's law, it causes the most
+waiting. The busiest resource may differ, for example one that fills idle time with other work. A
+store is never called the bottleneck, because those that wait for its items may be idle workers.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.reporting.summary.simpy_models import OWN_UNIT
+from foundation_lab.reporting.units import count_text, number_text, share_text
+
+if TYPE_CHECKING:
+    from foundation_lab.reporting.summary.simpy_models import ModelResource
+    from foundation_lab.reporting.summary.summary import Summary
+
+NEGLIGIBLE: Final = 0.05
+"""A resource is not a bottleneck if requests spend less than this share of their hold waiting."""
+
+_LEAST_BACKLOG, _BACKLOG_SHARE = 10, 0.05
+"""So many requests, and such a share of all, are too many to leave out of the waits in silence."""
+
+
+def finding(summary: Summary) -> tuple[str, bool]:
+    """Return the opening sentence for a SimPy model, and whether it reports trouble."""
+    run, resources = summary.run, summary.model_resources
+    if run.warm_up is not None and run.warm_up >= run.end:
+        end, warm_up = number_text(run.end), number_text(run.warm_up)
+        return f"the run ended at {end}, within its warm-up of {warm_up}", True
+    if not resources:
+        running = sum(each.running for each in summary.model_processes)
+        ended = sum(each.ended for each in summary.model_processes)
+        counts = f"{ended:,} of its processes ended, and {running:,} did not"
+        return f"the model has no resource, store or container; {counts}", False
+
+    longest = resources[0]
+    slots = next((each for each in resources if each.kind == "resource"), None)
+    parts = []
+    if longest.kind != "resource" and longest.mean_queue:
+        parts.append(f"the longest queue is at the {_kind(longest)}: {_waits(longest)}")
+    if slots is not None:
+        parts.append(("among the resources, " if parts else "") + _of_slots(summary))
+    is_trouble = any(_has_backlog(each) for each in resources if each.kind == "resource")
+    return "; ".join(parts) or "no get or put had to wait", is_trouble
+
+
+def evidence(summary: Summary) -> list[tuple[str, str]]:
+    """Return what the opening sentence rests on, as headings and sentences."""
+    lines = []
+    slots = [each for each in summary.model_resources if each.kind == "resource"]
+    if queued := [each for each in slots if each.mean_queue]:
+        first, total = queued[0], sum(each.mean_queue or 0 for each in queued)
+        text = f"{first.resource} has the longest queue: {number_text(first.mean_queue)} on average"
+        text += f" and {first.max_queue:,} at most"
+        if queued[1:]:
+            text += f", or {share_text((first.mean_queue or 0) / total)} of all waiting for slots"
+        lines.append(("Evidence", f"{text}."))
+        lines += [("Runner-up", f"{_use(each)}: {_waits(each)}.") for each in queued[1:2]]
+        if (busiest := max(slots, key=lambda each: each.utilisation or 0)) is not first:
+            lines.append(("Busiest", f"{_use(busiest)}."))
+    if backlogs := [each.resource for each in slots if _has_backlog(each)]:
+        text = f"The waits at {', '.join(backlogs[:3])} leave out many requests that still wait"
+        lines.append(("Backlog", f"{text}, so they are too low. The model may be overloaded."))
+    lines.append(("Basis", basis(summary)))
+    return lines + [("Note", f"{note}.") for note in summary.imported]
+
+
+def basis(summary: Summary) -> str:
+    """Return the period and the unit of the figures."""
+    run = summary.run
+    warm_up = "" if run.warm_up is None else f", after a warm-up until {number_text(run.warm_up)}"
+    return f"One run{warm_up}; lab.sweep gives intervals over several. {OWN_UNIT}"
+
+
+def _of_slots(summary: Summary) -> str:
+    slots = [each for each in summary.model_resources if each.kind == "resource"]
+    if not slots[0].mean_queue:
+        return f"no request had to wait; the busiest resource is {_use(slots[0])}"
+    for each in slots:
+        if (each.mean_queue or 0) >= NEGLIGIBLE * (each.mean_level or 0) and each.mean_queue:
+            return f"the bottleneck is {_use(each)}: {_waits(each)}"
+    return f"there is no bottleneck; the longest queue is at {_use(slots[0])}: {_waits(slots[0])}"
+
+
+def _kind(store: ModelResource) -> str:
+    return f"{store.kind.replace('other', 'resource')} {store.resource}"
+
+
+def _use(resource: ModelResource) -> str:
+    size = (
+        f"capacity {number_text(resource.capacity)}"
+        if resource.capacity is not None
+        else "no limit"
+    )
+    return f"{resource.resource} ({size}, {share_text(resource.utilisation)} busy)"
+
+
+def _waits(resource: ModelResource) -> str:
+    noun = "request" if resource.kind == "resource" else "get"
+    parts = [f"no {noun} was granted"]
+    if resource.mean_wait is not None:
+        mean, p95 = number_text(resource.mean_wait), number_text(resource.p95_wait)
+        granted = "granted " if resource.withdrawn or resource.still_waiting else ""
+        parts = [f"{granted}{noun}s waited {mean} time units on average (p95 {p95})"]
+    if resource.mean_put_wait:
+        parts.append(f"puts waited {number_text(resource.mean_put_wait)}")
+    if resource.withdrawn:
+        parts.append(f"{resource.withdrawn:,} of {count_text(resource.requests, noun)} gave up")
+    if resource.still_waiting:
+        parts.append(f"{resource.still_waiting:,} still waiting at the end")
+    return ", ".join(parts)
+
+
+def _has_backlog(resource: ModelResource) -> bool:
+    return resource.still_waiting >= max(_LEAST_BACKLOG, _BACKLOG_SHARE * resource.requests)

@@ -1,0 +1,101 @@
+"""The resources and processes of a SimPy model, in the model's own unit of time."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, ClassVar, Final
+
+import msgspec
+import polars as pl
+
+from foundation_lab.analytics.queues.resource_usage import resource_usage
+from foundation_lab.reporting.summary.description import Description, Share
+from foundation_lab.telemetry.events.simpy import ProcessChanged, ResourceChanged
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+OWN_UNIT: Final = "Times are in the model's own unit."
+
+
+class ModelResource(msgspec.Struct, frozen=True):
+    """A resource, store or container, with the figures of `analytics.resource_usage`.
+
+    `capacity` is ``None`` if there is no limit.
+    """
+
+    about: ClassVar = Description(
+        "Resources of the model",
+        "resource, kind, capacity, requests, utilisation, mean_level, mean_queue, max_queue, "
+        "mean_wait, p95_wait, mean_hold, withdrawn, preempted, still_waiting",
+        note=f"{OWN_UNIT} Waits are those of granted requests, or of gets.",
+    )
+
+    resource: str
+    kind: str
+    capacity: float | None
+    requests: int
+    utilisation: Share | None
+    mean_level: float | None
+    mean_queue: float | None
+    max_queue: int
+    mean_wait: float | None
+    p95_wait: float | None
+    max_wait: float | None
+    mean_put_wait: float | None
+    mean_hold: float | None
+    withdrawn: int
+    preempted: int
+    still_waiting: int
+
+
+class ModelProcess(msgspec.Struct, frozen=True):
+    """The processes of one generator function; lifetimes are those of the ones that ended."""
+
+    about: ClassVar = Description(
+        "Processes of the model",
+        "process, started, ended, failed, running, mean_lifetime, p95_lifetime",
+        note=f"{OWN_UNIT} Processes that started during a warm-up count only as running.",
+    )
+
+    process: str
+    started: int
+    ended: int
+    failed: int
+    running: int
+    mean_lifetime: float | None
+    p95_lifetime: float | None
+
+
+def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
+    """Return the resources, the one with the longest mean queue first."""
+    if ResourceChanged.event_name not in recording.counts:
+        return ()
+    capacity = pl.col("capacity")
+    usage = resource_usage(recording).with_columns(pl.when(capacity.is_finite()).then(capacity))
+    by_queue = usage.sort(
+        "mean_queue", "utilisation", descending=True, nulls_last=True, maintain_order=True
+    )
+    return tuple(ModelResource(**row) for row in by_queue.to_dicts())
+
+
+def model_processes(recording: Recording) -> tuple[ModelProcess, ...]:
+    """Return the processes by name, in order of their first start."""
+    if ProcessChanged.event_name not in recording.counts:
+        return ()
+    change, number, warm_up = pl.col("change"), pl.col("number"), recording.facts.warm_up
+    is_start = change == "started"
+    first = 0 if warm_up is None else number.filter(is_start & (pl.col("time") >= warm_up)).min()
+    rows = recording.frame(ProcessChanged, ["time", "name", "change", "number", "duration"])
+    counted = pl.col("is_counted")
+    lifetime = pl.col("duration").filter(counted & (change == "ended"))
+    by_name = (
+        rows.with_columns(is_counted=(number >= first).fill_null(value=False))
+        .group_by(process="name", maintain_order=True)
+        .agg(
+            **{name: (counted & (change == name)).sum() for name in ("started", "ended", "failed")},
+            running=is_start.sum() - (~is_start).sum(),
+            mean_lifetime=lifetime.mean(),
+            p95_lifetime=lifetime.quantile(0.95, "linear"),
+        )
+    )
+    return tuple(ModelProcess(**row) for row in by_name.to_dicts())

@@ -1,0 +1,118 @@
+"""The level and the queue of each resource of a SimPy model over time."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.reporting.summary.simpy_models import OWN_UNIT
+from foundation_lab.reporting.units import count_text, nice_width, number_text, share_text
+from foundation_lab.reporting.views.drawing import area, safe, stretched, ticks
+from foundation_lab.reporting.views.view import View
+from foundation_lab.telemetry.events.simpy import ResourceChanged
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.reporting.summary.simpy_models import ModelResource
+    from foundation_lab.reporting.summary.summary import Summary
+    from foundation_lab.reporting.views.drawing import Numbers
+
+MOST_RESOURCES: Final = 12
+"""The rows that fit on a screen; those with the longest queues are shown."""
+
+WINDOWS: Final = 120
+_HEIGHTS: Final = 48
+"""The heights that an area can have: one for each pixel of a panel."""
+
+_ROW_PIXELS, _OTHER_PIXELS = 60, 125
+_LONGEST_NAME: Final = 60
+_TICKS: Final = 4
+_HEADINGS: Final = ("resource", "in use, or level", "waiting", "wait")
+
+
+def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOURCES) -> View | None:
+    """Return a row for each resource; ``None`` if there is none, or no time has passed."""
+    run, shown = summary.run, summary.model_resources[:most]
+    if not shown or not run.begin < run.end < math.inf:
+        return None
+    edges = np.linspace(run.begin, run.end, WINDOWS + 1)
+    columns = ["time", "resource", "change", "duration", "level", "waiting", "capacity"]
+    changes = recording.frame(ResourceChanged, columns)
+    own = [changes.filter(resource=each.resource) for each in shown]
+    queues = [_means(rows, "waiting", edges) for rows in own]
+    longest = max(math.ceil(max(queue.max() for queue in queues)), 1)
+    band = _warm_up_band(run.warm_up, edges)
+
+    cells = [f"<small>{heading}</small>" for heading in _HEADINGS]
+    for resource, rows, queue in zip(shown, own, queues, strict=True):
+        level = _means(rows, "level", edges)
+        top = _top(rows, level)
+        name = safe(resource.resource, _LONGEST_NAME)
+        cells += [
+            f"<div><b>{name}</b><small>{_level_text(resource, top)}</small></div>",
+            _panel(band, area(level / top, "busy", _HEIGHTS)),
+            _panel(band, area(queue / longest, "wait", _HEIGHTS)),
+            _wait_text(resource),
+        ]
+    axis = _axis(run.begin, run.end)
+    grid = "grid-template-columns:fit-content(22%) 1fr 1fr fit-content(24%);margin-top:0"
+    notes = [OWN_UNIT, f"All queues have the scale 0 to {longest:,}."]
+    if band:
+        notes.append("The figures leave out the shaded warm-up.")
+    if hidden := len(summary.model_resources) - len(shown):
+        notes.append(f"Not shown: {count_text(hidden, 'resource')} with shorter queues.")
+    body = (
+        f'<div class="variants" style="{grid}">{"".join(cells)}<span></span>{axis}{axis}</div>'
+        f'<p class="soft">{" ".join(notes)}</p>'
+    )
+    return View("Resources over time", body, _ROW_PIXELS * len(shown) + _OTHER_PIXELS)
+
+
+def _means(changes: pl.DataFrame, column: str, edges: Numbers) -> Numbers:
+    """Return the mean over time of a step curve in each window; it is 0 before its creation."""
+    age = pl.when(pl.col("change") == "created").then("duration").otherwise(0)
+    times = np.append(changes.select(pl.col("time") - age).to_series().to_numpy(), edges[-1])
+    integral = np.append(0, np.cumsum(changes[column].to_numpy() * np.diff(times)))
+    return np.diff(np.interp(edges, times, integral)) / np.diff(edges)
+
+
+def _top(changes: pl.DataFrame, level: Numbers) -> float:
+    """Return the value at the top of a panel: the largest capacity, or else the largest level."""
+    capacity = float(changes["capacity"].to_numpy().max())
+    return (capacity if math.isfinite(capacity) else float(level.max())) or 1.0
+
+
+def _panel(band: str, shapes: str) -> str:
+    return f'<div class="panel">{stretched(shapes, WINDOWS)}{band}</div>'
+
+
+def _warm_up_band(warm_up: float | None, edges: Numbers) -> str:
+    if warm_up is None or warm_up <= edges[0]:
+        return ""
+    width = min(100 * (warm_up - edges[0]) / (edges[-1] - edges[0]), 100)
+    return f'<i class="band" title="warm-up" style="left:0;width:{width:.3g}%"></i>'
+
+
+def _axis(begin: float, end: float) -> str:
+    step = nice_width(end - begin, _TICKS)
+    times = step * np.arange(math.ceil(begin / step), math.ceil(end / step))
+    return ticks((100 * (time - begin) / (end - begin), f"{time:,.10g}") for time in times)
+
+
+def _level_text(resource: ModelResource, top: float) -> str:
+    if resource.kind == "resource":
+        return f"{share_text(resource.utilisation)} of {number_text(top)} busy"
+    return f"mean level {number_text(resource.mean_level)} of {number_text(top)}"
+
+
+def _wait_text(resource: ModelResource) -> str:
+    waits = "none granted"
+    if resource.mean_wait is not None:
+        waits = f"mean {number_text(resource.mean_wait)}, p95 {number_text(resource.p95_wait)}"
+    counts = [count_text(resource.requests, "request" if resource.kind == "resource" else "get")]
+    left_out = {"still waiting": resource.still_waiting, "gave up": resource.withdrawn}
+    counts += [f"{count:,} {text}" for text, count in left_out.items() if count]
+    return f"<div>{waits}<small>{', '.join(counts)}</small></div>"

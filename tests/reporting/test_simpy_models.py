@@ -1,0 +1,108 @@
+"""The answer, tables and picture of a SimPy model are in the model's own unit of time."""
+
+import re
+
+import pytest
+import simpy
+
+from foundation_lab import lab
+from foundation_lab.reporting import summarise, tables
+from foundation_lab.reporting.answer import answer, reasons
+from foundation_lab.reporting.evidence import Evidence
+from foundation_lab.reporting.report import render
+from foundation_lab.reporting.views.resources import resources_of
+
+
+def recorded(visits, until=120, gets=0, **options):
+    """Return a model with a resource for each name, visited at (arrival, hold)."""
+
+    def visitor(desk, arrival, hold):
+        yield env.timeout(arrival)
+        with desk.request() as turn:
+            yield turn
+            yield env.timeout(hold)
+
+    with lab.record(**options) as runs:
+        env = simpy.Environment()
+        for name, times in visits.items():
+            desk = simpy.Resource(env)
+            desk.name = name
+            for arrival, hold in times:
+                env.process(visitor(desk, arrival, hold))
+        if gets:
+            shelf = simpy.Store(env)
+            for _ in range(gets):
+                shelf.get()
+        env.process(each for each in [env.timeout(1)])
+        env.run(until=until)
+    return runs[0]
+
+
+def answer_of(recording):
+    return answer(Evidence(recording), summarise(recording))
+
+
+CLINIC = {"porter": [(0, 500)], "nurse": [(0, 30), (0, 30)]}
+
+
+def test_bottleneck_is_the_longest_queue_and_not_the_busiest_resource():
+    recording = recorded(CLINIC)
+    assert answer_of(recording) == (
+        (
+            "The bottleneck is nurse (capacity 1, 50 % busy): requests waited 15 time units on "
+            "average (p95 28.5)."
+        ),
+        False,
+    )
+    lines = dict(reasons(Evidence(recording), summarise(recording)))
+    assert lines["Busiest"] == "porter (capacity 1, 100 % busy)."
+
+
+@pytest.mark.parametrize(
+    ("model", "text", "is_trouble"),
+    [
+        ({"visits": {"bed": [(0, 500)] * 12}}, "11 still waiting at the end", True),
+        ({"visits": {"bed": [(0, 30)]}}, "No request had to wait", False),
+        ({"visits": {"bed": [(0, 50), (49, 50)]}}, "There is no bottleneck", False),
+        ({"visits": CLINIC, "gets": 20}, "store shelf: .*; among the resources, the bott", False),
+        ({"visits": {}}, "no resource, store or container; 1 of its processes ended", False),
+        ({"visits": CLINIC, "warm_up": 200}, "ended at 120, within its warm-up of 200", True),
+    ],
+)
+def test_answer_says_what_the_figures_support(model, text, is_trouble):
+    found = answer_of(recorded(**model))
+    assert re.search(text, found.sentence)
+    assert found.is_trouble == is_trouble
+
+
+def test_lifetimes_leave_out_processes_of_the_warm_up():
+    def rows(**options):
+        return {each.name: each.rows for each in tables(summarise(recorded(CLINIC, **options)))}
+
+    assert rows()["model_processes"][0] == ("visitor", 3, 2, 0, 1, 45, 58.5)
+    assert rows(warm_up=1)["model_processes"][0] == ("visitor", 0, 0, 0, 1, None, None)
+    assert "durations" not in rows()
+
+
+def test_picture_draws_level_and_queue_and_shades_the_warm_up():
+    recording = recorded({"<b>": CLINIC["nurse"]}, warm_up=12)
+    body = resources_of(recording, summarise(recording)).body
+    # A window is one unit of time: the slot is in use until 60, and a request waits until 30.
+    assert re.findall(r'class="(busy|wait)" d="M0 100(.*?)H120V100z"', body) == [
+        ("busy", "H0V0H60V100"),
+        ("wait", "H0V0H30V100"),
+    ]
+    assert body.count("width:10%") == 2
+    assert "<b>&lt;b&gt;</b>" in body
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("shown", [render, lambda each: each._repr_html_()], ids=["report", "cell"])
+def test_page_opens_with_the_bottleneck_and_names_no_seconds(shown):
+    recording = recorded(CLINIC)
+    html = shown(recording)
+    text = re.sub(r"(?s)<(style|script).*?</\1>|<.*?>", " ", html)
+    assert "120 units of model time" in text
+    assert "The bottleneck is nurse" in text
+    assert "Resources over time" in html
+    assert not re.search(r"second|\d\s(m?s|min)\b|No request ended", f"{text} {recording!r}")
