@@ -75,7 +75,7 @@ def record(
 
 
 def script_recording(
-    path: str | Path, seed: int | None, arguments: Sequence[str], warm_up: float | None
+    path: str | Path, seed: int | None, arguments: Sequence[object], warm_up: float | None
 ) -> Recording:
     """Run a script with seeded generators, and return its recording; see `lab.run`."""
     if isinstance(arguments, str):

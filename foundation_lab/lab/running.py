@@ -38,7 +38,7 @@ def run(
     live: bool = False,
     notify: bool = False,
     recipients: Recipients | None = None,
-    arguments: Sequence[str] = (),
+    arguments: Sequence[object] = (),
     warm_up: float | None = None,
 ) -> Recording:
     """Run a scenario to its horizon, or a SimPy script to its end, and return the recording.

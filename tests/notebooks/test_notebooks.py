@@ -138,6 +138,17 @@ def check_experiments(notebook: nbformat.NotebookNode) -> None:
     assert re.search(r"3 +┆ 0\.14.*\n. 5 +┆ 0\.20", str(precise["text/plain"]))
 
 
+def check_simpy_clinic(notebook: nbformat.NotebookNode) -> None:
+    """The nurses are the bottleneck, four are enough, and the intervals hold Erlang's waits."""
+    recording, _, figure, waits, found = displayed(notebook)
+    assert "The bottleneck is nurse" in str(recording["text/html"])
+    assert "x_ray" in views(notebook)[0]
+    assert FIGURE in figure
+    rows = re.findall(r"┆ ([\d.]+) +┆ ([\d.]+) +┆ ([\d.]+) +│", str(waits["text/plain"]))
+    assert [float(low) < float(exact) < float(high) for low, high, exact in rows] == [True] * 3
+    assert "nurses=4 is the first value" in str(found["text/plain"])
+
+
 CHECKS = {
     "01_first_run": check_first_run,
     "02_what_if": check_what_if,
@@ -148,6 +159,7 @@ CHECKS = {
     "07_experiments": check_experiments,
     "08_what_went_wrong": check_what_went_wrong,
     "09_real_telemetry": check_real_telemetry,
+    "10_simpy_clinic": check_simpy_clinic,
 }
 
 
