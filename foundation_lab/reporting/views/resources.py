@@ -76,7 +76,7 @@ def _means(changes: pl.DataFrame, column: str, edges: Numbers) -> Numbers:
     age = pl.when(pl.col("change") == "created").then("duration").otherwise(0)
     times = np.append(changes.select(pl.col("time") - age).to_series().to_numpy(), edges[-1])
     integral = np.append(0, np.cumsum(changes[column].to_numpy() * np.diff(times)))
-    return np.diff(np.interp(edges, times, integral)) / np.diff(edges)
+    return np.asarray(np.diff(np.interp(edges, times, integral)) / np.diff(edges))
 
 
 def _top(changes: pl.DataFrame, level: Numbers) -> float:

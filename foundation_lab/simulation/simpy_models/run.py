@@ -104,7 +104,7 @@ class Run:
         for place, (watch, fields) in enumerate(changes):
             if place == from_setup:
                 self.sim._now = now
-            emit(watch.name, *fields)
+            watch.emit(watch.name, *fields)
         self.sim._now = now
 
     # -- Processes -----------------------------------------------------------------------------

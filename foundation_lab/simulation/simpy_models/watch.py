@@ -76,8 +76,9 @@ class Watch:
     def _replace(self, name: str) -> Any:
         """Give the resource a list whose methods can be replaced, and return it."""
         given = getattr(self.resource, name)
-        cls = _watched(type(given))
-        own = cls() if type(given) is list else given
+        base: Any = type(given)
+        cls = _watched(base)
+        own = cls() if base is list else given
         own.__class__ = cls  # a queue of another class keeps its attributes
         own.watch, self._lists[name] = self, own
         setattr(self.resource, name, own)
