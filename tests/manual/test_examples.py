@@ -45,10 +45,15 @@ FILES = {
 """The files that scenarios name."""
 
 
-@pytest.mark.parametrize("block", PROGRAMS, ids=str)
-def test_python_example_runs(block, tmp_path, monkeypatch):
+@pytest.mark.parametrize("page", sorted({block.page for block in PROGRAMS}))
+def test_python_examples_run(page, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    run_python(block, {"__name__": "docs"})
+    names = {}
+    for block in PROGRAMS:
+        if block.page == page:
+            if "import " in block.text:  # a block without imports continues the one before it
+                names = {"__name__": "docs"}
+            run_python(block, names)
 
 
 def test_pytest_examples_pass(tmp_path):
