@@ -1,6 +1,9 @@
 """The tables that the cells of a notebook show."""
 
+import numpy as np
+
 from foundation_lab import lab
+from foundation_lab.experiments.outcome import Sample
 from foundation_lab.reporting.text_tables import Table
 from tests.experiments.comparison.test_verdicts import results_of, simulated
 from tests.reporting.views.reading import parsed, text_of
@@ -23,6 +26,16 @@ def test_cell_of_a_sweep_has_units_and_marks():
     ]
     assert "give seeds=20" in shown
     assert "* differs from the first row by more than 5 percentage points" in shown
+
+
+def test_single_runs_have_their_exact_percentile_and_not_that_of_the_sketch():
+    def run(p99):
+        outcome = simulated(p99=p99)
+        outcome.samples = {"latency": Sample.of(np.linspace(0, 4.1, 100))}
+        return outcome
+
+    shown = results_of([run(4.14)], [run(4.04)], chosen=["p99"])._repr_html_()
+    assert cells(shown)[1:] == [["n=0", "4.14 s", ""], ["n=1", "4.04 s", "-100 ms"]]
 
 
 def test_cell_of_a_search_has_units():

@@ -183,6 +183,20 @@ def test_the_page_has_ranges_resources_collapses_and_cautions(model):
         assert text in page
 
 
+def test_a_tile_of_the_sliders_has_the_range(model):
+    view = swept(model(), {RATE: [2, 1]}).view("mean")
+    status, _, _, details, _ = view.data["sliders"]["settings"][1]["texts"]
+    assert "busiest resource: workers of api, 48 %" in status.text
+    assert details.text == "range 950 ms to 1.1 s"
+
+
+@pytest.mark.parametrize(("limit", "is_close"), [(1.05, True), (1.2, False)])
+def test_a_gate_says_if_it_passes_only_without_the_error_of_the_model(model, limit, is_close):
+    verdicts = lab.gate(model(), seeds=1, at_most={"mean": limit}, keep="aggregates", workers=0)
+    assert verdicts
+    assert ("At the slower end, 1 run would not pass." in str(verdicts)) == is_close
+
+
 def test_the_final_success_on_the_page_has_a_range(model):
     path = model(call="limit, api", more="limit: {kind: timeout, seconds: 1.05}")
     page = swept(path, keep="events").view().page()

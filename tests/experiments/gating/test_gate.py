@@ -115,6 +115,12 @@ def test_junit_has_a_failure_for_a_miss_and_an_error_for_a_crash():
     }
 
 
+def test_junit_numbers_objectives_that_read_the_same(tmp_path):
+    twice = "objectives: [&one {client: web, metric: mean, at_most: 1}, *one]"
+    xml = gate(shop(tmp_path, twice), seeds=1, until=1, keep="aggregates").junit()
+    assert list(cases(xml))[:2] == ["mean of web at most 1 s", "mean of web at most 1 s (2)"]
+
+
 def test_users_text_stays_text_in_both_summaries():
     def model(seed):
         if seed:
