@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.recording.calls import SCHEMA
-from foundation_lab.recording.traces.attributes import requests_of, with_routes
+from foundation_lab.recording.traces.attributes import attribute_texts, requests_of, with_routes
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 MOST_FILTERS: Final = 40
 """Each takes up to 3 kB of the page."""
 
-_MOST_WITH_ATTRIBUTES: Final = 500_000
-"""With more requests, up to 100 columns of attributes would take too much memory."""
+_MOST_FOR_ALL_KINDS: Final = 500_000
+"""With more requests, attributes would take too much memory, and called services too long."""
 
 _LEAST_WEIGHT: Final = 0.005
 _LEAST_REQUESTS: Final = 3
@@ -79,18 +79,24 @@ def filters_of(recording: Recording, requests: pl.DataFrame) -> Filters:
     Routes, services, called services and each attribute take turns. Each offers first the value
     with the largest share of all time, of all requests or of all failures.
     """
-    notes = []
-    if len(requests) <= _MOST_WITH_ATTRIBUTES:
+    is_small = len(requests) <= _MOST_FOR_ALL_KINDS
+    # Most simulations have no attributes, and need no pass over all their events.
+    if is_small and (recording.facts.files or len(attribute_texts(recording))):
         rows = recording.with_attributes(requests)
     else:
         routes = with_routes(recording).select("sequence", "route")
         rows = requests.join(routes, on="sequence", how="left", maintain_order="left")
-        notes.append(f"Above {_MOST_WITH_ATTRIBUTES:,} requests, attributes have no filters.")
 
     columns = [name for name in rows.columns if _can_group(rows[name])]
     weights = _weights(rows)
     ranked = [_of_column(rows[name], weights) for name in columns]
-    ranked.insert(0, _of_callees(recording.calls, rows, weights))
+    notes = []
+    if is_small:
+        ranked.insert(0, _of_callees(recording.calls, rows, weights))
+    else:
+        notes.append(
+            f"Above {_MOST_FOR_ALL_KINDS:,} requests, only routes and receivers have filters."
+        )
     candidates = [each for each in chain.from_iterable(zip_longest(*ranked)) if each is not None]
     if len(candidates) > MOST_FILTERS:
         notes.append(

@@ -99,11 +99,11 @@ def test_kinds_of_filter_take_turns_and_a_note_counts_the_rest(monkeypatch, reco
     assert "the 3 most important of 5 values" in found.note
 
 
-def test_many_requests_have_no_filters_for_attributes_and_say_so(monkeypatch, recording):
-    monkeypatch.setattr(filters, "_MOST_WITH_ATTRIBUTES", 100)
+def test_many_requests_have_fewer_kinds_of_filter_and_say_so(monkeypatch, recording):
+    monkeypatch.setattr(filters, "_MOST_FOR_ALL_KINDS", 100)
     found = offered(recording)
-    assert {each.group for each in found.offered} == {"route", "with a call of"}
-    assert found.note == "Above 100 requests, attributes have no filters."
+    assert {each.group for each in found.offered} == {"route"}
+    assert found.note == "Above 100 requests, only routes and receivers have filters."
 
 
 @pytest.mark.slow

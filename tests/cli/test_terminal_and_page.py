@@ -1,0 +1,58 @@
+"""The terminal and the report state the same counts, times and answer."""
+
+import re
+
+import pytest
+from rich.console import Console
+from typer.testing import CliRunner
+
+from foundation_lab.cli import app
+from foundation_lab.cli.printing import terminal
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.report import render
+from foundation_lab.telemetry import events as e
+from tests.reporting.test_report import Page
+from tests.reporting.worlds import play
+
+pytestmark = pytest.mark.slow
+
+
+def first_row(page, table):
+    """Return the first row of a report's table by its headings."""
+    section = page.partition(f'<section id="{table}">')[2].partition("</section>")[0]
+    return dict(
+        zip(
+            *(re.findall(f"<{tag} ?[^>]*>([^<]+)<", section) for tag in ("th ", "td")), strict=False
+        )
+    )
+
+
+def test_cancelled_requests_and_times_are_the_same_in_both():
+    outcomes = ["ok"] * 4 + ["error"] * 2 + ["cancelled"] * 3
+    script = [(1.0, e.request.Finished("web", outcome, None, 0.1)) for outcome in outcomes]
+    script.append((75.0, e.fault.Injected("db", "f1", "outage", {})))
+    recording = play(script, until=90.0)
+    console = Console(width=200)
+    with console.capture() as captured:
+        console.print(terminal.render(summarise(recording)))
+    lines = [re.split(r"\s{2,}", line.strip()) for line in captured.get().splitlines()]
+    heading = next(n for n, line in enumerate(lines) if "sent" in line)
+    printed = dict(zip(lines[heading], lines[heading + 2], strict=True))
+
+    page = render(recording)
+    shown = first_row(page, "clients")
+    for name, count in (("ok", "4"), ("error", "2"), ("cancelled", "3")):
+        assert printed[name] == shown[name] == count
+    fault = next(line for line in lines if line[:2] == ["db", "outage"])
+    assert fault[2] == first_row(page, "faults")["from"] == "75 s"
+
+
+def test_import_prints_the_period_and_the_answer_of_its_report(tmp_path):
+    line = '10.0.0.1 - - [02/Mar/2026:12:{:02}:00 +0000] "GET / HTTP/1.1" {} 5 0.250\n'
+    log, out = tmp_path / "access.log", tmp_path / "out"
+    log.write_text("".join(line.format(n, 200 + n % 2 * 300) for n in range(9)))
+    printed = CliRunner().invoke(app, ["import", str(log), "--out", str(out)]).stderr.splitlines()
+    text = Page((out / "report.html").read_text(encoding="utf-8")).text.replace("\xa0", " ")
+    assert printed[0] in text.partition("What went wrong")[0]
+    assert "of 9 requests failed" in printed[-1]
+    assert printed[-1] in text
