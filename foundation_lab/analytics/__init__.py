@@ -1,5 +1,8 @@
 """Analyses of a recording: pure functions that take a data frame and return a frame or figures.
 
+A series of polars or pandas is its own `column`, and a recording stands for its calls. Timedeltas
+are analysed as seconds; see `frames`.
+
 An analysis never changes its input. The frame that it returns can be passed to another analysis.
 The folders follow the data: `samples`, `series` over time, `relations` between series, `queues`,
 and `calls`. `changes` compares two sets of requests, and `investigation` combines the others.

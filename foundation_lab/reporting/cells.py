@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.summary.requests import Client
     from foundation_lab.reporting.summary.summary import Summary
 
-MOST_EVENTS: Final = 500_000
+MOST_EVENTS: Final = 300_000
 """The answer for more events takes several seconds, which is too long for showing a variable."""
 
 MOST_CHANGES: Final = 3_000_000
@@ -82,7 +82,7 @@ def recording_cell(recording: Recording) -> str:
 def frame_cell(frame: pl.DataFrame, kinds: Mapping[str, Kind]) -> str:
     """Return a frame as an HTML table; `kinds` has the columns with seconds and with shares."""
     columns = [
-        Column(name, kinds.get(name, "number") if dtype.is_float() else "text")
+        Column(name, kinds.get(name, "number") if _is_measure(name, dtype) else "text")
         for name, dtype in frame.schema.items()
     ]
     rows: list[Sequence[Any] | None] = [*frame.head(_MOST_ROWS).rows()]
@@ -214,6 +214,11 @@ def _grid(columns: Sequence[Column], rows: Iterable[Sequence[Any] | None], right
         '<div style="overflow-x:auto"><table style="margin:8px 0 4px;table-layout:auto">'
         f"<thead><tr>{head}</tr></thead><tbody>{body}</tbody></table></div>"
     )
+
+
+def _is_measure(name: str, dtype: pl.DataType) -> bool:
+    """Return whether a column is rounded and grouped; other integers may be ids or statuses."""
+    return dtype.is_float() or (dtype.is_integer() and name == "count")
 
 
 def _text(value: Any, column: Column) -> str:

@@ -45,6 +45,11 @@ def test_a_result_that_was_changed_in_place_gets_no_units():
     assert shown(result)[-1] == "1310.0"
 
 
+def test_counts_are_grouped_but_ids_are_not():
+    frame = pl.DataFrame({"pod": 4711, "duration": [1.0] * 1200})
+    assert shown(analytics.percentiles(frame, by="pod"))[:2] == ["4711", "1,200"]
+
+
 def test_a_long_result_shows_its_first_and_last_rows():
     cells = shown(analytics.cdf(pl.DataFrame({"duration": range(1, 101)})))
     assert cells[:2] + cells[24:26] + cells[-2:] == ["1", "1 %", "…", "…", "100", "100 %"]

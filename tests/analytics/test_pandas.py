@@ -202,8 +202,8 @@ def takes_rows(function):
 
 
 def test_every_public_function_that_takes_rows_is_listed():
-    wanted = {name for name, function in PUBLIC.items() if takes_rows(function)}
-    assert wanted == {*OF_CALLS, *OF_OTHER_FRAMES, *OF_EVENTS}
+    listed = {PUBLIC[name] for name in (*OF_CALLS, *OF_OTHER_FRAMES, *OF_EVENTS)}  # with aliases
+    assert [name for name, each in PUBLIC.items() if takes_rows(each) != (each in listed)] == []
 
 
 def run(name, form):
@@ -422,13 +422,24 @@ def test_investigate_gives_the_same_answer_for_the_frame():
             "'sequence' is not unique",
         ),
         ({"time": [START, pd.NaT]}, "holds null"),
-        ({"time": []}, "no rows"),
         ({"time": [1.0], "p99": [2.0]}, "neither 'duration' nor 'outcome'"),
     ],
 )
 def test_calls_that_would_be_misread_are_refused(columns, message):
     with pytest.raises(ValueError, match=message):
         analytics.investigate(pd.DataFrame(columns))
+
+
+def test_calls_without_rows_are_too_few():
+    nothing = slowed().to_pandas("calls")[:0]
+    assert analytics.investigate(nothing).status == "too few"
+    assert "No request finished" in charts.latency(nothing).layout.annotations[0].text
+
+
+def test_the_zone_of_the_index_is_that_of_the_answer():
+    frame = slowed().to_pandas("calls")[:50].tz_convert("Asia/Tokyo")
+    found = analytics.investigate(frame)
+    assert (found.clock.zone, found.clock.start) == ("UTC+09:00", slowed().clock.start)
 
 
 def test_a_series_of_calls_holds_seconds_unless_its_name_says_otherwise():

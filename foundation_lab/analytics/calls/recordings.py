@@ -26,6 +26,7 @@ Calls: TypeAlias = Any
 """A recording, or a frame or series of calls; see `as_recording`."""
 
 _REQUEST, _CALL = "foundation.request.finished", "call.finished"
+_FILES: Final = ("dataframe",)
 _OTHER_HEADINGS: Final = "formats.read_calls(frame) reads other headings, units and statuses"
 
 _LIKE_OUTCOME: Final = re.compile(r"(?i)status|code|error|fail|success|result|^ok$")
@@ -50,7 +51,7 @@ def as_recording(calls: Calls) -> Recording:
 
     Raises:
         TypeError: It is neither a recording nor a frame.
-        ValueError: The frame has no rows or no times, or its columns are not those of calls.
+        ValueError: The frame has no times, or its columns are not those of calls.
     """
     if isinstance(calls, Recording):
         return calls
@@ -59,6 +60,8 @@ def as_recording(calls: Calls) -> Recording:
             f"a {type(calls).__name__} has no calls; give a recording, such as the result of "
             "lab.run or formats.read, or a frame of calls"
         )
+    if dataframes.to_polars(calls.head(1)).is_empty():
+        return Recording([], Facts(name="calls", files=_FILES))
     rows, start = _in_seconds(calls)
     _require_outcomes(rows)
     rows = _completed(rows)
@@ -71,8 +74,6 @@ def _in_seconds(calls: Calls) -> tuple[pl.DataFrame, datetime | None]:
     columns = dataframes.to_polars(given.head(1)).columns
     edges = [name for name in ("start", "end") if name in columns]
     timed = Timed.of(given, column="duration" if "duration" in columns else None, also=edges)
-    if timed.rows.is_empty():
-        raise ValueError("the frame has no rows; give one with calls")
     require_finite_times(timed.rows["time"], timed.name)
     rows = _with_start_and_end(timed.rows.select(pl.exclude("^__.*$")), timed.name)
     first = rows.select(pl.min_horizontal("start", "time").min()).item()
@@ -187,7 +188,7 @@ def _facts(calls: pl.DataFrame, start: datetime | None, source: dataframes.Sourc
         start=None if start is None else start.isoformat(),
         since=whole[0] if 0 <= since - whole[0] <= margin else since,
         until=whole[1] if 0 <= whole[1] - until <= margin else until,
-        files=("dataframe",),
+        files=_FILES,
         sample_rate=None if source is None else source.sample_rate,
     )
 

@@ -48,8 +48,9 @@ def littles_law(
 
     Args:
         frame: One row per sojourn; of polars or pandas. Rows without a start are ignored.
-        start: Column of arrival times, in virtual seconds.
-        end: Column of departure times, in virtual seconds; null if still in the system.
+        start: Column of arrival times: seconds, dates or durations.
+        end: Column of departure times; null if still in the system. Without a column `end`,
+            `time` takes its place, as in calls.
         horizon: Start and end of the range, in virtual seconds; by default from the first arrival
             to the last departure.
 

@@ -64,7 +64,7 @@ def correlations(
     Args:
         frame: Rows in any order; a frame of polars or pandas.
         column: With `by`, the numeric column to average; if omitted, events are counted. Without
-            `by`, the columns to compare; if omitted, all numeric columns are compared.
+            `by`, the columns to compare; if omitted, all with numbers or durations.
         by: Column whose values name the series.
         window: Length of a window and step between lags, in seconds or as text: ``"5m"``. Without
             `by`, the usual distance between two rows is the default.

@@ -55,7 +55,8 @@ def tumbling(
     Args:
         frame: Rows in any order; a frame of polars or pandas.
         window: Length of a window in seconds, or as text: ``"5m"``.
-        column: Numeric column to summarise; by default, events are only counted.
+        column: Numeric column to summarise; by default, rows are only counted, but a series is
+            summarised.
         by: Columns to group by; without any, the whole frame is one group.
         start: Start of window 0, in seconds. The default is 0, or the earliest date if the times
             are dates. If the first event lies more than 100 000 windows after 0, the default is the

@@ -10,6 +10,7 @@ import msgspec
 import polars as pl
 
 from foundation_lab.instants import reached
+from foundation_lab.recording import calls
 from foundation_lab.reporting.summary.description import Description, Share, Time
 from foundation_lab.reporting.summary.measures import Latency, latencies
 from foundation_lab.reporting.summary.spans import with_service
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
 
-OUTCOMES = ("ok", "error", "timeout", "rejected", "cancelled")
+OUTCOMES = calls.OUTCOMES
 """The outcomes of a request, in the order of reports."""
 
 ONLY_SUCCESSFUL = "Latencies are those of successful requests."
