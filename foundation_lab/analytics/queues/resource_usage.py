@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns
+from foundation_lab.analytics.display import with_units
 from foundation_lab.analytics.frames import as_polars
 from foundation_lab.recording.dataframes import in_seconds
 from foundation_lab.recording.recording import Recording
@@ -54,7 +55,7 @@ def resource_usage(recording: Any, *, start: float | None = None, end: float | N
         - `still_waiting`: the queue at the end, also with requests from before `start`
 
     Raises:
-        ValueError: The period is empty, or a frame lacks a column.
+        ValueError: The period is empty, a frame lacks a column, or the events are a part of a run.
         TypeError: The argument is neither a recording nor a frame.
 
     Examples:
@@ -69,8 +70,13 @@ def resource_usage(recording: Any, *, start: float | None = None, end: float | N
         (1.0, 0.0, 2)
     """
     changes, back = _changes(recording)
-    first, last = period_of(recording, changes, start, end)
-    rows = steps(changes, first, last)
+    if not has_first_states(changes):
+        raise ValueError(
+            "the events lack the creation of a resource, as those of a part of a run do; give the "
+            "whole recording, and choose the period with start and end"
+        )
+    first, last = _period(recording, changes, start, end)
+    rows = _steps(changes, first, last)
     change, action, lasts = pl.col("change"), pl.col("action"), pl.col("lasts")
 
     def mean(value: pl.Expr) -> pl.Expr:
@@ -102,10 +108,15 @@ def resource_usage(recording: Any, *, start: float | None = None, end: float | N
         preempted=having("preempted").sum().cast(pl.Int64),
         still_waiting=pl.col("waiting").last(),
     )
-    return back(usage.with_columns(pl.col("utilisation").fill_nan(None)))
+    return with_units(back(usage.with_columns(pl.col("utilisation").fill_nan(None))), seconds=())
 
 
-def period_of(
+def has_first_states(changes: pl.DataFrame) -> bool:
+    """Return whether the changes include the creation of each of their resources."""
+    return (changes["change"] == "created").sum() >= changes["resource"].n_unique()
+
+
+def _period(
     source: object, changes: pl.DataFrame, start: float | None = None, end: float | None = None
 ) -> tuple[float, float]:
     """Return the period over which `resource_usage` counts; empty if a warm-up fills the run.
@@ -127,6 +138,8 @@ def period_of(
         )
         warm_up, last = None, last if end is None else end
     last = last if end is None else min(end, last)
+    if math.isinf(last):  # the model ran until an infinite timeout ended
+        last = changes["time"].filter(changes["time"].is_finite()).last()
     if start is None:
         first = begin if warm_up is None else min(max(warm_up, begin), last)
     else:
@@ -138,7 +151,7 @@ def period_of(
     return float(first), float(last)
 
 
-def steps(changes: pl.DataFrame, start: float, end: float) -> pl.DataFrame:
+def _steps(changes: pl.DataFrame, start: float, end: float) -> pl.DataFrame:
     """Return the changes up to `end`, with two further columns.
 
     `lasts` is the time within the period until the next change of the resource. `is_counted` says

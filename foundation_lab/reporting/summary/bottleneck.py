@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from foundation_lab.reporting.summary.simpy_models import OWN_UNIT
 from foundation_lab.reporting.units import count_text, number_text, share_text
+from foundation_lab.telemetry.events.simpy import ResourceChanged
 
 if TYPE_CHECKING:
     from foundation_lab.reporting.summary.simpy_models import ModelResource
@@ -29,6 +30,9 @@ def finding(summary: Summary) -> tuple[str, bool]:
     if run.warm_up is not None and run.warm_up >= run.end:
         end, warm_up = number_text(run.end), number_text(run.warm_up)
         return f"the run ended at {end}, within its warm-up of {warm_up}", True
+    if not resources and ResourceChanged.event_name in summary.events:
+        remedy = "give the whole recording to analytics.resource_usage, with start and end"
+        return f"a part of a run lacks the first states of its resources; {remedy}", False
     if not resources:
         running = sum(each.running for each in summary.model_processes)
         ended = sum(each.ended for each in summary.model_processes)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 import msgspec
 import polars as pl
 
-from foundation_lab.analytics.queues.resource_usage import resource_usage
+from foundation_lab.analytics.queues.resource_usage import has_first_states, resource_usage
 from foundation_lab.reporting.summary.description import Description, Share
 from foundation_lab.telemetry.events.simpy import ProcessChanged, ResourceChanged
 
@@ -67,8 +67,10 @@ class ModelProcess(msgspec.Struct, frozen=True):
 
 
 def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
-    """Return the resources, the one with the longest mean queue first."""
+    """Return the resources, the one with the longest mean queue first; none for a part of a run."""
     if ResourceChanged.event_name not in recording.counts:
+        return ()
+    if not has_first_states(recording.frame(ResourceChanged, ["resource", "change"])):
         return ()
     capacity = pl.col("capacity")
     usage = resource_usage(recording).with_columns(pl.when(capacity.is_finite()).then(capacity))
@@ -93,7 +95,7 @@ def model_processes(recording: Recording) -> tuple[ModelProcess, ...]:
         .group_by(process="name", maintain_order=True)
         .agg(
             **{name: (counted & (change == name)).sum() for name in ("started", "ended", "failed")},
-            running=is_start.sum() - (~is_start).sum(),
+            running=(is_start & number.is_unique()).sum(),
             mean_lifetime=lifetime.mean(),
             p95_lifetime=lifetime.quantile(0.95, "linear"),
         )

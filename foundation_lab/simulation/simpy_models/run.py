@@ -34,6 +34,7 @@ class Run:
         env: The environment of the model.
         sim: The simulation that records: the environment itself, if it is one.
         request_numbers: The numbers of further requests.
+        living: The name, number and start of each process that has not ended.
     """
 
     def __init__(self, env: Any, name: str, seed: int, warm_up: float | None) -> None:
@@ -51,7 +52,7 @@ class Run:
         self._unnamed: dict[Watch, Origin] = {}
         self._held_back: list[tuple[Watch, tuple[Any, ...]]] = []
         self._first_states: dict[Watch, tuple[float, float]] = {}
-        self._living: dict[Any, tuple[str, int, float]] = {}
+        self.living: dict[Any, tuple[str, int, float]] = {}
         self._emit_process: Callable[..., object] = self.sim.telemetry.emitting(ProcessChanged)
         self._ended = self._process_ended
         self._has_begun = False
@@ -115,7 +116,7 @@ class Run:
         if self._held_back and now != self._start:
             self.name_resources()
         name, number = process.name, next(self._process_numbers)
-        self._living[process] = name, number, now
+        self.living[process] = name, number, now
         self.sim._now = now
         self._emit_process(name, "started", number, 0.0)
         process.callbacks.append(self._ended)
@@ -123,7 +124,7 @@ class Run:
     def _process_ended(self, process: Any) -> None:
         if self._held_back:
             self.name_resources()
-        name, number, began = self._living.pop(process)
+        name, number, began = self.living.pop(process)
         now = self.sim._now = float(self.env._now)
         self._emit_process(name, "ended" if process._ok else "failed", number, now - began)
 

@@ -40,6 +40,7 @@ class Watch:
         self.created = float(run.env._now)
         self.emit: Callable[..., object] = partial(run.emit_before_name, self)
         self._env, self._sim, self._numbers = run.env, run.sim, run.request_numbers
+        self._living = run.living
         self._waiting: dict[Any, Since] = {}
         self._lists: dict[str, Any] = {}
         self._queues: dict[str, Any] = {}
@@ -104,7 +105,7 @@ class Watch:
     def _appender(self, action: str, plain_append: Callable[[Any], None]) -> Callable[[Any], None]:
         """Return a function that appends a request to a queue, and emits that."""
         waiting, numbers, resource = self._waiting, self._numbers, self.resource
-        env, sim, level = self._env, self._sim, self.level
+        env, sim, level, living = self._env, self._sim, self.level, self._living
 
         def append(request: Any) -> None:
             plain_append(request)
@@ -112,7 +113,7 @@ class Watch:
                 return
             now = sim._now = float(env._now)
             number, process = next(numbers), request.proc
-            owner = None if process is None else process.name
+            owner = living[process][0] if process in living else getattr(process, "name", None)
             waiting[request] = number, now, owner, action
             self.emit(
                 self.name, "requested", action, owner, number, 0.0,

@@ -61,5 +61,7 @@ def test_mistakes_name_their_remedy():
         analytics.resource_usage(runs)
     with pytest.raises(ValueError, match="no time is left"):
         analytics.resource_usage(runs[0], start=18)
+    with pytest.raises(ValueError, match="give the whole recording"):
+        analytics.resource_usage(runs[0].between(2, 9))
     with pytest.raises(ValueError, match="own unit of time"):
         analytics.resource_usage(runs[0], start="5m")

@@ -178,6 +178,16 @@ def test_times_may_be_numbers_of_numpy():
     assert usage(runs[0], "desk")["utilisation"] == 0.2
 
 
+def test_infinite_timeout_does_not_make_the_run_infinite():
+    with lab.record() as runs:
+        env = simpy.Environment()
+        desk = simpy.Resource(env)
+        env.process(use(env, desk, 1, 3, patience=math.inf))
+        env.process(later(env, math.inf, desk.request))
+        env.run()
+    assert usage(runs[0], "desk")["utilisation"] == 0.75
+
+
 def busy_shop(make, package):
     """Return the log and the waits of a random model with priorities and impatience."""
     env, draw, log, waits = make(), random.Random(3), [], []
