@@ -100,7 +100,7 @@ class Run:
             watch.name, watch.emit = name, emit
             state = (watch.level(), watch.resource._capacity)
             level, capacity = self._first_states.pop(watch, state)
-            age = max(self.sim._now - watch.created, 0.0)
+            age = max(float(self.sim._now) - watch.created, 0.0)
             emit(name, "created", watch.kind, None, 0, age, level, 0, capacity)
         for place, (watch, fields) in enumerate(changes):
             if place == from_setup:
@@ -112,7 +112,7 @@ class Run:
 
     def process_started(self, process: Any) -> None:
         """Record a new process."""
-        now = float(self.env._now)
+        now = self.env._now
         if self._held_back and now != self._start:
             self.name_resources()
         name, number = process.name, next(self._process_numbers)
@@ -125,7 +125,7 @@ class Run:
         if self._held_back:
             self.name_resources()
         name, number, began = self.living.pop(process)
-        now = self.sim._now = float(self.env._now)
+        now = self.sim._now = self.env._now
         self._emit_process(name, "ended" if process._ok else "failed", number, now - began)
 
     # -- The run -------------------------------------------------------------------------------
@@ -173,7 +173,7 @@ class Run:
 
     def _now(self) -> float:
         """Return the time; that of the last event, if the model ran to an infinite timeout."""
-        now = float(self.env._now)
+        now: float = self.env._now
         return now if math.isfinite(now) else self.sim._now
 
 

@@ -12,6 +12,9 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
 import simpy
+from simpy.events import PENDING
+
+from foundation_lab.simulation.queues import resources
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -59,7 +62,7 @@ class Watch:
 
     def adjusted(self) -> None:
         """Emit that the model has assigned a capacity, a level or items."""
-        self._changed("adjusted", (0, float(self._env._now), None, self.kind))
+        self._changed("adjusted", (0, self._env._now, None, self.kind))
 
     def compare(self) -> None:
         """Emit what a rare method has changed in the queues."""
@@ -111,7 +114,7 @@ class Watch:
             plain_append(request)
             if request in waiting:  # a custom `append` has called `insert`
                 return
-            now = sim._now = float(env._now)
+            now = sim._now = env._now
             number, process = next(numbers), request.proc
             owner = living[process][0] if process in living else getattr(process, "name", None)
             waiting[request] = number, now, owner, action
@@ -132,7 +135,7 @@ class Watch:
 
     def _changed(self, change: str, since: Since) -> None:
         number, began, owner, action = since
-        now = self._sim._now = float(self._env._now)
+        now = self._sim._now = self._env._now
         self.emit(
             self.name, change, action, owner, number, now - began,
             self.level(), len(self._waiting), self.resource._capacity,
@@ -147,65 +150,85 @@ class SlotWatch(Watch):
         users = self._lists["users"]
         for request in [each for each in self._holding if each not in users]:
             self._changed("released", self._holding.pop(request))
-        for request in [each for each in users if each not in self._holding]:
-            self._granter(_keep)(request)
         super().compare()
 
     def _replace_lists(self) -> None:
         self._holding: dict[Any, Since] = {}
-        self.level = self._holding.__len__  # type: ignore[method-assign]  # saves a call
-        self.resource.queue = self._replace_queue("put_queue", "request")
         users = self._replace("users")
-        plain_pop = users.pop
+        self.level = users.__len__  # type: ignore[method-assign]  # saves a call
+        queue = self.resource.queue = self._replace_queue("put_queue", "request")
+        self._requested, plain_pop = self._appender("request", _keep), users.pop
 
         def pop(index: int = -1) -> Any:
             request = plain_pop(index)
             self.compare()
             return request
 
-        users.append, users.remove = self._granter(users.append), self._releaser(users.remove)
-        users.pop = pop
+        users.pop, users.remove = pop, self._releaser(users.remove)
+        if isinstance(self.resource, resources.Resource):
+            users.append = self._append_user  # its fast path bypasses the queue
+        else:
+            queue.pop = self._granter(partial(type(queue).pop, queue))
+
+    def _append_user(self, request: Any) -> None:
+        if request not in self._waiting:
+            self._requested(request)
+        list.append(self._lists["users"], request)
+        self._grant(request)
+
+    def _grant(self, request: Any) -> None:
+        since = self._waiting.pop(request)
+        self._holding[request] = since[0], self._env._now, *since[2:]
+        self._changed("granted", since)
+
+    def _left(self, request: Any) -> None:
+        if request in self._waiting and request.triggered:
+            self._grant(request)
+        else:
+            super()._left(request)
 
     def _popped(self, request: Any) -> None:
         # `foundation_lab.Resource` takes a request from the queue before it grants the slot.
         if sys._getframe(2).f_code.co_name != "_trigger_put":
             self._left(request)
 
-    def _granter(self, plain_append: Callable[[Any], None]) -> Callable[[Any], None]:
-        """Return a function that appends a request to the users, and emits that."""
+    def _granter(self, plain_pop: Callable[[int], Any]) -> Callable[[int], Any]:
+        """Return a `pop` for the queue, from which SimPy takes a request after its grant."""
         waiting, holding, resource = self._waiting, self._holding, self.resource
-        env, sim, requested = self._env, self._sim, self._appender("request", _keep)
+        env, sim, users = self._env, self._sim, self._lists["users"]
 
-        def append(request: Any) -> None:
-            plain_append(request)
-            if request not in waiting:  # `foundation_lab.Resource` skips an empty queue
-                requested(request)
+        def pop(index: int = -1) -> Any:
+            request = plain_pop(index)
+            if request._value is PENDING or request not in waiting:
+                self._left(request)
+                return request
             number, began, owner, action = waiting.pop(request)
-            now = sim._now = float(env._now)
+            now = sim._now = env._now
             holding[request] = number, now, owner, action
             self.emit(
                 self.name, "granted", action, owner, number, now - began,
-                len(holding), len(waiting), resource._capacity,
+                len(users), len(waiting), resource._capacity,
             )  # fmt: skip
+            return request
 
-        return append
+        return pop
 
     def _releaser(self, plain_remove: Callable[[Any], None]) -> Callable[[Any], None]:
         """Return a function that removes a request from the users, and emits that."""
         waiting, holding, resource = self._waiting, self._holding, self.resource
-        env, sim = self._env, self._sim
+        env, sim, users = self._env, self._sim, self._lists["users"]
         preempts = isinstance(resource, simpy.PreemptiveResource)
 
         def remove(request: Any) -> None:
             plain_remove(request)
-            if request not in holding:  # the model has listed it twice
+            if request not in holding:  # the model has added it itself
                 return
             number, began, owner, action = holding.pop(request)
             is_preempted = preempts and sys._getframe(1).f_code.co_name == "_do_put"
-            now = sim._now = float(env._now)
+            now = sim._now = env._now
             self.emit(
                 self.name, "preempted" if is_preempted else "released", action, owner, number,
-                now - began, len(holding), len(waiting), resource._capacity,
+                now - began, len(users), len(waiting), resource._capacity,
             )  # fmt: skip
 
         return remove

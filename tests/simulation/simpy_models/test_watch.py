@@ -188,6 +188,18 @@ def test_infinite_timeout_does_not_make_the_run_infinite():
     assert usage(runs[0], "desk")["utilisation"] == 0.75
 
 
+def test_clock_of_a_simulation_keeps_its_type():
+    def clock():
+        sim = Simulation()
+        sim.run(until=2)
+        sim.Resource().request()
+        return repr(sim.now)
+
+    plain = clock()
+    with lab.record():
+        assert clock() == plain
+
+
 def busy_shop(make, package):
     """Return the log and the waits of a random model with priorities and impatience."""
     env, draw, log, waits = make(), random.Random(3), [], []
