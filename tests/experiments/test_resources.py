@@ -83,6 +83,7 @@ def test_workers_draw_the_same_numbers():
     assert sweep(draws, workers=1).digest == sweep(draws).digest
 
 
+@pytest.mark.slow
 def test_metrics_are_the_figures_after_the_warm_up():
     results = sweep(bank)
     recording = results.recording(1)

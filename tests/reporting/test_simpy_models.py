@@ -79,6 +79,7 @@ def test_part_of_a_run_gets_no_figures():
     assert answer_of(recorded(CLINIC).between(10, 50)).sentence.startswith("A part of a run")
 
 
+@pytest.mark.slow
 def test_lifetimes_leave_out_processes_of_the_warm_up():
     def rows(**options):
         return {each.name: each.rows for each in tables(summarise(recorded(CLINIC, **options)))}
