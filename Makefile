@@ -8,7 +8,7 @@ WITHOUT_MANUAL = $(addprefix --deselect ,$(MANUAL_TESTS))
 
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types contracts sleeps test test-slow \
-        test-manual test-downloads test-newer test-internals search coverage coverage-report floors latest bench docs manual gallery \
+        test-manual test-downloads test-newer test-internals search coverage coverage-report floors latest bench docs manual outputs gallery \
         notebooks notebook-pages schema constraints clean
 
 help:  ## list the targets
@@ -93,6 +93,9 @@ docs:  ## build the manual as a site; warnings are errors
 
 manual:  ## update the examples, keys and events in docs/ from the source code
 	$(BIN)python -m docs.site.generated
+
+outputs:  ## run README.md and the recipes, and update the outputs and the picture that they show
+	$(BIN)python -m tests.manual.outputs
 
 gallery:  ## draw the figures of the gallery and of docs/analytics.md
 	$(BIN)python docs/gallery/draw.py

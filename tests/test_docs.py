@@ -85,3 +85,9 @@ def test_links_between_pages_resolve() -> None:
         for file, anchor in links(page):
             assert file.exists(), page
             assert not anchor or anchor in headings(file.read_text(encoding="utf-8")), page
+
+
+def test_links_of_the_readme_resolve() -> None:
+    targets = re.findall(r"\]\(([^)#\s]+)", (DOCS.parent / "README.md").read_text("utf-8"))
+    assert "docs/report.png" in targets
+    assert [target for target in targets if not (DOCS.parent / target).exists()] == []

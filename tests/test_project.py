@@ -93,16 +93,10 @@ def test_ci_runs_exactly_the_test_command_in_the_readme() -> None:
 
 
 @pytest.mark.parametrize("name", ["first run", "tests"])
-def test_readme_command_is_one_line_that_creates_its_environment(name: str) -> None:
+def test_readme_command_creates_its_environment(name: str) -> None:
     command = readme_command(name)
-    assert command.startswith("python3 -m venv .venv && .venv/bin/pip install ")
+    assert command.startswith("python3 -m venv .venv && ")
     assert " -c constraints.txt " in command
-    assert "\n" not in command
-
-
-def test_scenario_in_the_first_readme_command_exists() -> None:
-    (scenario,) = re.findall(r"foundation-lab run (\S+)", readme_command("first run"))
-    assert (ROOT / scenario).is_file(), scenario
 
 
 def test_installed_version_matches_the_source() -> None:

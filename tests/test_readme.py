@@ -1,35 +1,43 @@
-import re
-from pathlib import Path
+"""The README's examples run, and it shows their current outputs and picture."""
+
+import shlex
 
 import pytest
 
-README = (Path(__file__).parents[1] / "README.md").read_text(encoding="utf-8")
-PYTHON = re.findall(r"```python\n(.*?)```", README, re.DOTALL)
-COMMANDS = re.findall(r"^foundation-lab (\w+)", README, re.MULTILINE)
+from tests.manual import outputs
+from tests.manual.blocks import COMMAND, README, ROOT, blocks_of, run_page
+
+TEXT = (ROOT / "README.md").read_text(encoding="utf-8")
 
 
 @pytest.mark.slow
-def test_readme_scenario_example_runs(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.chdir(Path(__file__).parents[1])
-    names: dict[str, object] = {}
-    exec(compile(PYTHON[0], "README.md", "exec"), names)
-    assert len(getattr(names["recording"], "counts")) > 10  # noqa: B009  (an object to mypy)
+def test_readme_shows_what_its_examples_give(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    names = run_page(README, tmp_path)
+
+    assert names["sim"].recording.calls.height > 3000
+    picture = outputs.picture_line(tmp_path / outputs.REPORT)
+    assert picture in TEXT, "the picture is out of date: run `make outputs`"
 
 
-def test_readme_model_example_runs() -> None:
-    names: dict[str, object] = {}
-    exec(compile(PYTHON[1], "README.md", "exec"), names)
-    sim = names["sim"]
-    assert getattr(sim, "now", None) == 60
-    assert getattr(sim, "recorder").rows > 10_000  # noqa: B009  (`sim` is an object to mypy)
+def test_installation_ends_with_the_first_example():
+    example, installation, *_ = blocks_of(README)
+    shown = shlex.split(COMMAND.match(example.text)[1])
+    assert shlex.split(installation.text.splitlines()[-1]) == [*shown, "--force"]
 
 
-@pytest.mark.parametrize("command", sorted(set(COMMANDS)))
-def test_readme_command_exists(command: str) -> None:
-    from typer.main import get_command
-
-    from foundation_lab.cli import app
-
-    assert command in getattr(get_command(app), "commands", {})
+@pytest.mark.parametrize(
+    ("shown", "updated"),
+    [
+        ("...\np95 is 1 s\n...\n", "...\np95 is 2 s\n...\n"),
+        (
+            "9 calls\n...\np50 is 1 s\np95 is 1 s\n...\n",
+            "9 calls\n...\np50 is 3 s\np95 is 2 s\n...\n",
+        ),
+        ("...\np95 is ... s\n...\n", "...\np95 is ... s\n...\n"),
+        ("p50 is 3 s\n...\nfinished\n", "9 calls\n...\ndone\n"),
+        ("8 calls\n", "9 calls\np50 is 3 s\np95 is 2 s\ndone\n"),
+    ],
+)
+def test_outdated_excerpt_is_replaced_by_the_same_lines_of_the_new_output(shown, updated):
+    assert outputs.excerpts(shown, "9 calls\np50 is 3 s  \np95 is 2 s\ndone\n") == updated

@@ -1,4 +1,4 @@
-"""Every example in the help and the README runs, and so do the remedies in messages."""
+"""Every example in the help runs, and so do the remedies in messages."""
 
 from __future__ import annotations
 
@@ -16,16 +16,15 @@ from typer.main import get_command
 from foundation_lab import lab
 from foundation_lab.cli import app, catalogue
 from foundation_lab.recording.recording import Recording
-from tests.cli.test_cli import ROOT, command_line, refused
+from tests.cli.test_cli import command_line, refused
 from tests.formats.test_bounds import SPAN
 
 GROUP: Any = get_command(app)
 TEXTS = [GROUP.epilog, *(command.epilog for command in GROUP.commands.values())]
-README = re.findall(r"^foundation-lab .*", (ROOT / "README.md").read_text("utf-8"), re.MULTILINE)
 EXAMPLES = sorted(
     {
         example.strip()
-        for text in (*TEXTS, *README)
+        for text in TEXTS
         for example in re.findall(r"foundation-lab ([^\n#>&]+)", text)
         if "://" not in example  # the tests of servers start their own
     }

@@ -3,6 +3,7 @@
 import doctest
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -32,9 +33,13 @@ class Block(NamedTuple):
         return f"{self.page}-{self.number}"
 
 
+def path_of(page):
+    """Return the file of a page, such as "start/replicas"."""
+    return (ROOT / "docs" / f"{page}.md").resolve()
+
+
 def blocks_of(page):
-    """Return the blocks of a page, such as "start/replicas"."""
-    text = (ROOT / "docs" / f"{page}.md").read_text(encoding="utf-8")
+    text = path_of(page).read_text(encoding="utf-8")
     return [
         Block(page, number, found["language"], found["text"], found["file"])
         for number, found in enumerate(FENCE.finditer(text), 1)
@@ -47,6 +52,35 @@ PAGES = sorted(
 BLOCKS = [block for page in PAGES for block in blocks_of(page)]
 RECIPES = sorted({block.page for block in BLOCKS if block.language == "console"})
 """The pages that show a terminal. Their blocks build on each other, so they run in order."""
+
+
+README = "../README"
+"""The front page. Its commands use the files of the recipes to which it links."""
+
+
+def prepare(page, folder):
+    """Put the files into a folder that the commands of a page read."""
+    shutil.copytree(ROOT / "notebooks/data", folder / "notebooks/data")
+    sources = ["start/find_a_race", "start/alert_rule"] if page == README else [page]
+    for block in (block for source in sources for block in blocks_of(source) if block.file):
+        (folder / block.file).write_text(block.text, encoding="utf-8")
+
+
+def run_page(page, folder):
+    """Run the blocks of a page in order and compare their outputs; return the names they define."""
+    prepare(page, folder)
+    names = {"__name__": "docs"}
+    for block in blocks_of(page):
+        if block.language == "console":
+            run_console(block, folder)
+        elif block.language in {"python", "pycon"} and not block.file:
+            run_python(block, names)
+    return names
+
+
+def is_shown(shown, printed):
+    """Return whether an output is as a page shows it; `...` matches any text."""
+    return doctest.OutputChecker().check_output(shown, printed, LOOSELY)
 
 
 def shell_lines(block):
@@ -70,7 +104,7 @@ def run_python(block, names):
 
 
 def run_console(block, folder):
-    """Run the commands of a `console` block, and compare their output; `...` matches any text.
+    """Run the commands of a `console` block, and compare their output.
 
     A command must succeed, unless `echo $?` follows it and shows its exit code.
     """
@@ -83,8 +117,7 @@ def run_console(block, folder):
         else:
             assert code == 0, printed
             code, printed = run_command(line.replace("\\\n", " "), folder)
-        is_as_shown = doctest.OutputChecker().check_output(shown, printed, LOOSELY)
-        assert is_as_shown, f"docs/{block.page}.md: `{line}` now prints\n{printed}"
+        assert is_shown(shown, printed), f"run `make outputs`: `{line}` now prints\n{printed}"
     assert code == 0, printed
 
 

@@ -1,26 +1,16 @@
 """Each recipe gives the output that its page shows."""
 
-import shutil
-
 import pytest
 
-from tests.manual.blocks import RECIPES, ROOT, blocks_of, run_command, run_console, run_python
+from tests.manual.blocks import RECIPES, blocks_of, run_command, run_page
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("page", RECIPES)
 def test_recipe_prints_what_its_page_shows(page, tmp_path, monkeypatch):
-    shutil.copytree(ROOT / "notebooks/data", tmp_path / "notebooks/data")
     monkeypatch.chdir(tmp_path)
-    names = {"__name__": "docs"}
-    for block in blocks_of(page):
-        if block.file:
-            (tmp_path / block.file).write_text(block.text, encoding="utf-8")
-        elif block.language == "console":
-            run_console(block, tmp_path)
-        elif block.language in {"python", "pycon"}:
-            run_python(block, names)
+    run_page(page, tmp_path)
 
 
 def test_race_of_the_recipe_is_found_and_mended(tmp_path):

@@ -1,0 +1,109 @@
+"""Write today's outputs into README.md and the recipes, and take the README's picture.
+
+    make outputs
+
+An output is shown in excerpts, with a line `...` for what is left out. Each excerpt that is out of
+date is replaced by the most similar lines that its command prints now. Read the result in the diff.
+"""
+
+import difflib
+import re
+import shutil
+import subprocess
+import tempfile
+from contextlib import chdir
+from pathlib import Path
+
+from tests.manual.blocks import (
+    COMMAND,
+    README,
+    RECIPES,
+    ROOT,
+    blocks_of,
+    is_shown,
+    path_of,
+    prepare,
+    run_command,
+    run_python,
+)
+
+PICTURE = "docs/report.png"
+PICTURE_SIZE = "1300,752"
+"""The window, in pixels, that shows a report's answer, its main figures and its first chart."""
+REPORT = "runs/shop_incident/report.html"
+"""The report that the README's first command writes."""
+GAP = re.compile(r"^(\.\.\.\n)", re.MULTILINE)
+
+
+def update(page, folder):
+    """Run the blocks of a page in a folder, and write their outputs into the page."""
+    prepare(page, folder)
+    text = path_of(page).read_text(encoding="utf-8")
+    names = {"__name__": "docs"}
+    for block in blocks_of(page):
+        if block.language == "console":
+            text = text.replace(block.text, with_outputs(block.text, folder))
+        elif block.language in {"python", "pycon"} and not block.file:
+            run_python(block, names)
+    if page == README:
+        take_picture(folder / REPORT)
+        line = re.compile(rf"^!\[.*\]\({PICTURE}\)$", re.MULTILINE)
+        text = line.sub(lambda _: picture_line(folder / REPORT), text)
+    path_of(page).write_text(text, encoding="utf-8", newline="\n")
+
+
+def with_outputs(console, folder):
+    """Return the text of a `console` block with the current output of each command."""
+    text, *parts = COMMAND.split(console)
+    code = 0
+    for line, shown in zip(parts[::2], parts[1::2], strict=True):
+        if line == "echo $?":
+            printed = f"{code}\n"
+        else:
+            code, printed = run_command(line.replace("\\\n", " "), folder)
+        text += f"$ {line}\n{excerpts(shown, printed)}"
+    return text
+
+
+def excerpts(shown, printed):
+    """Return the parts of the output `printed` that correspond to those of an earlier one."""
+    if is_shown(shown, printed):
+        return shown
+    lines = [f"{line.rstrip()}\n" for line in printed.splitlines()]
+    if not GAP.search(shown):
+        return "".join(lines)
+    first, *middle, last = GAP.split(shown)
+    start = lines[: first.count("\n")]
+    end = lines[len(lines) - last.count("\n") :]
+    current = [
+        part if is_shown(f"...{part}...", printed) else most_similar(part, lines) for part in middle
+    ]
+    return "".join([*start, *current, *end])
+
+
+def most_similar(excerpt, lines):
+    length = excerpt.count("\n")
+    candidates = ["".join(lines[start : start + length]) for start in range(len(lines))]
+    return difflib.get_close_matches(excerpt, candidates, n=1, cutoff=0)[0]
+
+
+def picture_line(report):
+    """Return the Markdown of the picture, whose alternative text is the report's answer."""
+    page = report.read_text(encoding="utf-8")
+    answer = re.search(r'<section id="answer".*?<p>(.*?)</p>', page, re.DOTALL)[1]
+    return f"![A report that begins: {' '.join(answer.split())}]({PICTURE})"
+
+
+def take_picture(report):
+    browser = shutil.which("chromium")
+    if browser is None:
+        raise SystemExit("the picture needs chromium: apt-get install -y chromium")
+    options = ["--headless", "--no-sandbox", "--hide-scrollbars", f"--window-size={PICTURE_SIZE}"]
+    command = [browser, *options, f"--screenshot={ROOT / PICTURE}", report.as_uri()]
+    subprocess.run(command, check=True, capture_output=True)
+
+
+if __name__ == "__main__":
+    for page in (README, *RECIPES):
+        with tempfile.TemporaryDirectory() as folder, chdir(folder):
+            update(page, Path(folder))
