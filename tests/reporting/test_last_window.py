@@ -5,7 +5,6 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics
-from foundation_lab.reporting import charts
 from foundation_lab.reporting.of_recordings.comparison import comparison
 from foundation_lab.reporting.of_recordings.line_charts import event_rates, throughput
 from foundation_lab.reporting.of_results.plots import plot
@@ -65,6 +64,6 @@ def test_plot_leaves_out_the_count_of_a_last_window_that_may_be_incomplete(resul
 
 @pytest.mark.parametrize(("last", "end", "rates"), [(30, None, [1, 1, 1]), (20, 30, [1, 1, 0])])
 def test_plot_keeps_a_last_window_that_is_whole(last, end, rates):
-    figure = charts.plot(analytics.tumbling(calls(last), 10, end=end), column="rate")
-    assert figure.data[0].y.tolist() == rates
-    assert not figure.layout.title.subtitle.text
+    chart = plot(analytics.tumbling(calls(last), 10, end=end), column="rate")
+    assert chart.marks[0].y.tolist() == rates
+    assert not chart.subtitle

@@ -398,7 +398,7 @@ def _of_filters(
     if not filters.offered:
         return []
     sequences = requests["sequence"]
-    places = [sequences.index_of(example.request["sequence"]) for example in listed]
+    places = np.array([sequences.index_of(each.request["sequence"]) for each in listed])
     found = []
     for each in filters.offered:
         total, failed = counts.totals(each.chosen)

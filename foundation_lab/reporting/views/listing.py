@@ -21,8 +21,8 @@ _MOST_CALLS: Final = 1_000
 _LIMITS: Final = (_MOST_CALLS, 300, 200, 160, 130, 100, 70, MOST_ROWS, 20, 12, 8, 5, 3, 1)
 """The limits on the calls and causes of a request that are tried in turn, until the list fits."""
 
-_COMPLETE: Final = 3
-"""The number of slowest requests that keep all their rows, since users open these first."""
+_FAVOURED: Final = 3
+"""The number of slowest requests whose limit is `MOST_ROWS` times higher; users open these."""
 
 _FEW_CALLS: Final = 12
 """More calls as HTML would take the room of too many calls as numbers."""
@@ -68,7 +68,7 @@ def _rows(
     waterfalls = Waterfalls()
     html, falls = "", []
     for place, (example, ranking) in enumerate(zip(found, rankings, strict=True)):
-        most = _MOST_CALLS if place < _COMPLETE else limit
+        most = min(limit * MOST_ROWS, _MOST_CALLS) if place < _FAVOURED else limit
         waterfall = waterfalls.add(example, ranking, most)
         falls.append(waterfall.data())
         drawn = _without_script(waterfalls, waterfall, place)

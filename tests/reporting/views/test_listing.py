@@ -190,6 +190,13 @@ def test_later_requests_lose_calls_and_early_causes_until_the_list_fits(room, ca
     assert "The last events" in text_of(page[3])
 
 
+def test_even_the_slowest_request_loses_calls_if_the_list_does_not_fit_otherwise():
+    large = example(*(call(n, 18, 19, operation=f"query {n}") for n in range(1, 600)))
+    html, data, _ = listing([large], WINDOWS, 30_000)
+    assert output_bytes(html, data) <= 30_000
+    assert "This page lacks 280 shorter calls" in html
+
+
 @pytest.mark.parametrize(
     ("requests", "calls", "causes", "height"),
     [(1, 0, 0, 27 + 18 + 125), (9, 50, 3, 8 * 27 + 42 * 18 + 125)],
