@@ -23,7 +23,6 @@ from typing import TYPE_CHECKING
 import msgspec
 import polars as pl
 
-from foundation_lab import __version__
 from foundation_lab.errors import InvalidRecording, too_deep
 from foundation_lab.output.ownership import MANIFEST
 from foundation_lab.output.scratch import remove_abandoned
@@ -40,7 +39,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
 
-PACKAGES = ("simpy", "polars", "msgspec")
+PACKAGES = ("foundation-lab", "simpy", "polars", "msgspec")
 
 
 def write_folder(recording: Recording, output: Output) -> Path:
@@ -120,7 +119,6 @@ def versions() -> dict[str, str]:
     """Return the versions of Python and of the packages that affect a recording."""
     return {
         "python": platform.python_version(),
-        "foundation-lab": __version__,  # the metadata of an editable installation may be older
         **{package: _version(package) for package in PACKAGES},
     }
 
