@@ -51,13 +51,21 @@ def learn(
         typer.Option(help="exact repeats the recorded requests; readable has quantiles to edit."),
     ] = Form.EXACT,
     sample_rate: SampleRate = None,
+    max_requests: Annotated[
+        int | None,
+        typer.Option(
+            metavar="N",
+            min=1000,
+            help="The size of the sample that gives steps and limits; by default 150000.",
+        ),
+    ] = None,
     options: ReadingOptions = None,
     force: Force = False,
     as_json: AsJson = False,
 ) -> None:
     """Learn a scenario from traces, and print how well it reproduces them."""
     from foundation_lab import formats, lab
-    from foundation_lab.learning.model import SCENARIO, TABLE, table_beside
+    from foundation_lab.learning.model import MAX_REQUESTS, SCENARIO, TABLE, table_beside
     from foundation_lab.output.reservation import expanded, require_replaceable
 
     require_sample_rate(sample_rate)
@@ -69,7 +77,12 @@ def learn(
         for in_the_remarks in (formats.NotAllRead, formats.DoesNotFit):
             warnings.simplefilter("ignore", in_the_remarks)
         recording = read_traces(traces, options or [])
-    model = lab.learn(recording, form=form.value, sample_rate=sample_rate)
+    model = lab.learn(
+        recording,
+        form=form.value,
+        sample_rate=sample_rate,
+        max_requests=max_requests or MAX_REQUESTS,
+    )
     kept = [] if out is None else model.edits_in(out)
     saved = None if out is None else str(model.save(out, force=force))
     if as_json:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from foundation_lab.learning.model import Model
+from foundation_lab.learning.model import MAX_REQUESTS, Model
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -14,7 +14,11 @@ if TYPE_CHECKING:
 
 
 def learn(
-    recording: Recording | str | Path, *, form: Form = "exact", sample_rate: float | None = None
+    recording: Recording | str | Path,
+    *,
+    form: Form = "exact",
+    sample_rate: float | None = None,
+    max_requests: int = MAX_REQUESTS,
 ) -> Model:
     """Learn a scenario from traces. `run` takes the result, and its `save` writes the file.
 
@@ -24,11 +28,13 @@ def learn(
             quantiles that can be edited.
         sample_rate: The share of the traces that were kept: 0.1 for one in ten. By default the
             rate that the spans state, or else 1.
+        max_requests: Of more requests, counted in all services, steps and limits are learned from
+            a sample of about this size. Each request in it needs about 2 KB of memory.
 
     Raises:
         InvalidRecording: The recording has no calls.
         InvalidFile: The file holds no telemetry.
-        ValueError: `form` or `sample_rate` is invalid.
+        ValueError: `form`, `sample_rate` or `max_requests` is invalid.
 
     Examples:
         >>> from foundation_lab import lab
@@ -36,4 +42,4 @@ def learn(
         >>> lab.run(model).facts.status
         'complete'
     """
-    return Model(recording, form, sample_rate)
+    return Model(recording, form, sample_rate, max_requests)

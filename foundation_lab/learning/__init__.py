@@ -2,13 +2,15 @@
 
 Start with `model`, then read `system`. Requests pass through these steps:
 
-1. `arrivals` removes what distorts the load, and finds the rates of requests from outside.
+1. `arrivals` removes what distorts the load, and finds the rates of requests from outside. Of a
+   long recording, `periods` takes a sample for the next steps, and `traffic` keeps the whole load.
 2. `limits` finds workers, pools, locks and cores, and so separates waiting from work.
 3. `policies` finds retries and time limits, and `plans` the order of each request's calls.
 4. `exact` stores the plans; `readable` merges them into steps with chances and quantiles.
 5. `scenario_text` writes the file, and `edits` keeps what the user entered in an earlier one.
 6. `assessment` compares a run with the traces, and `cautions` says what they did not show.
 
+Step 1 works on columns, and the others on an object for each request of the sample.
 Times are whole nanoseconds until they are written to a scenario. No step changes the requests that
 it is given; see `copies`.
 """

@@ -3,19 +3,20 @@
 A model sends as many requests per second as the traces show. Three flaws of imported traces would
 distort that load, and are removed first: streams that outlast all other traffic, a coarse clock,
 and long gaps. A trace always moves as a whole, so the times within it stay as recorded.
+
+These three steps take and return the rows of a `Table`.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
 from itertools import pairwise
-from statistics import median
 from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
+import polars as pl
 
-from foundation_lab.learning.copies import changed_copies
 from foundation_lab.recording.traces.requests import NANO
+from foundation_lab.recording.traces.trees import rows_of
 from foundation_lab.scenario.schema.coarse_times import coarse_tick, random_nanoseconds
 
 if TYPE_CHECKING:
@@ -51,57 +52,54 @@ _SURPRISE: Final = 12
 # -- Flaws of imported traces ----------------------------------------------------------------------
 
 
-def without_streams(requests: list[Request]) -> tuple[list[Request], list[str]]:
+def without_streams(requests: pl.DataFrame) -> tuple[pl.DataFrame, list[str]]:
     """Return the requests without the traces of streams, and the targets of those streams.
 
     A stream or long poll is a rare entry whose requests outlast all traffic of the busiest entry.
     It would stretch the model over a time without traffic.
     """
-    roots: dict[str, list[Request]] = defaultdict(list)
-    for each in _roots(requests):
-        roots[each.target].append(each)
-    busiest = max(roots.values(), key=len)
-    period = max(each.end for each in busiest) - busiest[0].start
+    start, end, count = pl.col("start"), pl.col("end"), pl.col("len")
+    roots = requests.filter("is_root").select(
+        "trace", start, end, target=pl.format("{}.{}", "service", "endpoint")
+    )
+    entries = roots.group_by("target", maintain_order=True).agg(
+        pl.len().cast(pl.Int64), period=end.max() - start.first(), duration=(end - start).median()
+    )
+    is_rare = _STREAM_RARITY * count <= count.max()
+    is_long = pl.col("duration") > pl.col("period").get(count.arg_max())
+    streams = entries.filter(is_rare & is_long)["target"].to_list()
+    if not streams:
+        return requests, []
+    dropped = roots.filter(pl.col("target").is_in(streams))["trace"]
+    return requests.filter(~pl.col("trace").is_in(dropped.implode())), streams
 
-    streams = []
-    dropped: set[int] = set()
-    for target, own in roots.items():
-        is_rare = _STREAM_RARITY * len(own) <= len(busiest)
-        if is_rare and _median_duration(own) > period:
-            streams.append(target)
-            dropped.update(each.trace for each in own)
-    kept = [each for each in requests if each.trace not in dropped]
-    return kept, streams
 
-
-def spread_within_ticks(requests: list[Request]) -> tuple[list[Request], float | None]:
+def spread_within_ticks(requests: pl.DataFrame) -> tuple[pl.DataFrame, float | None]:
     """Return the requests at random times within the ticks of a coarse clock, and the tick.
 
     If the clock is fine enough, the requests are unchanged and the tick is ``None``.
     """
-    roots = _roots(requests)
-    starts, ends = _starts_and_ends(roots)
+    starts, ends = _times_of_roots(requests)
     # A log states either the start or the end. The other one has the digits of the duration.
     ticks = [coarse_tick(times * NANO) for times in (starts, ends)]
     tick = max(filter(None, ticks), default=None)
     if tick is None:
         return requests, None
     # A fraction of a second still shows the queue if a typical request lasts for several ticks.
-    if tick < 1 and tick <= _median_duration(roots) * NANO:
+    if tick < 1 and tick <= np.median(ends - starts) * NANO:
         return requests, None
 
-    offsets = random_nanoseconds(len(roots), tick)
-    moved = _moved(requests, offsets)
-    return sorted(moved, key=lambda each: each.start), tick
+    offsets = random_nanoseconds(len(starts), tick)
+    return moved(requests, offsets).sort("start", maintain_order=True), tick
 
 
-def without_gaps(requests: list[Request]) -> tuple[list[Request], list[float]]:
+def without_gaps(requests: pl.DataFrame) -> tuple[pl.DataFrame, list[float]]:
     """Return the requests from time 0 on and without gaps, and the seconds of each gap.
 
     A gap is a time without requests that is longer than all others together, as between files of
     different days, or after one span with a wrong date.
     """
-    starts, ends = _starts_and_ends(_roots(requests))
+    starts, ends = _times_of_roots(requests)
     previous_ends = np.r_[starts[0], ends[:-1]]
     busy_until = np.maximum.accumulate(previous_ends)
     idle = np.maximum(starts - busy_until, 0)  # before each request
@@ -115,7 +113,16 @@ def without_gaps(requests: list[Request]) -> tuple[list[Request], list[float]]:
 
     offsets = -starts[0] - removed.cumsum()
     seconds = removed[removed > 0] * NANO
-    return _moved(requests, offsets), seconds.tolist()
+    return moved(requests, offsets), seconds.tolist()
+
+
+def moved(requests: pl.DataFrame, offsets: Numbers) -> pl.DataFrame:
+    """Return the requests with nanoseconds added to all times; `offsets` has one for each root."""
+    if not offsets.any():
+        return requests
+    traces = requests["trace"]
+    roots = rows_of(traces.to_numpy(), traces.filter(requests["is_root"]).to_numpy())
+    return requests.with_columns(pl.col("sent", "start", "end", "received") + offsets[roots])
 
 
 # -- The load --------------------------------------------------------------------------------------
@@ -144,13 +151,13 @@ def entries_of(endpoints: dict[str, list[Request]]) -> dict[str, list[Request]]:
     return {name: own for name, own in roots.items() if own}
 
 
-def rates_of(requests: list[Request], horizon: float, sample_rate: float) -> dict[str, Any]:
-    """Return arrivals at the recorded rates, which continue after the horizon.
+def rates_of(starts: Numbers, horizon: float, sample_rate: float) -> dict[str, Any]:
+    """Return arrivals at the rates of some starts, which continue after the horizon.
 
     A steady load is one rate. A changing load is the recorded count in each of 100 intervals. If
     the counts would be noisy or hide a short peak, it is a table of rates.
     """
-    times = np.array([each.start for each in requests]) * NANO
+    times = starts * NANO
     mean_rate = len(times) / horizon / sample_rate
     bins = int(np.clip(len(times) // _REQUESTS_PER_BIN, 1, _MAX_BINS))
     counts, edges = np.histogram(times, bins, (0, horizon))
@@ -210,31 +217,6 @@ def _roots(requests: list[Request]) -> list[Request]:
     return [each for each in requests if each.is_root]
 
 
-def _starts_and_ends(requests: list[Request]) -> tuple[Numbers, Numbers]:
-    starts = np.array([each.start for each in requests])
-    ends = np.array([each.end for each in requests])
-    return starts, ends
-
-
-def _median_duration(requests: list[Request]) -> float:
-    return median(each.end - each.start for each in requests)
-
-
-def _moved(requests: list[Request], offsets: Numbers) -> list[Request]:
-    """Return the requests with nanoseconds added to all times; `offsets` has one for each root."""
-    if not offsets.any():
-        return requests
-    traces = [each.trace for each in _roots(requests)]
-    by_trace = dict(zip(traces, offsets.tolist(), strict=True))
-
-    def times(request: Request) -> dict[str, int]:
-        offset = by_trace[request.trace]
-        return {
-            "sent": request.sent + offset,
-            "start": request.start + offset,
-            "begin": request.begin + offset,
-            "end": request.end + offset,
-            "received": request.received + offset,
-        }
-
-    return list(changed_copies(requests, times).values())
+def _times_of_roots(requests: pl.DataFrame) -> tuple[Numbers, Numbers]:
+    starts, ends = requests.select("start", "end").filter(requests["is_root"])
+    return starts.to_numpy(), ends.to_numpy()

@@ -104,9 +104,8 @@ def _own_work(system: System) -> dict[str, int]:
 
 def _busy_workers(system: System, service: str) -> float:
     """Return the mean number of busy workers in the busiest period, with the traces not sampled."""
-    requests = system.services[service]
-    begins = np.array([each.begin for each in requests]) * NANO
-    ends = np.array([each.end for each in requests]) * NANO
+    requests = system.traffic.services[service]
+    begins, ends = requests["begin"].to_numpy() * NANO, requests["end"].to_numpy() * NANO
     # The periods follow the clock of the service, which may be off.
     edges = begins.min() + np.linspace(0, system.horizon, _PERIODS + 1)
     busy_until = [(np.clip(edge, begins, ends) - begins).sum() for edge in edges]
@@ -116,12 +115,8 @@ def _busy_workers(system: System, service: str) -> float:
 
 
 def _recorded(system: System) -> pl.DataFrame:
-    rows = [
-        (target, (each.end - each.start) * NANO, each.outcome)
-        for target, requests in system.endpoints.items()
-        for each in requests
-    ]
-    return pl.DataFrame(rows, schema=["endpoint", "duration", "outcome"], orient="row")
+    duration = (pl.col("end") - pl.col("start")) * NANO
+    return system.traffic.requests.select("outcome", endpoint="target", duration=duration)
 
 
 def _simulated(scenario: Scenario, seed: int, until: float) -> pl.DataFrame:

@@ -8,16 +8,20 @@ model treats it as fixed. That is tested here, for every own time and every time
 from __future__ import annotations
 
 from collections import defaultdict
+from itertools import chain
 from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
-from foundation_lab.learning.groups import numbered
+from foundation_lab.learning.groups import column, numbered
 from foundation_lab.learning.limits.ceilings import is_closed_loop, quickest
 from foundation_lab.recording.traces.requests import NANO
+from foundation_lab.reporting.units import duration_text, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+
+    import polars as pl
 
     from foundation_lab.learning.limits.ceilings import Numbers
     from foundation_lab.learning.system import System
@@ -34,6 +38,12 @@ _STANDARD_ERRORS: Final = 3.5
 
 _LEAST_EXCESS: Final = 0.01
 """A smaller excess, as a share of the mean duration of a trace, changes no forecast."""
+
+_FEWEST_COMPARED: Final = 2000
+_OTHER_P95: Final = 0.25
+_OTHER_ERRORS: Final = 0.02
+"""A sample is not typical if its p95 differs by this share, or its error rate by this much. Among
+so many requests, chance hardly explains that."""
 
 _MAX_NAMED: Final = 5
 """More names make a sentence unreadable."""
@@ -56,22 +66,43 @@ def cautions_of(system: System, deciding: list[str]) -> list[dict[str, Any]]:
     ]
 
 
+def cautions_of_sample(sample: System, whole: System) -> Iterator[dict[str, Any]]:
+    """Yield a caution if the requests from outside fared differently in a sample of periods."""
+    of_all = observations_of(whole)["workloads"]
+    for name, of_sample in observations_of(sample)["workloads"].items():
+        target = sample.workloads[name]
+        if len(sample.entries[target]) < _FEWEST_COMPARED:
+            continue
+        own, other = of_sample.get("p95", 0), of_all[name].get("p95", 0)
+        errors = 1 - of_sample["success"], 1 - of_all[name]["success"]
+        if abs(own - other) > _OTHER_P95 * other or abs(errors[0] - errors[1]) > _OTHER_ERRORS:
+            text = (
+                f"The sampled periods are not typical of {target}: p95 is {duration_text(own)} and "
+                f"{share_text(errors[0])} fail, but {duration_text(other)} and "
+                f"{share_text(errors[1])} in all requests. Learn from a period without an "
+                "incident, or raise max_requests."
+            )
+            yield {"when": "always", "text": text}
+            return
+
+
 def observations_of(system: System) -> dict[str, Any]:
     """Return the keys `workloads`, `consumers` and `in_progress` of that section."""
     seconds = system.horizon * system.quality.sample_rate
+    traffic = system.traffic
     workloads = {}
     for name, target in system.workloads.items():
-        requests = system.entries[target]
-        times = [(each.end - each.start) * NANO for each in requests if each.outcome == "ok"]
+        requests = traffic.from_outside[target]
+        times = _lengths(requests.filter(outcome="ok")) * NANO
         workloads[name] = _figures(requests, times, seconds)
     consumers = {
-        name: _figures(requests, _times_of_jobs(requests), seconds)
+        name: _figures(traffic.services[name], _times_of_jobs(requests), seconds)
         for name, requests in system.services.items()
         if any(each.is_detached for each in requests)
     }
     in_progress = {
-        name: sum(each.end - each.start for each in requests) * NANO / seconds
-        for name, requests in system.services.items()
+        name: float(_lengths(traffic.services[name]).sum(dtype=float)) * NANO / seconds
+        for name in system.services
     }
     observed = {"workloads": workloads, "consumers": consumers, "in_progress": in_progress}
     return {key: value for key, value in observed.items() if value}
@@ -83,8 +114,8 @@ def growing_times(system: System) -> list[str]:
     The one with the largest excess is the first.
     """
     requests = [each for own in system.services.values() for each in own]
-    traces, starts, ends = np.array([(each.trace, each.start, each.end) for each in requests]).T
-    is_root = np.array([each.is_root for each in requests])
+    traces, starts, ends = (column(requests, name) for name in ("trace", "start", "end"))
+    is_root = column(requests, "is_root") > 0
     arrivals = np.sort(starts[is_root])
     trace_starts = np.zeros(traces.max() + 1, dtype=np.int64)
     trace_starts[traces[is_root]] = starts[is_root]
@@ -95,7 +126,7 @@ def growing_times(system: System) -> list[str]:
 
     excesses = {}
     for name, rows in _fixed_times(system).items():
-        of_traces, lengths = np.array(rows).T
+        of_traces, lengths = np.fromiter(chain.from_iterable(rows), dtype=np.int64).reshape(-1, 2).T
         # The times of one trace are not independent, so each trace counts once.
         own, places = np.unique(of_traces, return_inverse=True)
         times = np.bincount(places, lengths) / np.bincount(places)
@@ -109,15 +140,19 @@ def growing_times(system: System) -> list[str]:
     return sorted(excesses, key=lambda name: -excesses[name])
 
 
-def _figures(requests: list[Request], times: list[float], seconds: float) -> dict[str, float]:
-    succeeded = sum(each.outcome == "ok" for each in requests)
+def _lengths(requests: pl.DataFrame) -> Numbers:
+    return (requests["end"] - requests["start"]).to_numpy()
+
+
+def _figures(requests: pl.DataFrame, times: Numbers, seconds: float) -> dict[str, float]:
+    succeeded = len(requests.filter(outcome="ok"))
     figures = {"rate": len(requests) / seconds, "success": succeeded / len(requests)}
-    if times:
+    if len(times):
         figures["p50"], figures["p95"] = np.quantile(times, [0.5, 0.95]).tolist()
     return figures
 
 
-def _times_of_jobs(requests: list[Request]) -> list[float]:
+def _times_of_jobs(requests: list[Request]) -> Numbers:
     """Return the seconds of a consumer's requests as a run measures them: without the delivery.
 
     Only the quickest delivery is left out, since a longer one may be a wait that the model lacks.
@@ -126,7 +161,8 @@ def _times_of_jobs(requests: list[Request]) -> list[float]:
     hosts = numbered((each.instance, each.is_detached) for each in requests)
     waits = np.maximum(deliveries - quickest(deliveries, hosts), 0)
     lengths = np.array([each.end - each.start for each in requests])
-    return list((waits + lengths) * NANO)
+    seconds: Numbers = (waits + lengths) * NANO
+    return seconds
 
 
 def _fixed_times(system: System) -> dict[str, list[tuple[int, int]]]:

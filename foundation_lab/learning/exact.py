@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from foundation_lab.learning.limits.holds import Pool
-    from foundation_lab.learning.plans import Call, Plan, Stage
+    from foundation_lab.learning.plans import Call, Plan
     from foundation_lab.recording.traces.requests import Request
 
 PER_SECOND: Final = 1e9
@@ -36,18 +36,15 @@ class ExactSteps:
     def of(self, plan: Plan) -> list[Any]:
         """Return the steps of a plan."""
         steps = _work(plan.works[0])
-        for stage, work in zip(plan.stages, plan.works[1:], strict=True):
-            steps += self._of_stage(stage)
-            steps += _work(work)
+        for place, stage in enumerate(plan.stages, 1):
+            if len(stage) == 1:
+                steps += self._of_branch(stage[0])
+            else:
+                steps.append({"parallel": [self._of_branch(calls) for calls in stage]})
+            steps += _work(plan.works[place])
         if plan.fails:
             steps.append({"error_rate": 1})
         return steps
-
-    def _of_stage(self, stage: Stage) -> list[Any]:
-        branches = [self._of_branch(calls) for calls in stage]
-        if len(branches) == 1:
-            return branches[0]
-        return [{"parallel": branches}]
 
     def _of_branch(self, calls: list[Call]) -> list[Any]:
         steps = []

@@ -1,8 +1,9 @@
-"""Groups of requests and of other things, in the order in which they first appear."""
+"""Groups and columns of requests and of other things, in the order in which they appear."""
 
 from __future__ import annotations
 
 from collections import defaultdict
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import numpy as np
@@ -33,3 +34,12 @@ def numbered(labels: Iterable[Hashable]) -> np.ndarray[Any, Any]:
     """
     numbers: dict[Hashable, int] = {}
     return np.array([numbers.setdefault(each, len(numbers)) for each in labels], dtype=int)
+
+
+def column(items: Iterable[object], name: str) -> np.ndarray[Any, Any]:
+    """Return an attribute of each item, which is a whole number.
+
+    >>> column([range(3), range(5)], "stop").tolist()
+    [3, 5]
+    """
+    return np.fromiter(map(attrgetter(name), items), dtype=np.int64)

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import gc
 import math
 import warnings
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from functools import cached_property
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 import polars as pl
 
@@ -17,9 +18,10 @@ from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.formats import read
 from foundation_lab.learning.arrivals import spread_within_ticks, without_gaps, without_streams
 from foundation_lab.learning.assessment import MORE_LOAD, PERCENTILES, fit_of, services_of
-from foundation_lab.learning.cautions import cautions_of, observations_of
+from foundation_lab.learning.cautions import cautions_of, cautions_of_sample, observations_of
 from foundation_lab.learning.edits import Edited, has_record, record_of, with_edits
 from foundation_lab.learning.limits.search import Quality
+from foundation_lab.learning.periods import sample_of
 from foundation_lab.learning.readable.correlation import CALIBRATED, calibrated, with_correlations
 from foundation_lab.learning.scenario_text import HEADER, INDENT, scenario_text
 from foundation_lab.learning.system import System
@@ -27,7 +29,7 @@ from foundation_lab.output.ownership import MANIFEST, Kind
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.traces.requests import MAX_SPANS, traces_of, valid_name
+from foundation_lab.recording.traces.requests import MAX_SPANS, requests_in, table_of, valid_name
 from foundation_lab.reporting.units import count_text, duration_text, share_text
 from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.documents.yaml_text import MAX_DEPTH
@@ -36,12 +38,19 @@ from foundation_lab.scenario.recorded import COLUMNS
 from foundation_lab.scenario.schema.coarse_times import resolution_text
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from foundation_lab.learning.limits.ceilings import Numbers
     from foundation_lab.learning.readable.steps import Own
-    from foundation_lab.recording.traces.requests import Request
     from foundation_lab.scenario.model import Scenario
 
 Form = Literal["exact", "readable"]
+
+MAX_REQUESTS: Final = 150_000
+"""The requests, of all services together, from which steps and limits are learned by default."""
+
+_FEWEST_SAMPLED: Final = 1000
+"""A smaller sample would have periods with a few requests each."""
 
 _LEAST_REQUESTS: Final = 100_000
 """The number of requests with which the readable form is judged; 1,000 lie above their p99."""
@@ -155,7 +164,16 @@ class Model:
       other traffic.
     - If a server span only wraps another span of the same service, as a sidecar's does, the two
       count as one request.
+
+    Long recordings:
+
     - Of more than a million spans, those of the busiest period without an incident are used.
+    - Of more than `max_requests` requests, a sample gives the steps, the limits and the latencies
+      in `fit`. It has up to 20 periods of complete traces from the whole time, the peaks of the
+      busiest services, and every endpoint. Arrivals, counts and utilisation come from all
+      requests. In the exact form, a request from outside the sample arrives at its recorded time,
+      and repeats one of a nearby period that succeeded or failed as it did. There is no sample if
+      traces last so long that a period would hold only a few in succession.
 
     The exact form stores each recorded request without its wait for a worker. It keeps the requests
     of one trace together, so a slow trace stays slow in every service. To add a retry or a time
@@ -188,13 +206,20 @@ class Model:
     """
 
     def __init__(
-        self, recording: Recording | str | Path, form: Form, sample_rate: float | None
+        self,
+        recording: Recording | str | Path,
+        form: Form,
+        sample_rate: float | None,
+        max_requests: int = MAX_REQUESTS,
     ) -> None:
         if form not in {"exact", "readable"}:
             message = f"form={form!r}; give 'exact' or 'readable'"
             raise ValueError(message)
         if sample_rate is not None and not 0 < sample_rate <= 1:
             message = f"sample_rate={sample_rate!r}; give the share of traces kept: 0.1 for 1 in 10"
+            raise ValueError(message)
+        if not max_requests >= _FEWEST_SAMPLED:
+            message = f"max_requests={max_requests!r}; give at least {_FEWEST_SAMPLED}"
             raise ValueError(message)
         if not isinstance(recording, Recording):
             is_saved = (expanded(recording) / MANIFEST).exists()
@@ -205,22 +230,15 @@ class Model:
         self.form = form
 
         recording, of_period = _normal_period(recording)
-        traces = traces_of(recording)
-        prepared = _Prepared(traces.requests, notes=[], is_coarse=False)
-        if recording.facts.files:
-            prepared = _without_flaws(traces.requests)
-        self._originals = traces.originals
-        self._notes = [*of_period, *traces.notes, *prepared.notes]
+        is_imported = bool(recording.facts.files)
+        rows, self._originals, of_spans = table_of(recording)
+        del recording  # frees the memory of files that were read here
+        rows, of_flaws, is_coarse = _without_flaws(rows) if is_imported else (rows, [], False)
+        self._notes = [*of_period, *of_spans, *of_flaws]
 
-        quality = Quality(sample_rate, prepared.is_coarse, is_imported=bool(recording.facts.files))
-        self._system = System(prepared.requests, quality, by_site=form == "readable")
-        self.services = services_of(self._system)
-        deciding = self.services.filter("decides")["service"].to_list()
-        self._cautions = cautions_of(self._system, deciding)
-        self._observations = observations_of(self._system)
-        if form == "exact":
-            self._table = self._system.table()
-        else:
+        with _without_collections():
+            self._learn(rows, Quality(sample_rate, is_coarse, is_imported), max_requests)
+        if form == "readable":
             self._calibrate(self._describe())
 
     @cached_property
@@ -232,22 +250,19 @@ class Model:
         """
         # The exact form repeats the same requests, so more seeds would add nothing.
         least_requests = 0 if self.form == "exact" else _LEAST_REQUESTS
-        return fit_of(self._system, self.scenario(), least_requests)
+        fit = fit_of(self._sample, self._scenario_of(self._sample), least_requests)
+        if self._sample is self._system:
+            return fit
+        return fit.update(self._system.traffic.counts(), on="endpoint")
 
     @property
     def text(self) -> str:
         """The scenario file."""
-        table = table_beside(Path(self.name))
-        return scenario_text(self._data(table.name), self._comments())
+        return self._text_of(self._system)
 
     def scenario(self, **changes: Any) -> Scenario:
         """Return the scenario, with changes as in `load_scenario`: `variant`, `overrides`, ..."""
-        with TemporaryDirectory() as folder:
-            path = Path(folder, f"{self.name}.yaml")
-            path.write_text(self.text, "utf-8")
-            if self.form == "exact":
-                self._table.write_parquet(table_beside(path))
-            return load_scenario(path, **changes)
+        return self._scenario_of(self._system, **changes)
 
     def save(self, path: str | Path, *, force: bool = False) -> Path:
         """Write the scenario file, and return its path.
@@ -265,7 +280,7 @@ class Model:
         with ExitStack() as stack:
             output = stack.enter_context(reserved(path, SCENARIO, force=force))
             table = table_beside(output.path)
-            data = self._data(table.name)
+            data = self._data(self._system, table.name)
             edited = _with_edits_of(output.path, data)
             comments = self._comments()
             as_learned = read_yaml(scenario_text(data, comments)).data
@@ -275,14 +290,14 @@ class Model:
             file.write_text(text + record_of(as_learned, edited.kept), "utf-8")
             if self.form == "exact":
                 with reserved(table, TABLE, force=force) as other, other.written() as aside:
-                    self._table.write_parquet(aside)
+                    self._system.with_all_arrivals(self._table).write_parquet(aside)
         _warn_of_misfits(output.path, edited)
         return output.path
 
     def edits_in(self, path: str | Path) -> list[str]:
         """Return the paths of the values that `save` would carry over from an earlier file."""
         file = expanded(path)
-        edited = _with_edits_of(file, self._data(table_beside(file).name))
+        edited = _with_edits_of(file, self._data(self._system, table_beside(file).name))
         return [_dotted(each) for each in edited.kept]
 
     def __repr__(self) -> str:
@@ -316,6 +331,40 @@ class Model:
 
     # -- private -------------------------------------------------------------------------------
 
+    def _learn(self, rows: pl.DataFrame, quality: Quality, max_requests: int) -> None:
+        """Find the system. `_sample` is the same with only the load of the sampled periods."""
+        sample = sample_of(rows, max_requests)
+        requests = requests_in(rows if sample is None else sample.rows)
+        self._sample = self._system = System(requests, quality, by_site=self.form == "readable")
+        if sample is not None:
+            self._system = self._sample.with_traffic_of(rows, sample.usual)
+
+        self.services = services_of(self._system)
+        deciding = self.services.filter("decides")["service"].to_list()
+        self._cautions = cautions_of(self._system, deciding)
+        self._observations = observations_of(self._system)
+        if sample is not None:
+            self._cautions += cautions_of_sample(self._sample, self._system)
+            self._notes.append(
+                f"Steps, limits and the latencies in the first table come from {sample.periods} "
+                "periods, which include peaks; arrivals, counts and utilisation come from all "
+                "requests. For a larger sample, raise max_requests."
+            )
+        if self.form == "exact":
+            self._table = self._sample.table()
+
+    def _text_of(self, system: System) -> str:
+        table = table_beside(Path(self.name))
+        return scenario_text(self._data(system, table.name), self._comments())
+
+    def _scenario_of(self, system: System, **changes: Any) -> Scenario:
+        with TemporaryDirectory() as folder:
+            path = Path(folder, f"{self.name}.yaml")
+            path.write_text(self._text_of(system), "utf-8")
+            if self.form == "exact":
+                system.with_all_arrivals(self._table).write_parquet(table_beside(path))
+            return load_scenario(path, **changes)
+
     def _shared_resources(self) -> list[str]:
         """Return a sentence on each pool, lock and core that requests waited for."""
         system = self._system
@@ -338,7 +387,7 @@ class Model:
         if self.form == "exact":
             return ["use the readable form"]
         services = self._sections["services"].values()
-        workloads = self._sections["workloads"].values()
+        workloads = self._system.load(None).values()
         remedies = []
         if any("stratify" in each.get("backend", each) for each in services):
             remedies.append("delete `stratify`")
@@ -352,7 +401,7 @@ class Model:
         If the file would be too large, it gets fewer kinds of requests.
         """
         for kinds in (_ALL_KINDS, *_FEWER_KINDS):
-            self._sections, with_quantiles = self._system.readable(kinds)
+            self._sections, with_quantiles = self._sample.readable(kinds)
             if not _is_within_limits(self.text):
                 continue
             if kinds <= _NOTICEABLE_KINDS:
@@ -371,8 +420,8 @@ class Model:
 
         def shortfall(values: list[float]) -> Numbers:
             self._sections = with_correlations(uncorrelated, steps, values)
-            scenario = self.scenario(seed=_CALIBRATION_SEED)
-            fit = fit_of(self._system, scenario, _LEAST_REQUESTS)
+            scenario = self._scenario_of(self._sample, seed=_CALIBRATION_SEED)
+            fit = fit_of(self._sample, scenario, _LEAST_REQUESTS)
             ratios = [pl.col(name) / pl.col(f"{name}_model") for name in CALIBRATED]
             return fit.filter(endpoint=busiest).select(ratios).to_numpy().ravel()
 
@@ -381,21 +430,25 @@ class Model:
 
     def _summary(self) -> str:
         system = self._system
-        requests = sum(len(own) for own in system.services.values())
+        requests, sampled = len(system.traffic.requests), len(self._sample.traffic.requests)
+        of_sample = f"; steps and limits from {sampled:,} of them" if sampled < requests else ""
         return (
             f"{count_text(len(system.services), 'service')} with "
             f"{count_text(len(system.endpoints), 'endpoint')}, learned from "
             f"{count_text(requests, 'request')} "
-            f"in {duration_text(system.horizon)}."
+            f"in {duration_text(system.horizon)}{of_sample}."
         )
 
-    def _data(self, table: str) -> dict[str, Any]:
-        sections = self._system.exact(table) if self.form == "exact" else self._sections
+    def _data(self, system: System, table: str) -> dict[str, Any]:
+        if self.form == "exact":
+            sections = system.exact(table)
+        else:
+            sections = self._sections | {"workloads": system.load(None)}
         return {
             "name": self.name,
             "description": self._summary(),
             "seed": 1,
-            "horizon": self._system.horizon,
+            "horizon": system.horizon,
             **sections,
             "variants": self._variants(list(sections["workloads"])),
             "learned": {"format": _FORMAT, **self._observations, "cautions": self._cautions},
@@ -450,12 +503,16 @@ def table_beside(scenario: Path) -> Path:
     return scenario.with_name(f"{scenario.stem}.requests.parquet")
 
 
-class _Prepared(NamedTuple):
-    """The requests to learn from, remarks on changes, and whether their clock hides queues."""
-
-    requests: list[Request]
-    notes: list[str]
-    is_coarse: bool
+@contextmanager
+def _without_collections() -> Iterator[None]:
+    """Pause the garbage collector, which would traverse millions of new objects repeatedly."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
 
 
 def _normal_period(recording: Recording) -> tuple[Recording, list[str]]:
@@ -472,7 +529,8 @@ def _normal_period(recording: Recording) -> tuple[Recording, list[str]]:
     ]
 
 
-def _without_flaws(imported: list[Request]) -> _Prepared:
+def _without_flaws(imported: pl.DataFrame) -> tuple[pl.DataFrame, list[str], bool]:
+    """Return the requests to learn from, remarks, and whether their clock hides queues."""
     notes = []
     requests, streams = without_streams(imported)
     if streams:
@@ -490,7 +548,7 @@ def _without_flaws(imported: list[Request]) -> _Prepared:
         length = duration_text(sum(gaps))
         number = count_text(len(gaps), "gap")
         notes.append(f"Left out: {length} without requests, in {number}.")
-    return _Prepared(requests, notes, is_coarse=tick is not None)
+    return requests, notes, tick is not None
 
 
 def _with_edits_of(file: Path, data: dict[str, Any]) -> Edited:

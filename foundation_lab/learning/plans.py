@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from itertools import combinations, cycle, islice
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 from msgspec.structs import replace
@@ -86,7 +86,7 @@ Stage = list[list[Call]]
 _Pairs = set[tuple[Label, Label]]
 
 
-class Plan(NamedTuple):
+class Plan(msgspec.Struct, frozen=True, gc=False):
     """What a request did.
 
     Attributes:
@@ -128,6 +128,8 @@ def targets_of(branch: list[Call]) -> tuple[str, ...]:
 
 
 def _calls(request: Request, policies: dict[str, Policy]) -> list[Call]:
+    if not request.calls:
+        return []
     found = attempts_of(request, policies)
     targets = [attempts[0].target for attempts in found]
     totals: dict[str, int] = {}
@@ -159,6 +161,8 @@ def _call(caller: Request, attempts: list[Request], label: Label, policy: Policy
 
 
 def _clamped(time: int, earliest: int, latest: int) -> int:
+    if earliest <= time <= latest:
+        return time
     return min(max(time, earliest), latest)
 
 
@@ -209,8 +213,10 @@ def _plan(request: Request, calls: list[Call], parallel: _Pairs) -> Plan:
     works.append(max(request.end - latest_answer, 0))
 
     # The order in which branches start is chance, and must not make two plans differ.
-    ordered = [sorted(stage, key=targets_of) for stage in stages]
-    return Plan(request, ordered, works, _fails_by_itself(request, calls))
+    for stage in stages:
+        if len(stage) > 1:
+            stage.sort(key=targets_of)
+    return Plan(request, stages, works, _fails_by_itself(request, calls))
 
 
 def _follows(call: Call, earlier: Call, parallel: _Pairs) -> bool:
@@ -219,6 +225,8 @@ def _follows(call: Call, earlier: Call, parallel: _Pairs) -> bool:
 
 
 def _fails_by_itself(request: Request, calls: list[Call]) -> bool:
+    if request.outcome == request.answer == "ok":
+        return False
     if request.outcome == "cancelled" or any(call.is_fatal for call in calls):
         return False
     caller_saw_an_error = request.answer != "ok" and request.answer not in GIVEN_UP
@@ -269,7 +277,8 @@ def _continued(plan: Plan, donors: Iterator[Plan]) -> Plan:
         if was_working:
             last_work += last_work // _UNFINISHED_PART
 
-    return plan._replace(
+    return replace(
+        plan,
         stages=[*plan.stages, *donor.stages[done:]],
         works=[*plan.works[:done], last_work, *donor.works[done + 1 :]],
     )

@@ -8,14 +8,12 @@ from __future__ import annotations
 
 from collections import defaultdict
 from statistics import fmean, median
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
+import msgspec
 import numpy as np
 
-from foundation_lab.recording.traces.requests import NANO, TOLERANCE
-
-if TYPE_CHECKING:
-    from foundation_lab.recording.traces.requests import Request
+from foundation_lab.recording.traces.requests import NANO, TOLERANCE, Request
 
 GIVEN_UP: Final = frozenset({"timeout", "cancelled"})
 """The answers of attempts for which the caller stopped waiting."""
@@ -53,13 +51,10 @@ _PLAIN: Final = Policy(retry=None, timeout=None, ignore_errors=False, background
 """The policy for a hold, which is a part of its caller; the calls within it have their own."""
 
 
-class _Call(NamedTuple):
+class _Call(msgspec.Struct, gc=False):
     caller: Request
     attempts: list[Request]
-
-    @property
-    def last(self) -> Request:
-        return self.attempts[-1]
+    last: Request
 
 
 def policies_of(requests: list[Request]) -> dict[str, Policy]:
@@ -68,7 +63,7 @@ def policies_of(requests: list[Request]) -> dict[str, Policy]:
     for request in requests:
         for attempts in attempts_of(request):
             target = attempts[0].target
-            calls[target].append(_Call(request, attempts))
+            calls[target].append(_Call(request, attempts, attempts[-1]))
     return {target: _PLAIN if own[0].last.holds else _policy(own) for target, own in calls.items()}
 
 
@@ -180,8 +175,10 @@ def _pauses(calls: list[list[Request]], before: int) -> list[float]:
 
 def _timeout(attempts: list[Request]) -> float | None:
     """Return the duration at which attempts were given up, if none succeeded after more time."""
-    succeeded = [_waited(each) for each in attempts if each.answer == "ok"]
     given_up = [_waited(each) for each in attempts if each.answer in GIVEN_UP]
+    if not given_up:
+        return None
+    succeeded = [_waited(each) for each in attempts if each.answer == "ok"]
     # An attempt that was given up sooner than another one succeeded had a different reason.
     shortest_limit = (1 - _TIMER_ERROR) * max(succeeded, default=0)
     lengths = [each for each in given_up if each >= shortest_limit and each > 0]

@@ -8,6 +8,7 @@ the same servers and policies; they differ in the endpoints' steps and in the ar
 from __future__ import annotations
 
 import math
+from copy import copy
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -26,8 +27,9 @@ from foundation_lab.learning.policies import GIVEN_UP, policies_of
 from foundation_lab.learning.readable.call_sites import by_call_site
 from foundation_lab.learning.readable.durations import duration_of
 from foundation_lab.learning.readable.steps import readable_of
+from foundation_lab.learning.traffic import SampledTraffic, Traffic, horizon_after
 from foundation_lab.quantities import MOST_OBJECTS
-from foundation_lab.recording.traces.requests import NANO, valid_name
+from foundation_lab.recording.traces.requests import valid_name
 from foundation_lab.scenario.recorded import COLUMNS
 
 if TYPE_CHECKING:
@@ -46,12 +48,6 @@ _LEAST_DELIVERY: Final = 0.02
 _STRATIFIED: Final = 200
 """The number of recorded requests to an endpoint from which the readable form stratifies draws.
 Fewer have no tail that is worth repeating."""
-
-_SHORTEST_HORIZON: Final = 0.001
-"""The seconds of traces that take no time, since a horizon is above 0."""
-
-_HORIZON_DIGITS: Final = 4
-"""The significant digits of the horizon, which are those of the scenario file."""
 
 
 class System:
@@ -75,12 +71,12 @@ class System:
         sites: A description of each endpoint that `by_site` has added, by target.
         on_demand: The services that have no workers to limit.
         plans: The plans by target, also those of holds.
-        horizon: The length of the traces in seconds.
+        traffic: The requests as columns; after `with_traffic_of`, also those beyond a sample.
     """
 
     def __init__(self, requests: list[Request], quality: Quality, *, by_site: bool = False) -> None:
         self.quality = quality
-        self.horizon = _horizon(requests)
+        horizon = horizon_after(max(each.end for each in requests if each.is_root))
         with_holds, self.workers, self.pools = limits_of(requests, quality)
         self.sites: dict[str, str] = {}
         if by_site:
@@ -90,6 +86,7 @@ class System:
         self.services = grouped(real, lambda each: each.service)
         self.endpoints = grouped(real, lambda each: each.target)
         self.entries = entries_of(self.endpoints)
+        self.traffic = Traffic.of(self.endpoints, horizon)
         names: set[str] = set()
         self.workloads = {valid_name(target, names): target for target in self.entries}
         self.on_demand = {name for name, own in self.services.items() if not has_workers(own)}
@@ -105,6 +102,17 @@ class System:
         for name, own in self.services.items():
             if quality.allows_counting and name not in self.on_demand and own[0].has_span:
                 self._add_contention(name)
+
+    def with_traffic_of(self, rows: pl.DataFrame, usual: pl.DataFrame) -> System:
+        """Return a system that was learned from a `Sample`, with the load of all rows."""
+        whole = copy(self)
+        whole.traffic = SampledTraffic(rows, self.traffic, usual)
+        return whole
+
+    @property
+    def horizon(self) -> float:
+        """The length of the traces in seconds."""
+        return self.traffic.horizon
 
     @property
     def assumed_to_serve(self) -> list[str]:
@@ -142,7 +150,7 @@ class System:
                 servers[service].setdefault("stratify", {})[endpoint] = strata
 
         with_quantiles = [step for each in found.values() for step in each.own]
-        return self._sections(servers, arrivals_file=None), with_quantiles
+        return {"services": self._services(servers), "workloads": self.load(None)}, with_quantiles
 
     def exact(self, file: str) -> dict[str, Any]:
         """Return `services` and `workloads` in the exact form, which reads `table` from a file."""
@@ -152,28 +160,46 @@ class System:
             if calls:
                 recorded["calls"] = calls
             steps[target] = {"recorded": recorded}
-        # The arrivals of a sample are only a part of the load.
-        is_complete = self.quality.sample_rate == 1
-        return self._sections(self._servers(steps), arrivals_file=file if is_complete else None)
+        return {"services": self._services(self._servers(steps)), "workloads": self.load(file)}
+
+    def load(self, file: str | None) -> dict[str, Any]:
+        """Return `workloads`, with the arrivals of `table` in a file, or else with their rates."""
+        return {
+            name: {"call": [target], "arrivals": self._arrivals(target, file)}
+            for name, target in self.workloads.items()
+        }
 
     def table(self) -> pl.DataFrame:
-        """Return the recorded requests; see `foundation_lab.scenario.recorded`."""
+        """Return the requests with their steps; see `foundation_lab.scenario.recorded`."""
         plan_of = {plan.request: plan for plans in self.plans.values() for plan in plans}
         places = {each: row for own in self.endpoints.values() for row, each in enumerate(own)}
         exact = ExactSteps(places, plan_of, self.pools)
-        rows = []
+        targets, arrivals, steps = [], [], []
         for target, requests in self.endpoints.items():
-            plans = self.plans[target]
+            plans, is_entry = self.plans[target], target in self.entries
+            targets += [target] * len(requests)
             for row, request in enumerate(requests):
                 # A request that a full queue rejected borrows the steps of another one.
                 plan = plan_of.get(request) or plans[row % len(plans)]
-                steps = msgspec.json.encode(exact.of(plan)).decode()
-                is_arrival = request.is_root and target in self.entries
-                arrival = request.start / PER_SECOND if is_arrival else None
-                rows.append((target, arrival, steps))
+                steps.append(msgspec.json.encode(exact.of(plan)).decode())
+                is_arrival = is_entry and request.is_root
+                arrivals.append(request.start / PER_SECOND if is_arrival else None)
         types = (pl.String, pl.Float64, pl.String)
         schema = dict(zip(COLUMNS, types, strict=True))
-        return pl.DataFrame(rows, schema=schema, orient="row")
+        return pl.DataFrame([targets, arrivals, steps], schema=schema, orient="col")
+
+    def with_all_arrivals(self, table: pl.DataFrame) -> pl.DataFrame:
+        """Return the `table` of a sample with a row for every request from outside."""
+        if not isinstance(self.traffic, SampledTraffic):
+            return table
+        # Calls refer to the rows of the sample by their places, so these stay first.
+        parts = [table.with_columns(arrival=pl.lit(None, pl.Float64))]
+        for (name,), own in table.group_by("endpoint", maintain_order=True):
+            if (target := str(name)) in self.entries:
+                originals = self.traffic.originals(target, self.endpoints[target])
+                starts = self.traffic.from_outside[target]["start"].to_numpy().clip(0)
+                parts.append(own[originals].with_columns(arrival=starts / PER_SECOND))
+        return pl.concat(parts)
 
     # -- learning ------------------------------------------------------------------------------
 
@@ -320,7 +346,7 @@ class System:
         service, _, is_lock, _ = self.pools[pool]
         return service if self.workers[service].replicas > 1 and not is_lock else None
 
-    def _sections(self, servers: dict[str, Any], arrivals_file: str | None) -> dict[str, Any]:
+    def _services(self, servers: dict[str, Any]) -> dict[str, Any]:
         services = {name: self._replicated(name, server) for name, server in servers.items()}
         pools = {
             name: {
@@ -331,11 +357,7 @@ class System:
             for name in self.pools
             if self._owner_of(name) is None
         }
-        workloads = {
-            name: {"call": [target], "arrivals": self._arrivals(target, arrivals_file)}
-            for name, target in self.workloads.items()
-        }
-        return {"services": services | pools | self._policy_services, "workloads": workloads}
+        return services | pools | self._policy_services
 
     def _replicated(self, name: str, server: dict[str, Any]) -> dict[str, Any]:
         replicas = self.workers[name].replicas
@@ -350,21 +372,13 @@ class System:
         }
 
     def _arrivals(self, target: str, file: str | None) -> dict[str, Any]:
-        if file is None:
-            return rates_of(self.entries[target], self.horizon, self.quality.sample_rate)
+        sample_rate = self.quality.sample_rate  # the arrivals of a sample are a part of the load
+        if file is None or sample_rate < 1 or not self.traffic.has_arrivals(target):
+            starts = self.traffic.from_outside[target]["start"].to_numpy()
+            return rates_of(starts, self.horizon, sample_rate)
         return {
             "kind": "recorded",
             "file": file,
             "endpoint": target,
             "period": self.horizon,
         }
-
-
-def _horizon(requests: list[Request]) -> float:
-    """Return round seconds that are clearly after the end of the last request from outside."""
-    last_end = max(each.end for each in requests if each.is_root)
-    length = max(last_end * NANO, _SHORTEST_HORIZON)
-    first_digit = math.floor(math.log10(length))
-    unit = 10.0 ** (first_digit - _HORIZON_DIGITS + 1)
-    # One unit rounds up. The other leaves room for a run that is slightly slower.
-    return (math.floor(length / unit) + 2) * unit

@@ -8,10 +8,9 @@ attempts made, counted within their endpoint.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from functools import lru_cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Final
+from typing import TYPE_CHECKING, Annotated, Final
 
 import msgspec
 
@@ -49,31 +48,25 @@ class RecordedRequest(msgspec.Struct, array_like=True, gc=False):
     steps: RecordedSteps
 
 
-@lru_cache(maxsize=256)  # a scenario is validated, estimated and built from the same texts
+_REQUESTS: Final[msgspec.json.Decoder[list[RecordedRequest]]] = msgspec.json.Decoder(
+    Annotated[list[RecordedRequest], msgspec.Meta(min_length=1)]
+)
+
+
 def totals_of(text: str) -> tuple[float, dict[str, float]]:
     """Return the mean own work of requests in seconds, and their mean number of calls by target."""
-    requests = requests_in(text)
-    seconds, calls = 0.0, dict[str, float]()
-    for step in (each for request in requests for each in _flat(request.steps)):
-        if not isinstance(step, Action):
-            seconds += step / len(requests)
-        elif step.call:
-            calls[step.call] = calls.get(step.call, 0.0) + 1 / len(requests)
-    return seconds, calls
+    return _contents(text)[:2]
 
 
-@lru_cache(maxsize=256)
 def holds_in(text: str) -> list[str]:
     """Return the names of the pools and locks that requests hold."""
-    steps = (each for request in requests_in(text) for each in _flat(request.steps))
-    return sorted({each.hold for each in steps if isinstance(each, Action) and each.hold})
+    return _contents(text)[2]
 
 
 def requests_in(text: str) -> list[RecordedRequest]:
     """Return the requests in JSON text; raise `ValueError` for any other text."""
     try:
-        form: Any = Annotated[list[RecordedRequest], msgspec.Meta(min_length=1)]
-        return msgspec.json.decode(text, type=form)  # type: ignore[no-any-return]
+        return _REQUESTS.decode(text)
     except (msgspec.DecodeError, RecursionError) as error:
         message = f"the recorded requests are damaged ({error}); learn the model again"
         raise ValueError(message) from None
@@ -106,10 +99,27 @@ def _endpoints(path: Path, _version: object) -> dict[str, pl.DataFrame]:
     return {str(key): rows for (key,), rows in frame.group_by("endpoint", maintain_order=True)}
 
 
-def _flat(steps: RecordedSteps) -> Iterator[float | Action]:
-    """Yield every step, also those within others."""
-    for step in steps:
-        yield step
-        if isinstance(step, Action):
-            for inner in (*step.parallel, step.steps):
-                yield from _flat(inner)
+@lru_cache(maxsize=256)  # a scenario is validated, estimated and built from the same texts
+def _contents(text: str) -> tuple[float, dict[str, float], list[str]]:
+    """Return the results of `totals_of` and `holds_in`, from one pass over all steps."""
+    requests = requests_in(text)
+    seconds, calls, holds = 0.0, dict[str, float](), set[str]()
+
+    def add(steps: RecordedSteps) -> None:
+        nonlocal seconds
+        for step in steps:
+            if not isinstance(step, Action):
+                seconds += step / len(requests)
+                continue
+            if step.call:
+                calls[step.call] = calls.get(step.call, 0.0) + 1 / len(requests)
+            if step.hold:
+                holds.add(step.hold)
+            for branch in step.parallel:
+                add(branch)
+            if step.steps:
+                add(step.steps)
+
+    for request in requests:
+        add(request.steps)
+    return seconds, calls, sorted(holds)

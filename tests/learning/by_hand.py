@@ -3,7 +3,8 @@
 from heapq import heapreplace
 
 import numpy as np
-from msgspec.structs import astuple
+import polars as pl
+from msgspec.structs import asdict, astuple
 
 from foundation_lab.learning.plans import plans_of
 from foundation_lab.learning.policies import policies_of
@@ -36,6 +37,21 @@ def traces(*roots):
             found.append(each)
             waiting += each.calls
     return sorted(found, key=lambda each: each.start)
+
+
+def rows(requests):
+    """Return requests as the rows of a `Table`."""
+    numbers = {each: number for number, each in enumerate(requests)}
+    callers = {call: numbers[each] for each in requests for call in each.calls}
+    places = {call: place for each in requests for place, call in enumerate(each.calls)}
+    records = [
+        asdict(each)
+        | {"sequence": numbers[each], "caller": callers.get(each), "place": places.get(each, 0)}
+        | {"calls": None}
+        for each in requests
+    ]
+    types = {"caller": pl.Int64, "instance": pl.String, "process": pl.String}
+    return pl.DataFrame(records, schema_overrides=types).drop("calls", "begin", "holds")
 
 
 def snapshot(requests):

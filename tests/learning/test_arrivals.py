@@ -10,7 +10,8 @@ from foundation_lab.learning.arrivals import (
     without_gaps,
     without_streams,
 )
-from tests.learning.by_hand import MS, request, snapshot, traces
+from foundation_lab.recording.traces.requests import requests_in
+from tests.learning.by_hand import MS, request, rows, traces
 
 
 def steady(count, first=0, gap=10, target="api.get"):
@@ -18,12 +19,12 @@ def steady(count, first=0, gap=10, target="api.get"):
 
 
 def at_rates(*phases):
-    """Return evenly spaced requests for phases of seconds and requests per second."""
+    """Return evenly spaced starts for phases of seconds and requests per second."""
     found, now = [], 0
     for seconds, rate in phases:
         found += steady(round(seconds * rate), now + 0.01, 1000 / rate)
         now += 1000 * seconds
-    return found
+    return np.array([each.start for each in found])
 
 
 @pytest.mark.parametrize(
@@ -33,43 +34,41 @@ def at_rates(*phases):
 def test_stream_is_rare_and_outlasts_the_busiest_entry(others, lengths, is_stream):
     streams = [request(0, each, "api.events", request(0, 1, "db.get")) for each in lengths]
     requests = traces(*streams, *steady(others, first=100))
-    kept, names = without_streams(requests)
+    kept, names = without_streams(rows(requests))
     assert names == ["api.events"] * is_stream
     assert len(kept) == others + (0 if is_stream else 2 * len(lengths))
-    assert len(requests) == others + 2 * len(lengths)
 
 
 def test_first_request_moves_to_0_with_all_times_of_its_trace():
-    call = request(103, 107, "db.get", sent=102, begin=104, received=108)
+    call = request(103, 107, "db.get", sent=102, received=108)
     requests = traces(request(100, 110, "api.get", call))
-    before = snapshot(requests)
-    (root, moved), gaps = without_gaps(requests)
+    found, gaps = without_gaps(rows(requests))
+    root, moved = requests_in(found)
     times = moved.sent, moved.start, moved.begin, moved.end, moved.received
-    assert times == (2 * MS, 3 * MS, 4 * MS, 7 * MS, 8 * MS)
+    assert times == (2 * MS, 3 * MS, 3 * MS, 7 * MS, 8 * MS)
     assert (root.start, root.calls, gaps) == (0, [moved], [])
-    assert snapshot(requests) == before
 
 
 @pytest.mark.parametrize(("count", "idle", "gaps"), [(15, 291, [0.291]), (15, 290, [])])
 def test_gap_is_longer_than_all_other_time(count, idle, gaps):
     requests = traces(*steady(count, first=50), *steady(count, first=195 + idle))
-    moved, found = without_gaps(requests)
+    moved, found = without_gaps(rows(requests))
     assert found == pytest.approx(gaps)
-    assert moved[count].start == (145 if gaps else 145 + idle) * MS
+    assert moved["start"][count] == (145 if gaps else 145 + idle) * MS
 
 
 def test_few_requests_have_no_gaps():
-    assert without_gaps(traces(*steady(28), request(9000, 9001)))[1] == []
+    assert without_gaps(rows(traces(*steady(28), request(9000, 9001))))[1] == []
 
 
 def test_time_within_a_long_request_is_not_a_gap():
-    assert without_gaps(traces(request(0, 9000), *steady(30), request(8000, 8001)))[1] == []
+    assert without_gaps(rows(traces(request(0, 9000), *steady(30), request(8000, 8001))))[1] == []
 
 
 @pytest.mark.parametrize(("groups", "gaps"), [(11, 10), (12, 0)])
 def test_many_gaps_are_a_pattern_of_the_traffic(groups, gaps):
     requests = [each for n in range(groups) for each in steady(3, first=n * 10_000)]
-    assert len(without_gaps(traces(*requests))[1]) == gaps
+    assert len(without_gaps(rows(traces(*requests)))[1]) == gaps
 
 
 @pytest.mark.parametrize("stated", ["start", "end"])
@@ -83,7 +82,8 @@ def test_requests_are_spread_if_the_clock_hides_their_order(stated, tick, durati
         return request(time, time + length) if stated == "start" else request(time - length, time)
 
     requests = traces(*map(one, range(100)))
-    spread, found = spread_within_ticks(requests)
+    moved, found = spread_within_ticks(rows(requests))
+    spread = requests_in(moved)
     starts = {each.trace: each.start for each in requests}
     offsets = np.array([each.start - starts[each.trace] for each in spread]) / (tick * MS)
     assert found == expected

@@ -7,9 +7,9 @@ import polars as pl
 import pytest
 
 from foundation_lab.learning import Model, model as models
-from foundation_lab.recording.traces.requests import Traces
+from foundation_lab.recording.traces.requests import Table
 from foundation_lab.scenario.documents.document import read_yaml
-from tests.learning.by_hand import request, sequence, traces
+from tests.learning.by_hand import request, rows, sequence, traces
 from tests.learning.limits.test_workers import bursts, with_waits
 
 
@@ -18,8 +18,8 @@ def learn(monkeypatch):
     """Return a function that learns from requests instead of a recording."""
 
     def model(*roots, form="exact", sample_rate=1, files=(), originals=(), notes=()):
-        found = Traces(traces(*roots), dict(originals), list(notes))
-        monkeypatch.setattr(models, "traces_of", lambda _: found)
+        found = Table(rows(traces(*roots)), dict(originals), list(notes))
+        monkeypatch.setattr(models, "table_of", lambda _: found)
         facts = SimpleNamespace(name="my shop", files=files)
         monkeypatch.setattr(models, "read", lambda _: SimpleNamespace(facts=facts, counts={}))
         return Model("traces.json", form, sample_rate)

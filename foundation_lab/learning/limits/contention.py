@@ -14,6 +14,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
+from msgspec.structs import replace
 
 from foundation_lab.learning.groups import numbered
 
@@ -114,23 +115,27 @@ class _Work:
         complete = {plan.request: plan for plan in plans if not plan.is_cut_short}
         owners = [each for each in shifts if each in complete]
         self._plans: list[Plan] = []
-        rows = []
+        numbers, ends, lengths = [], [], []
         for number, owner in enumerate(owners):
             parts = [owner]
             for part in parts:  # grows by its holds
                 plan = complete[part]
                 self._plans.append(plan)
-                ends = [min(branch[0].sent for branch in stage) for stage in plan.stages]
-                rows += [
-                    (number, end + shifts[owner], length)
-                    for end, length in zip([*ends, part.end], plan.works, strict=True)
-                ]
-                parts += [call for call in part.calls if call.holds and call in complete]
-        self._owners, self._ends, self.lengths = np.array(rows, dtype=np.int64).reshape(-1, 3).T
+                numbers += [number] * len(plan.works)
+                lengths += plan.works
+                for stage in plan.stages:
+                    ends.append(min([branch[0].sent for branch in stage]))  # noqa: PERF401
+                ends.append(part.end)
+                if part.calls:
+                    parts += [call for call in part.calls if call.holds and call in complete]
+        self._owners, self.lengths = np.array(numbers, dtype=int), np.array(lengths, dtype=int)
+        of_owners = np.array([shifts[each] for each in owners], dtype=int)
+        self._ends = np.array(ends, dtype=int) + of_owners[self._owners]
         self._begins = self._ends - self.lengths
         self._endpoints = numbered(each.endpoint for each in owners)
 
-        self._times = np.unique(np.r_[self._begins, self._ends])
+        times = np.sort(np.r_[self._begins, self._ends])
+        self._times = times[np.diff(times, prepend=times[:1] - 1) > 0]  # `np.unique` is far slower
         self._at_work = _count_until(self._begins, self._times) - _count_until(
             self._ends, self._times
         )
@@ -185,7 +190,7 @@ class _Work:
         """Return the plans with other lengths for their intervals."""
         remaining = iter(lengths.round().astype(int).tolist())
         return {
-            plan.request: plan._replace(works=[next(remaining) for _ in plan.works])
+            plan.request: replace(plan, works=[next(remaining) for _ in plan.works])
             for plan in self._plans
         }
 

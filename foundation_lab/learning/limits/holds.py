@@ -18,7 +18,9 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from functools import lru_cache
+from heapq import heappop, heappush
 from itertools import pairwise
+from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
@@ -114,7 +116,7 @@ class _Found(NamedTuple):
 def with_pools_of_calls(held: Held, waits_for_worker: Callable[[Request], bool]) -> Held:
     """Add the pools that services use for their calls to other traced services."""
     found: list[tuple[str, _Found]] = []
-    for service, callers, shifts in _callers(held.requests):
+    for service, callers, shifts in _callers(held.requests, _has_both_spans):
         pools = _of_callees(_uses_of_calls(callers), shifts, waits_for_worker)
         found += [(service, each) for each in pools]
     return _with_holds(held, found, "pool")
@@ -123,7 +125,7 @@ def with_pools_of_calls(held: Held, waits_for_worker: Callable[[Request], bool])
 def with_semaphores(held: Held) -> Held:
     """Add the pools for such calls at which a request waits before its client's span begins."""
     found: list[tuple[str, _Found]] = []
-    for service, callers, shifts in _callers(held.requests):
+    for service, callers, shifts in _callers(held.requests, _has_both_spans):
         uses = [use for each in callers for use in _guarded_calls(each)]
         found += [(service, each) for each in _of_callees(uses, shifts, lambda _: False)]
     return _with_holds(held, found, "pool")
@@ -132,7 +134,7 @@ def with_semaphores(held: Held) -> Held:
 def with_pools_of_databases(held: Held, *, can_count: bool) -> Held:
     """Add the pools for services without spans; without `can_count`, their sizes stay unknown."""
     found: list[tuple[str, _Found]] = []
-    for service, callers, shifts in _callers(held.requests):
+    for service, callers, shifts in _callers(held.requests, _is_statement):
         taken: set[Request] = set()  # a call belongs to one pool
         for database in _databases(callers):
             checkouts = [use for each in callers for use in _checkouts(each, database)]
@@ -149,7 +151,7 @@ def with_pools_of_databases(held: Held, *, can_count: bool) -> Held:
 def with_locks(held: Held) -> Held:
     """Add the locks that a statement takes, and that are held until its transaction ends."""
     by_statement: dict[tuple[str, str], list[_Use]] = defaultdict(list)
-    for caller in held.requests:
+    for caller in (each for each in held.requests if any(map(_is_statement, each.calls))):
         for use in _statements(caller):
             by_statement[caller.service, use.calls[0].target].append(use)
 
@@ -185,22 +187,27 @@ def senders_of(requests: list[Request], services: set[str]) -> dict[Request, Sen
     """
     senders = {}
     for caller in requests:
-        if all(call.is_timed_by_caller or call.service not in services for call in caller.calls):
+        calls = caller.calls
+        if not calls or all(each.is_timed_by_caller for each in calls):
             continue
-        for place, (call, ready) in enumerate(zip(caller.calls, _ready(caller), strict=True)):
+        target = caller.target
+        for place, (call, ready) in enumerate(zip(calls, _ready(caller), strict=True)):
             if not call.is_timed_by_caller and call.service in services:
-                senders[call] = Sender(call.sent - ready, (caller.target, call.target, place == 0))
+                senders[call] = Sender(call.sent - ready, (target, call.target, place == 0))
     return senders
 
 
 # -- The intervals ---------------------------------------------------------------------------------
 
 
-def _callers(requests: list[Request]) -> Iterator[tuple[str, list[Request], dict[Request, int]]]:
-    """Yield each service that makes calls, its requests, and their shifts; see `end_to_end`."""
-    real = (each for each in requests if each.holds is None and each.has_span)
-    for own in grouped(real, lambda each: each.service).values():
-        if has_workers(own) and any(each.calls for each in own):
+def _callers(
+    requests: list[Request], is_wanted: Callable[[Request], bool]
+) -> Iterator[tuple[str, list[Request], dict[Request, int]]]:
+    """Yield each service that makes wanted calls, its requests, and their shifts (`end_to_end`)."""
+    calling = {each.service for each in requests for call in each.calls if is_wanted(call)}
+    real = (each for each in requests if each.service in calling and each.holds is None)
+    for own in grouped((each for each in real if each.has_span), attrgetter("service")).values():
+        if has_workers(own):
             callers, shifts = end_to_end(instances_of(own).queues)
             yield own[0].service, callers, dict(zip(callers, shifts.tolist(), strict=True))
 
@@ -302,7 +309,7 @@ def _borrowings(callers: list[Request], database: str) -> list[list[_Use]]:
 
 def _statements(caller: Request) -> Iterator[_Use]:
     """Yield the time from the first statement of each name to the last one in its database."""
-    for database in _databases([caller]) if caller.calls else ():
+    for database in _databases([caller]):
         places = _places(caller, database)
         seen = set()
         for place in places:
@@ -316,13 +323,13 @@ def _ready(caller: Request) -> list[int]:
     """Return for each call when its caller had last received an answer, or had got its worker."""
     times = []
     ready = caller.begin
-    pending: list[int] = []
+    pending: list[int] = []  # a heap of the times of answers
     for call in caller.calls:
-        ready = max([ready, *(each for each in pending if each <= call.sent + TOLERANCE)])
-        pending = [each for each in pending if each > ready]
+        while pending and pending[0] <= call.sent + TOLERANCE:
+            ready = max(ready, heappop(pending))
         times.append(min(ready, call.sent))
         if not call.is_detached:
-            pending.append(call.received)
+            heappush(pending, call.received)
     return times
 
 

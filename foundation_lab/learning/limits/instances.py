@@ -9,10 +9,13 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
+from itertools import chain
+from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
+from foundation_lab.learning.groups import column
 from foundation_lab.recording.traces.requests import TOLERANCE
 from foundation_lab.telemetry.context import DEFAULT_NODE
 
@@ -64,7 +67,7 @@ def instances_of(requests: list[Request]) -> Instances:
     queues, forked, of_hosts = [], [], []
     for host, by_process in hosts.items():
         own = list(by_process.values())
-        together = sorted((each for some in own for each in some), key=lambda each: each.start)
+        together = sorted(chain(*own), key=attrgetter("start"))
         of_hosts.append(together)
         if _is_pre_fork(host, by_process):
             queues.append(together)
@@ -82,11 +85,13 @@ def end_to_end(queues: list[list[Request]]) -> tuple[list[Request], Numbers]:
     Replicas have the same limits. One after the other, they are like a longer recording of one,
     which shows a limit that each of them reaches only a few times.
     """
+    if len(queues) == 1:
+        return queues[0], np.zeros(len(queues[0]), dtype=int)
     shifts: list[int] = []
     now = 0
     for queue in queues:
-        first = min(min(each.sent, each.start) for each in queue)
-        last = max(max(each.received, each.end) for each in queue)
+        first = min(column(queue, "sent").min(), column(queue, "start").min())
+        last = max(column(queue, "received").max(), column(queue, "end").max())
         # Whole seconds keep the ticks of a coarse clock.
         shift = -((first - now) // _SECOND) * _SECOND if shifts else 0
         shifts.append(shift)

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.learning.groups import numbered
+from foundation_lab.learning.groups import column, numbered
 from foundation_lab.learning.limits.ceilings import LONG_AGO, Numbers
 from foundation_lab.recording.traces.requests import TOLERANCE
 
@@ -95,9 +95,9 @@ class Visits:
     """
 
     def __init__(self, requests: list[Request], shifts: Numbers | int = 0) -> None:
-        self.starts = np.array([each.start for each in requests]) + shifts
-        self.signs = np.array([each.sign_of_life for each in requests]) + shifts
-        self.ends = np.array([each.end for each in requests]) + shifts
+        self.starts = column(requests, "start") + shifts
+        self.signs = column(requests, "sign_of_life") + shifts
+        self.ends = column(requests, "end") + shifts
         self.durations = self.ends - self.starts
         self.endpoints = numbered(each.endpoint for each in requests)
         self._was_served = np.array([_had_a_worker(each) for each in requests])

@@ -18,11 +18,13 @@ A change must keep three things:
 from __future__ import annotations
 
 import math
+from itertools import compress
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
+import msgspec
 import numpy as np
 
-from foundation_lab.learning.groups import numbered
+from foundation_lab.learning.groups import column, numbered
 from foundation_lab.learning.limits.ceilings import ceiling_at_entry, ceiling_behind_senders
 from foundation_lab.learning.limits.contention import slow_each_other
 from foundation_lab.learning.limits.instances import end_to_end
@@ -88,7 +90,7 @@ class Queueing(NamedTuple):
         return self.begins.get(request, request.start) > self.arrivals.get(request, request.start)
 
 
-class Sender(NamedTuple):
+class Sender(msgspec.Struct, gc=False):
     """The earliest time at which a call can have been made, and what its caller did then.
 
     Attributes:
@@ -102,7 +104,7 @@ class Sender(NamedTuple):
 
 def has_workers(requests: list[Request]) -> bool:
     """Return whether a service can have a limit of workers; see `Request.has_workers`."""
-    return 2 * sum(each.has_workers for each in requests) > len(requests)
+    return 2 * int(column(requests, "has_workers").sum()) > len(requests)
 
 
 def queueing_of(instances: Instances, *, is_noisy: bool = False) -> Queueing:
@@ -169,11 +171,12 @@ def _of_equal_queues(queues: list[list[Request]], *, is_noisy: bool) -> Queueing
     """Return the workers behind each of some queues."""
     requests, shifts = end_to_end(queues)
     was_rejected = np.array([each.outcome == "rejected" for each in requests])
-    rejections = (np.array([each.start for each in requests]) + shifts)[was_rejected]
+    rejections = (column(requests, "start") + shifts)[was_rejected]
     # A request that made calls had a worker; it only passed on the rejection of a callee.
-    was_admitted = ~was_rejected | np.array([bool(each.calls) for each in requests])
-    if was_admitted.any():
-        requests = [requests[place] for place in np.flatnonzero(was_admitted)]
+    was_admitted = ~was_rejected
+    was_admitted[was_rejected] = [bool(each.calls) for each in compress(requests, was_rejected)]
+    if was_admitted.any() and not was_admitted.all():
+        requests = list(compress(requests, was_admitted))
         shifts = shifts[was_admitted]
     visits = Visits(requests, shifts)
     has_limit = visits.rejects_when_full(rejections)
@@ -227,15 +230,14 @@ def _before_spans(
     is_entry = 2 * is_root.sum() > len(requests)
     if is_entry:
         ceiling = ceiling_at_entry(visits.starts, visits.ends)
-        room = np.full(len(requests), np.iinfo(np.int64).max)
     else:
         known = [senders.get(each) or _client_of(each) for each in requests]
-        leads = np.array([each.lead for each in known])
+        leads = column(known, "lead")
         kinds = numbered(each.kind for each in known)
         ceiling = ceiling_behind_senders(visits.starts - leads, visits.starts, visits.ends, kinds)
-        room = _room(requests, leads)
     if ceiling is None:
         return None
+    room = np.full(len(requests), np.iinfo(np.int64).max) if is_entry else _room(requests, leads)
     # The users of a load test have a ceiling, too; only spans of clients show the difference.
     workers = Workers(ceiling.number, ceiling.number, "estimated" if is_entry else "observed")
     return _with_waits(workers, requests, ceiling, room)
@@ -260,7 +262,7 @@ def _with_waits(
     workers: Workers, requests: list[Request], ceiling: Ceiling, room: Numbers
 ) -> Queueing:
     """Move the waits out of the network's time, and count a worker's turnaround as work."""
-    starts = np.array([each.start for each in requests])
+    starts = column(requests, "start")
     arrivals = np.maximum(starts - np.minimum(ceiling.waits + ceiling.turnaround, room), 0)
     arrivals = np.minimum(arrivals, starts)
     begins = np.maximum(starts - ceiling.turnaround, arrivals)

@@ -23,6 +23,9 @@ MAX_COLUMNS: Final = 100
 _SEARCHED: Final = 20_000
 """The number of different sets of attributes, evenly spread, in which the keys are looked for."""
 
+_DECODED_AT_ONCE: Final = 50_000
+"""Decoding copies the texts of attributes, which may be most of a recording."""
+
 _REQUEST: Final = "foundation.request.finished"
 _DESCRIBED: Final = "foundation.request.described"
 _IMPORTED: Final = (_REQUEST, "call.finished")
@@ -95,11 +98,14 @@ def route_sources(recording: Recording) -> pl.DataFrame:
 
 
 def attribute_values(recording: Recording, keys: Collection[str]) -> pl.DataFrame:
-    """Return `sequence` and some attributes, as text, of the calls that have any attributes."""
-    texts = attribute_texts(recording)
-    if texts.is_empty():
-        return pl.DataFrame(schema={"sequence": pl.Int64, **dict.fromkeys(keys, pl.String)})
-    return texts.select("sequence").with_columns(_decoded(texts["attributes"], keys).get_columns())
+    """Return `sequence` and some attributes, as text, of the calls that may have any of them."""
+    may_have_one = pl.col("attributes").str.contains_any([f'"{key}"' for key in keys])
+    frames = [pl.DataFrame(schema={"sequence": pl.Int64, **dict.fromkeys(keys, pl.String)})]
+    for texts in attribute_texts(recording).iter_slices(_DECODED_AT_ONCE):
+        own = texts.filter(may_have_one)
+        if not own.is_empty():
+            frames.append(own.select("sequence").with_columns(_decoded(own["attributes"], keys)))
+    return pl.concat(frames)
 
 
 def attribute_texts(recording: Recording) -> pl.DataFrame:

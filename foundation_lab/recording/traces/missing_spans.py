@@ -5,13 +5,18 @@ Collectors lose spans, and a refused connection never has the span of a server.
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
-if TYPE_CHECKING:
-    from collections.abc import Hashable, Mapping
+import numpy as np
+import polars as pl
 
-    from foundation_lab.recording.traces.requests import Request
+from foundation_lab.recording.traces.trees import NO_ROW, Trees, codes_of
+
+if TYPE_CHECKING:
+    from collections import Counter
+
+    from foundation_lab.recording.traces.trees import Numbers
 
 _USUALLY: Final = 0.9
 
@@ -25,43 +30,47 @@ def usual_target(reached: Counter[tuple[str, str]]) -> tuple[str, str] | None:
     return None
 
 
-def adopt_orphans(requests: list[Request], traces: Mapping[int, Hashable]) -> int:
-    """Give requests without a parent a caller from their trace; return how many got one.
+def adopted_callers(requests: pl.DataFrame) -> Numbers:
+    """Return the column `caller`, in which requests without a parent have one from their trace.
 
     The caller is the shortest request around the orphan whose endpoint makes such calls elsewhere.
 
     Args:
-        requests: The requests, each after its caller.
-        traces: The id of the trace by `Request.sequence`; `None` if there is none.
+        requests: The requests; see `foundation_lab.recording.traces.spans.requests_among`.
     """
-    edges = {(each.target, call.target) for each in requests for call in each.calls}
+    callers = requests["caller"].to_numpy().copy()
+    is_root = callers == NO_ROW
+    targets, _ = codes_of(requests["service"] + "." + requests["endpoint"])
     # An endpoint that often has no parent is also called from outside.
-    balance = Counter[str]()
-    members: dict[Hashable, list[Request]] = defaultdict(list)
-    for request in requests:
-        balance[request.target] += -2 if request.is_root else 1
-        members[traces[request.sequence]].append(request)
-    members.pop(None, None)
-    adopted = 0
-    for trace in members.values():
-        for orphan in [each for each in trace if each.is_root and balance[each.target] > 0]:
-            around = [
-                each
-                for each in trace
-                if each.trace != orphan.trace
-                and each.start <= orphan.sent <= orphan.received <= each.end
-                and (each.target, orphan.target) in edges
-            ]
+    balance = np.bincount(targets, np.where(is_root, -2, 1))
+    is_orphan = is_root & (balance[targets] > 0)
+    if not is_orphan.any():
+        return callers
+
+    edges = pl.DataFrame({"from": targets[callers[~is_root]], "to": targets[~is_root]}).unique()
+    called_from = defaultdict(set)
+    for source, target in edges.iter_rows():
+        called_from[target].add(source)
+
+    roots = Trees(callers).roots()
+    starts, ends, sent, received = (
+        requests[name].to_numpy() for name in ("start", "end", "sent", "received")
+    )
+    for trace in _traces_with(is_orphan, requests["correlation_id"]):
+        for orphan in trace[is_orphan[trace]]:
+            is_around = (starts[trace] <= sent[orphan]) & (received[orphan] <= ends[trace])
+            is_own = roots[trace] == orphan
+            usual = called_from[targets[orphan]]
+            around = [each for each in trace[is_around & ~is_own] if targets[each] in usual]
             if around:
-                _adopt(min(around, key=lambda each: each.end - each.start), orphan)
-                adopted += 1
-    return adopted
+                callers[orphan] = min(around, key=lambda each: ends[each] - starts[each])
+                roots[trace[is_own]] = roots[callers[orphan]]
+    return callers
 
 
-def _adopt(caller: Request, orphan: Request) -> None:
-    caller.calls.append(orphan)
-    orphan.is_root = False
-    family = [orphan]
-    for each in family:  # grows by the calls
-        each.trace = caller.trace
-        family += each.calls
+def _traces_with(is_wanted: Numbers, ids: pl.Series) -> list[Numbers]:
+    """Return the rows of each trace that has a wanted row."""
+    wanted = ids.filter(is_wanted).drop_nulls()
+    rows = ids.to_frame("id").with_row_index().filter(pl.col("id").is_in(wanted.implode()))
+    traces = rows.group_by("id", maintain_order=True).agg("index")["index"]
+    return [np.array(each) for each in traces.to_list()]

@@ -1,0 +1,115 @@
+"""Trees whose nodes are the rows of a frame. They are walked level by level, not row by row."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+import numpy as np
+import polars as pl
+
+Numbers = np.ndarray[Any, Any]
+
+NO_ROW: Final = -1
+"""Stands for a row that does not exist, such as the parent of a root."""
+
+
+def rows_of(wanted: Numbers, keys: Numbers) -> Numbers:
+    """Return the row of each wanted key among distinct keys, or `NO_ROW`.
+
+    >>> rows_of(np.array([7, 5, 9]), np.array([9, 3, 7])).tolist()
+    [2, -1, 0]
+    """
+    if not len(keys):
+        return np.full(len(wanted), NO_ROW)
+    order = np.argsort(keys, kind="stable")
+    rows = order[np.searchsorted(keys[order], wanted).clip(max=len(keys) - 1)]
+    return np.where(keys[rows] == wanted, rows, NO_ROW)
+
+
+def codes_of(texts: pl.Series) -> tuple[Numbers, list[str | None]]:
+    """Return a number for each text, and the text of each number; the last is ``None``.
+
+    >>> codes_of(pl.Series(["b", None, "a", "b"]))
+    (array([0, 2, 1, 0]), ['b', 'a', None])
+    """
+    distinct = texts.unique(maintain_order=True).drop_nulls()
+    codes = texts.cast(pl.Enum(distinct)).to_physical().cast(pl.Int64).fill_null(len(distinct))
+    return codes.to_numpy(), [*distinct.to_list(), None]
+
+
+class Trees:
+    """Rows that refer to their parents. Roots and siblings keep the order of their rows.
+
+    Args:
+        parents: The row of each row's parent, or `NO_ROW`.
+
+    Attributes:
+        parents: The same.
+        children: The number of each row's children.
+        levels: The roots, their children, and so on. Rows in or below a cycle are in no level.
+
+    Examples:
+        >>> trees = Trees(np.array([-1, -1, 0, 2, 0]))
+        >>> [level.tolist() for level in trees.levels]
+        [[0, 1], [2, 4], [3]]
+        >>> trees.depth_first().tolist()
+        [0, 2, 3, 4, 1]
+    """
+
+    def __init__(self, parents: Numbers) -> None:
+        self.parents = parents
+        self.children = np.bincount(parents[parents != NO_ROW], minlength=len(parents))
+        self._by_parent = np.argsort(parents, kind="stable")
+        roots = len(parents) - self.children.sum()
+        self._firsts = roots + _sums_before(self.children)  # places in `_by_parent`
+
+        self.levels: list[Numbers] = []
+        level = self._by_parent[:roots]
+        while len(level):
+            self.levels.append(level)
+            level = self._children_of(level)
+
+    def first_children(self) -> Numbers:
+        """Return the first child of each row, or `NO_ROW`."""
+        found = np.full(len(self.parents), NO_ROW)
+        has_children = self.children > 0
+        found[has_children] = self._by_parent[self._firsts[has_children]]
+        return found
+
+    def depth_first(self) -> Numbers:
+        """Return the rows of all levels, each followed by the rows below it."""
+        sizes = np.ones(len(self.parents), dtype=int)  # of the tree from each row on
+        for level in reversed(self.levels[1:]):
+            np.add.at(sizes, self.parents[level], sizes[level])
+
+        # A row follows its parent and the trees of its earlier siblings.
+        before = _sums_before(sizes[self._by_parent])
+        earlier = np.empty_like(sizes)
+        earlier[self._by_parent] = before
+        places = earlier.copy()
+        for level in self.levels[1:]:
+            parents = self.parents[level]
+            places[level] += places[parents] + 1 - before[self._firsts[parents]]
+
+        order = np.empty(sum(map(len, self.levels)), dtype=int)
+        for level in self.levels:
+            order[places[level]] = level
+        return order
+
+    def roots(self) -> Numbers:
+        """Return the root of each row's tree."""
+        roots = np.arange(len(self.parents))
+        for level in self.levels[1:]:
+            roots[level] = roots[self.parents[level]]
+        return roots
+
+    def _children_of(self, rows: Numbers) -> Numbers:
+        counts = self.children[rows]
+        shifts = np.repeat(self._firsts[rows] - _sums_before(counts), counts)
+        children: Numbers = self._by_parent[np.arange(counts.sum()) + shifts]
+        return children
+
+
+def _sums_before(values: Numbers) -> Numbers:
+    sums: Numbers = values.cumsum() - values
+    return sums
