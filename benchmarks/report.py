@@ -29,6 +29,7 @@ PROGRAMS = (
     "day",
     "sleeps",
     "traces",
+    "learning",
     "imports",
     "command",
     "memory",

@@ -83,6 +83,7 @@ def learn(
         sample_rate=sample_rate,
         max_requests=max_requests or MAX_REQUESTS,
     )
+    del recording  # the run of the model needs the memory
     kept = [] if out is None else model.edits_in(out)
     saved = None if out is None else str(model.save(out, force=force))
     if as_json:

@@ -232,7 +232,6 @@ class Model:
         recording, of_period = _normal_period(recording)
         is_imported = bool(recording.facts.files)
         rows, self._originals, of_spans = table_of(recording)
-        del recording  # frees the memory of files that were read here
         rows, of_flaws, is_coarse = _without_flaws(rows) if is_imported else (rows, [], False)
         self._notes = [*of_period, *of_spans, *of_flaws]
 

@@ -37,11 +37,11 @@ def clock_offsets(requests: pl.DataFrame, calls: Numbers) -> Numbers:
         requests: The requests; see `foundation_lab.recording.traces.spans.requests_among`.
         calls: The rows of the requests that have a caller, with those of one caller together.
     """
-    own = requests[calls].select(
-        *("caller", "service", "instance", "endpoint", "sent", "received"),
-        *("is_timed_by_caller", "is_detached"),
-        row=pl.Series(calls),
-    )
+    offsets = np.zeros(len(requests), dtype=np.int64)
+    if requests["is_timed_by_caller"].gather(calls).all():
+        return offsets
+    names = ["caller", "service", "instance", "endpoint", "sent", "received", "is_detached"]
+    own = requests.select(*names, "is_timed_by_caller").with_row_index("row")[calls]
     callers = requests.select("service", "instance", "endpoint", "start", "end")[own["caller"]]
     is_on_same_host = (pl.col("service") == pl.col("caller_service")) & (
         pl.col("instance").eq_missing(pl.col("caller_instance"))
@@ -50,7 +50,6 @@ def clock_offsets(requests: pl.DataFrame, calls: Numbers) -> Numbers:
         has_other_clock=~pl.col("is_timed_by_caller") & ~is_on_same_host
     )
 
-    offsets = np.zeros(len(requests), dtype=np.int64)
     for _, of_host in pairs.group_by("caller_service", "caller_instance"):
         groups = of_host.filter("has_other_clock").partition_by("service", "instance")
         for group, offset in zip(groups, _offsets(of_host, groups), strict=True):

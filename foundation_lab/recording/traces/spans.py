@@ -220,37 +220,40 @@ def _usual_steps(spans: pl.DataFrame) -> Numbers:
 
 def _requests(spans: pl.DataFrame, trees: Trees) -> pl.DataFrame:
     is_request, callers, clients = _roles(spans, trees)
-    order = trees.depth_first()
-    order = order[is_request[order]]
+    rows = trees.depth_first()
+    rows = rows[is_request[rows]]
     numbers = np.full(len(spans), NO_ROW)
-    numbers[order] = np.arange(len(order))
-    has_client = clients[order] != NO_ROW
-    seen = np.where(has_client, clients[order], order)
+    numbers[rows] = np.arange(len(rows))
+    order = pl.lit(pl.Series(rows))
+    seen = pl.lit(pl.Series(np.where(clients[rows] == NO_ROW, rows, clients[rows])))
 
-    # These are the columns of the span from which the caller's view is taken.
-    as_seen = spans.select(sent="start", received="time", answer="outcome", sender="kind")[seen]
+    # The caller's view is that of the client's span, if there is one.
     has_span = pl.col("callee").is_null()
-    is_answered = pl.col("answer").eq_missing("ok")
-    length, waited = pl.col("time") - pl.col("start"), pl.col("received") - pl.col("sent")
-    outlasts = length > _OUTLASTING * waited + _COARSEST_TICK
-    is_message = pl.col("is_queued") | (pl.col("sender") == "producer")
-    return (
-        spans[order]
-        .with_columns(as_seen)
-        .select(
-            *("sequence", "correlation_id", "start", "outcome", "sent", "received"),
-            pl.when(has_span).then(pl.col("instance", "process")).name.keep(),
-            service=pl.coalesce("callee", "service"),
-            endpoint=pl.coalesce("called", _endpoint("operation")),
-            end="time",
-            answer=pl.when(is_answered).then("outcome").otherwise("answer"),
-            is_timed_by_caller=~has_span | pl.Series(has_client),
-            is_detached=is_message | (outlasts & is_answered),
-            has_span=has_span,
-            has_workers=~pl.col("is_of_agent"),
-            caller=pl.Series(np.where(callers[order] == NO_ROW, NO_ROW, numbers[callers[order]])),
-        )
-    )
+    sent, received = pl.col("start").gather(seen), pl.col("time").gather(seen)
+    is_answered = pl.col("outcome").eq_missing("ok").gather(seen)
+    length = (pl.col("time") - pl.col("start")).gather(order)
+    outlasts = length > _OUTLASTING * (received - sent) + _COARSEST_TICK
+    is_message = pl.col("is_queued").gather(order) | (_KIND == "producer").gather(seen)
+    answering = pl.when(is_answered).then(order).otherwise(seen)
+    columns = {
+        **{name: pl.col(name).gather(order) for name in ("sequence", "correlation_id", "outcome")},
+        "service": pl.coalesce("callee", "service").gather(order),
+        "endpoint": pl.coalesce("called", _endpoint("operation")).gather(order),
+        "instance": pl.when(has_span).then("instance").gather(order),
+        "process": pl.when(has_span).then("process").gather(order),
+        "start": pl.col("start").gather(order),
+        "end": pl.col("time").gather(order),
+        "sent": sent,
+        "received": received,
+        "answer": pl.col("outcome").gather(answering),
+        "is_timed_by_caller": ~has_span.gather(order) | (seen != order),
+        "is_detached": is_message | (outlasts & is_answered),
+        "has_span": has_span.gather(order),
+        "has_workers": ~pl.col("is_of_agent").gather(order),
+        "caller": pl.lit(pl.Series(np.where(callers == NO_ROW, NO_ROW, numbers[callers])[rows])),
+    }
+    # One column at a time needs less memory.
+    return pl.DataFrame({name: spans.select(each).to_series() for name, each in columns.items()})
 
 
 def _roles(spans: pl.DataFrame, trees: Trees) -> tuple[Numbers, Numbers, Numbers]:

@@ -1,0 +1,109 @@
+"""Learning: the command beside the import of the same spans, and a learned model beside its source.
+
+The spans are those of `traces.py`. The source is a written model of the same five services.
+
+    python benchmarks/learning.py [ROUNDS] [SPANS]
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import statistics
+import subprocess
+import sys
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING, Any
+
+import program
+from row import Row
+from timing import timed
+from traces import SERVICES, TRACES_IN_LINE, write
+
+from foundation_lab import lab
+from foundation_lab.scenario.build import build
+from foundation_lab.scenario.load import load_scenario
+
+if TYPE_CHECKING:
+    from foundation_lab.scenario.model import Scenario
+
+LEARN_BAR = 2.0
+"""How many times the CPU time and the memory of the import `learn` may take."""
+
+RUN_BAR = 1.2
+"""How many times as long as the written model a learned one may run; rounds differ that much."""
+
+RATE = 30
+
+SPANS_PER_SIMULATED = 10
+"""The models serve this part of as many requests as there are spans."""
+
+
+def cost_of(*arguments: str | Path) -> tuple[float, float]:
+    """Return the CPU seconds and the peak megabytes of a command of foundation-lab."""
+    command = [sys.executable, "-m", "foundation_lab.cli", *arguments, "--force"]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:  # noqa: S603
+        _, status, usage = os.wait4(process.pid, 0)
+    if status:
+        message = f"foundation-lab {arguments[0]} failed"
+        raise SystemExit(message)
+    return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
+
+
+def written(horizon: float) -> dict[str, Any]:
+    """Return a scenario in which the first service calls the others, one after the other."""
+    work = {"work": {"kind": "lognormal", "median": 0.003, "sigma": 0.4}}
+    entry, *others = SERVICES
+    steps = {entry: [work, *(f"{each}.get" for each in others)]} | dict.fromkeys(others, work)
+    return {
+        "name": "written",
+        "seed": 1,
+        "horizon": horizon,
+        "services": {
+            name: {"kind": "server", "workers": 4, "endpoints": {"get": own}}
+            for name, own in steps.items()
+        },
+        "workloads": {
+            "users": {"arrivals": {"kind": "poisson", "rate": RATE}, "call": [f"{entry}.get"]}
+        },
+    }
+
+
+def seconds_of_run(scenario: Scenario) -> float:
+    """Return the CPU seconds of a simulation, without loading and building it."""
+    sim = build(scenario)
+    return timed(lambda: sim.run(until=scenario.horizon))[0]
+
+
+def measure(rounds: int, size: int) -> list[Row]:
+    """Return the rows of the command and of the run."""
+    traces = max(size // len(SERVICES), TRACES_IN_LINE)
+    measured = []
+    with TemporaryDirectory() as name:
+        folder = Path(name)
+        spans, source = folder / "traces.jsonl", folder / "written.yaml"
+        write(spans, traces)
+        source.write_text(json.dumps(written(traces / SPANS_PER_SIMULATED / RATE)), "utf-8")
+        scenarios = lab.learn(lab.run(source, progress=False)).scenario(), load_scenario(source)
+        for _ in range(rounds):
+            learning = cost_of("learn", spans, "--out", folder / "learned.yaml")
+            importing = cost_of("import", spans, "--out", folder / "imported")
+            measured.append((*learning, *importing, *map(seconds_of_run, scenarios)))
+
+    medians = map(statistics.median, zip(*measured, strict=True))
+    time, memory, import_time, import_memory, run, written_run = medians
+    note = f"{traces * len(SERVICES):,} spans"
+    rows = (
+        ("foundation-lab learn", "s", time, import_time, "import", LEARN_BAR, note),
+        ("its memory", "MB", memory, import_memory, "import", LEARN_BAR, note),
+        ("run a learned model", "s", run, written_run, "the written one", RUN_BAR, "exact form"),
+    )
+    return [
+        Row(what=what, unit=unit, ours=ours, theirs=theirs, beside=peer, at_least=1 / bar, note=on)
+        for what, unit, ours, theirs, peer, bar, on in rows
+    ]
+
+
+if __name__ == "__main__":
+    program.run(__doc__, measure, rounds=1, size=1_000_000)
