@@ -58,6 +58,7 @@ def written(horizon: float) -> dict[str, Any]:
     steps = {entry: [work, *(f"{each}.get" for each in others)]} | dict.fromkeys(others, work)
     return {
         "name": "written",
+        "description": "How long does a run take?",
         "seed": 1,
         "horizon": horizon,
         "services": {
