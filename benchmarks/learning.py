@@ -34,6 +34,9 @@ LEARN_BAR = 2.0
 RUN_BAR = 1.2
 """How many times as long as the written model a learned one may run; rounds differ that much."""
 
+RUNS = 5
+"""The runs of each model in a round; they are short."""
+
 RATE = 30
 
 SPANS_PER_SIMULATED = 10
@@ -43,7 +46,8 @@ SPANS_PER_SIMULATED = 10
 def cost_of(*arguments: str | Path) -> tuple[float, float]:
     """Return the CPU seconds and the peak megabytes of a command of foundation-lab."""
     command = [sys.executable, "-m", "foundation_lab.cli", *arguments, "--force"]
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:  # noqa: S603
+    silent = subprocess.DEVNULL
+    with subprocess.Popen(command, stdout=silent, stderr=silent) as process:  # noqa: S603
         _, status, usage = os.wait4(process.pid, 0)
     if status:
         message = f"foundation-lab {arguments[0]} failed"
@@ -90,10 +94,12 @@ def measure(rounds: int, size: int) -> list[Row]:
         for _ in range(rounds):
             learning = cost_of("learn", spans, "--out", folder / "learned.yaml")
             importing = cost_of("import", spans, "--out", folder / "imported")
-            measured.append((*learning, *importing, *map(seconds_of_run, scenarios)))
+            measured.append((*learning, *importing))
 
     medians = map(statistics.median, zip(*measured, strict=True))
-    time, memory, import_time, import_memory, run, written_run = medians
+    time, memory, import_time, import_memory = medians
+    runs = [[*map(seconds_of_run, scenarios)] for _ in range(RUNS * rounds)]
+    run, written_run = map(statistics.median, zip(*runs, strict=True))
     note = f"{traces * len(SERVICES):,} spans"
     rows = (
         ("foundation-lab learn", "s", time, import_time, "import", LEARN_BAR, note),
