@@ -139,7 +139,7 @@ def _period(
         warm_up, last = None, last if end is None else end
     last = last if end is None else min(end, last)
     if math.isinf(last):  # the model ran until an infinite timeout ended
-        last = changes["time"].filter(changes["time"].is_finite()).last()
+        last = changes.select(pl.col("time").filter(pl.col("time").is_finite()).max()).item()
     if start is None:
         first = begin if warm_up is None else min(max(warm_up, begin), last)
     else:
