@@ -52,6 +52,7 @@ def test_script_runs_as_main_and_leaves_the_interpreter_as_it_was(script):
     assert (facts.name, facts.seed, facts.warm_up, facts.status) == ("shop", 3, 1, "complete")
     assert capacity(recording) == 2
     assert (sys.argv, sys.path, sys.modules["__main__"]) == before
+    assert "shop_settings" not in sys.modules
 
 
 def test_seed_decides_the_run(script):
