@@ -16,7 +16,7 @@ nav:
       - start/replicas.md
       - start/alert_rule.md
       - start/find_a_race.md
-      - simpy.md
+      - start/simpy_clinic.md
       - start/test_without_sleep.md
       - start/running_application.md
   - Telemetry:
@@ -33,6 +33,7 @@ nav:
       - systems.md
       - workloads.md
       - faults.md
+      - simpy.md
   - Experiments:
       - gallery.md
       - experiments.md
