@@ -63,8 +63,9 @@ QUESTIONS = {
 @pytest.mark.browser
 def test_search_answers_questions_with_the_right_page(tmp_path):
     stage(tmp_path)
-    for page in tmp_path.glob("pages/reference/*/*.md"):
-        page.write_text("# Left out, because docstrings take most of the build's time\n")
+    for package in reference.PACKAGES:
+        for page in tmp_path.glob(f"pages/reference/{package}/*.md"):
+            page.write_text("# Left out, because docstrings take most of the build's time\n")
     assert build(tmp_path) == 0
 
     def serve(route):

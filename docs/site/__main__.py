@@ -46,7 +46,7 @@ def stage(folder: Path) -> None:
     links = _links(names)
     pages = dict(reference.pages(names))
     files = {ROOT / "docs/site/site.css"}
-    linked = [ROOT / "benchmarks/results.md", ROOT / "notebooks/data/README.md"]
+    linked = [ROOT / "benchmarks/results.md", *ROOT.glob("notebooks/*/*.md")]
     for page in [*ROOT.glob("*.md"), *linked, *ROOT.glob("docs/**/*.md")]:
         text = page.read_text(encoding="utf-8").removeprefix(f"{NOTICE}\n\n")
         pages[path_in_site(page)] = _linked(text, page, links, files)
@@ -60,6 +60,7 @@ def stage(folder: Path) -> None:
     settings["plugins"][-1]["mkdocstrings"]["handlers"]["python"]["paths"] = [str(ROOT)]
     sections = {title: entries for each in settings["nav"] for title, entries in each.items()}
     packages = [f"reference/{package}/index.md" for package in reference.PACKAGES]
+    sections["Start"].append({"Notebooks": _below("project/notebooks/with_outputs/", pages)})
     sections["Models"].append({"Services": _below("services/", pages)})
     sections["Reference"] += [
         {"Keys of scenario files": _below("reference/keys/", pages)},
@@ -70,7 +71,9 @@ def stage(folder: Path) -> None:
 
 
 def _below(folder: str, pages: dict[str, str]) -> list[str]:
-    return sorted(page for page in pages if page.startswith(folder))
+    """Return the pages of a folder, with its index first."""
+    inside = [page for page in pages if page.startswith(folder)]
+    return sorted(inside, key=lambda page: (page != f"{folder}README.md", page))
 
 
 def path_in_site(file: Path) -> str:

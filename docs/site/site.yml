@@ -1,4 +1,4 @@
-# The settings of Zensical. __main__.py adds the pages of services, keys, events and Python names.
+# The settings of Zensical. __main__.py adds the pages of notebooks, services, keys, events and Python names.
 site_name: foundation_lab
 docs_dir: pages
 extra_css: [site/site.css]
