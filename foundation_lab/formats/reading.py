@@ -26,7 +26,7 @@ from foundation_lab.formats.recognition import read_any_table
 from foundation_lab.formats.selection import Moment, Selection
 from foundation_lab.formats.servers.connection import address_of, is_url
 from foundation_lab.formats.servers.period import Period
-from foundation_lab.formats.sources import File, files_of, named_by
+from foundation_lab.formats.sources import File, distinct, files_of, named_by
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import whole
 from foundation_lab.recording import dataframes
@@ -394,7 +394,9 @@ def _read(
         raise InvalidFile("give the URL of a server alone, and without options for tables")
     with Pipes() as pipes:
         try:
-            inputs = [each for source in sources for each in _inputs(source, pipes)]
+            inputs: list[File | pl.DataFrame] = distinct(
+                each for source in sources for each in _inputs(source, pipes)
+            )
             new = partial(_new_contents, options, selection)
             recording, contents = _recording_of(inputs, new, options, execution)
         except InvalidFile as error:  # it may quote a line

@@ -256,8 +256,15 @@ def _read_by_content(path: Path, options: Options, contents: Contents) -> None:
 
 def reader_of_stream(head: bytes) -> Callable[[Path, Iterable[bytes], Contents], None] | None:
     """Return the reader of a file with this beginning, if it reads piece by piece."""
-    known = _by_beginning(_utf8(head))
-    return None if known is None else known.reader
+    text = _utf8(head)
+    if known := _by_beginning(text):
+        return known.reader
+    if not BEGINNING.match(text):
+        return None
+    keys = _keys_in(text)
+    known = next((each for each in _DOCUMENTS if each.matches(text, keys)), None)
+    streams = (read_jaeger, read_jaeger_spans, read_zipkin)
+    return known.reader if known and known.reader in streams else None
 
 
 def read_any_table(table: Table, options: Options, contents: Contents) -> None:
@@ -346,13 +353,7 @@ def _has_headings(layout: Layout) -> bool:
 
 
 def _read_json(path: Path, head: bytes, options: Options, contents: Contents) -> None:
-    keys = {key.decode() for key in set(re.findall(rb'"(\w+)"\s*:', head))}
-    if re.search(rb'"(?:span|transaction)\.duration\.us"', head):
-        keys.add("span")  # Elasticsearch may return nested keys as one
-    if not re.search(rb'"timestamp"\s*:\s*"?\d{15,16}\b', head):
-        keys.discard("timestamp")  # microseconds distinguish Zipkin's spans from log records
-    if "rootServiceName" in keys:
-        keys.discard("spans")  # Tempo's search returns a few of them, and not as Jaeger does
+    keys = _keys_in(head)
     if kind := kind_of_tables(head, keys):
         parsing = msgspec.structs.replace(options.parsing, decimal="point")
         for frame in json_tables(path, _utf8(read_content(path)), kind, contents):
@@ -370,6 +371,18 @@ def _read_json(path: Path, head: bytes, options: Options, contents: Contents) ->
             return
     _refuse_failed_query(path, head)
     read_json_log(path, head, options, contents)
+
+
+def _keys_in(head: bytes) -> set[str]:
+    """Return the keys by which a format is recognised."""
+    keys = {key.decode() for key in set(re.findall(rb'"(\w+)"\s*:', head))}
+    if re.search(rb'"(?:span|transaction)\.duration\.us"', head):
+        keys.add("span")  # Elasticsearch may return nested keys as one
+    if not re.search(rb'"timestamp"\s*:\s*"?\d{15,16}\b', head):
+        keys.discard("timestamp")  # microseconds distinguish Zipkin's spans from log records
+    if "rootServiceName" in keys:
+        keys.discard("spans")  # Tempo's search returns a few of them, and not as Jaeger does
+    return keys
 
 
 def _read_documents(path: Path, form: _Format, contents: Contents) -> None:

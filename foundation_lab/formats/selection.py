@@ -24,6 +24,9 @@ _MARGIN: Final = LONGEST_TRACE * 10**9
 
 _HASHES: Final = 2**32
 
+_DISTINGUISHING: Final = ("end", "start", "operation", "message")
+"""The columns by which a row without an id is chosen. The service may be the name of the file."""
+
 
 @dataclass(frozen=True)
 class Selection:
@@ -139,11 +142,19 @@ def _beginning(columns: list[str]) -> pl.Expr:
 
 
 def _identities(rows: pl.DataFrame) -> list[str]:
-    """Return the id of each row's trace; for a row without one, its time and its number."""
-    end = pl.col("end")
-    own = pl.concat_str(end, pl.int_range(pl.len()).over(end), separator=" ")
+    """Return the id of each row's trace; for a row without one, its values and its repetition.
+
+    So a row is chosen whatever part of a file is read, unless equal rows lie in several parts.
+    """
+    if "correlation_id" in rows and not rows["correlation_id"].has_nulls():
+        return rows["correlation_id"].to_list()
+    values = pl.concat_str(
+        (name for name in _DISTINGUISHING if name in rows), separator=" ", ignore_nulls=True
+    )
+    known = rows.select(pl.col("^correlation_id$"), values=values)
+    own = pl.concat_str("values", pl.int_range(pl.len()).over("values"), separator=" ")
     identity = pl.coalesce("correlation_id", own) if "correlation_id" in rows else own
-    return rows.select(identity).to_series().to_list()
+    return known.select(identity).to_series().to_list()
 
 
 def _share(value: float | str | None) -> float:

@@ -6,17 +6,19 @@ import glob
 import os
 import re
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
 from foundation_lab.formats.recognition import UnknownFormat, read_file
 from foundation_lab.output.ownership import MANIFEST
 from foundation_lab.tables.files import EmptyFile
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
 
     from foundation_lab.formats.contents import Contents
     from foundation_lab.formats.options import Options
+
+Other = TypeVar("Other")
 
 _WILDCARD: Final = re.compile(r"[*?[]")
 
@@ -76,6 +78,14 @@ def files_of(path: Path) -> list[File]:
     for file in files:
         file.path.open("rb").close()
     return files
+
+
+def distinct(inputs: Iterable[File | Other]) -> list[File | Other]:
+    """Return inputs with each file once; folders, patterns and links may lead to the same one."""
+    found: dict[object, File | Other] = {}
+    for number, each in enumerate(inputs):
+        found.setdefault(each.path.resolve() if isinstance(each, File) else number, each)
+    return list(found.values())
 
 
 def is_pattern(path: Path) -> bool:

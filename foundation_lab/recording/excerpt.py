@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 import polars as pl
 
+from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.storage.parts import stamped
 
@@ -67,14 +68,16 @@ def between(recording: Recording, start: float, end: float, share: float = 1) ->
         rows = pl.concat([recording.lazy().filter(time < start, event == _REPLICA), rows])
     spine = rows.collect(engine="streaming").sort("sequence")
     rate = (recording.facts.sample_rate or 1) * share
+    only = f"only {recording.clock.period(start, end, date=True)}"
     facts = msgspec.structs.replace(
         recording.facts,
         since=start,
         until=end,
         scenario=None,  # it would not give these events again
-        notes=(*recording.facts.doubts, f"only {recording.clock.period(start, end, date=True)}"),
         sample_rate=rate if rate < 1 else None,
     )
+    sample = f"; counts and rates are those of {sample_text(facts)}" if rate < 1 else ""
+    facts = msgspec.structs.replace(facts, notes=(*facts.doubts, only + sample))
     return type(recording)([_Excerpt(recording, spine)] if len(spine) else [], facts)
 
 

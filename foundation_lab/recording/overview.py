@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import html
+import warnings
 from importlib import import_module
 from typing import TYPE_CHECKING
 
@@ -38,6 +39,16 @@ def sample_text(facts: Facts) -> str | None:
     """Return which share of the traces a recording has, unless it has all."""
     rate = facts.sample_rate
     return None if rate is None else f"a sample of 1 trace in {float(f'{1 / rate:.4g}'):,g}"
+
+
+def warn_of_sample(facts: Facts) -> None:
+    """Warn the caller of a public function that its counts and rates are those of a sample."""
+    if facts.sample_rate:
+        message = (
+            f"the calls are {sample_text(facts)}; divide their counts and rates by "
+            f"{facts.sample_rate:g} for those of all calls"
+        )
+        warnings.warn(message, UserWarning, stacklevel=3)
 
 
 def understood(facts: Facts, most: int = 10) -> list[str]:

@@ -354,6 +354,7 @@ class Recording:
             >>> lab.run("first_run", until=40).series("request_finished_total").columns
             ['time', 'client', 'outcome', 'error', 'value']
         """
+        overview.warn_of_sample(self.facts)
         return self.samples(every).frame(metric)
 
     def samples(self, every: float = 15.0) -> RecordedSamples:

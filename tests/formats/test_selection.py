@@ -6,8 +6,11 @@ from datetime import UTC, datetime
 import polars as pl
 import pytest
 
-from foundation_lab import alerting, formats
+from foundation_lab import alerting, analytics, formats
 from foundation_lab.errors import InvalidFile
+from foundation_lab.reporting import charts, summarise
+from foundation_lab.scenario.replay.matching import traffic_of
+from foundation_lab.scenario.replay.section import ReplaySpec
 from tests.formats import random_traces
 from tests.formats.samples import write_lines
 
@@ -111,3 +114,37 @@ def test_a_backtest_says_that_it_sees_a_sample(files):
         "a sample of 1 trace in 2, and were not scaled"
         in alerting.backtest(sample, rules).failures[0]
     )
+
+
+def test_a_sample_of_a_log_does_not_depend_on_where_its_files_end(tmp_path):
+    line = '::1 - - [02/Mar/2026:12:00:01 +0000] "GET /cart HTTP/1.1" 200 612 0.{:03}'
+    lines = [line.format(n) for n in range(1, 200)]
+    whole = write_lines(tmp_path / "shop.log", *lines)
+    halves = [write_lines(tmp_path / f"shop.log.{n}", *lines[n::2]) for n in (0, 1)]
+    samples = [formats.read(*paths, sample_rate=0.3) for paths in ([whole], halves)]
+    assert samples[0].digest == samples[1].digest
+
+
+def test_counts_and_rates_of_a_sample_are_marked(files):
+    whole, sample = (formats.read(files["otlp"], sample_rate=rate) for rate in (1, 0.5))
+    with pytest.warns(UserWarning, match="1 trace in 2; divide their counts and rates by 0.5"):
+        analytics.red_metrics(sample)
+    with pytest.warns(UserWarning, match="1 trace in 2"):
+        sample.series("request_finished_total")
+    assert "1 trace in 2" in summarise(sample.between(10, 50)).imported[-1]
+    assert "sample rates differ, 1 and 0.5" in repr(analytics.what_changed(whole, sample))
+    assert "sample at the rate 0.5" in repr(analytics.what_changed(sample, sample))
+
+
+@pytest.mark.slow
+def test_a_chart_says_that_it_shows_a_sample(files):
+    whole, sample = (formats.read(files["otlp"], sample_rate=rate) for rate in (1, 0.5))
+    assert "1 trace in 2" in charts.throughput(sample).to_json()
+    assert "sample" not in charts.throughput(whole).to_json().replace("samples", "")
+
+
+def test_a_replay_of_a_sample_names_the_scale_of_the_real_load(files, tmp_path):
+    formats.read(files["table"], sample_rate=0.5).save(tmp_path / "sample")
+    spec = ReplaySpec(kind="replay", recording="sample", call=["db"])
+    _, text = traffic_of(spec, tmp_path / "sample", {})
+    assert "a sample of 1 trace in 2, so the real load needs scale: 2" in text

@@ -49,3 +49,23 @@ def test_a_pattern_or_a_folder_without_files_is_refused(tmp_path):
         formats.read(tmp_path / "*.json")
     with pytest.raises(IsADirectoryError, match="without files"):
         formats.read(tmp_path)
+
+
+def test_a_file_that_is_given_twice_is_read_once(tmp_path):
+    line = '::1 - - [02/Mar/2026:12:00:01 +0000] "GET /cart HTTP/1.1" 200 612 0.250'
+    log = write_lines(tmp_path / "shop.log", line)
+    (tmp_path / "current").symlink_to(log)
+    assert len(formats.read(tmp_path, tmp_path / "*.log", log).calls) == 1
+
+
+def test_a_client_and_a_server_of_zipkin_may_share_an_id_across_files(tmp_path):
+    def span(service, kind, own, parent, depth):
+        ids = {"traceId": "a" * 32, "id": own * 16, "parentId": parent and parent * 16}
+        times = {"timestamp": 1_772_452_800 * 10**6 + depth, "duration": 100 - 2 * depth}
+        return ids | {"localEndpoint": {"serviceName": service}, "kind": kind} | times
+
+    shop = [span("shop", "SERVER", "1", None, 0), span("shop", "CLIENT", "2", "1", 1)]
+    stock = [span("stock", "SERVER", "2", "1", 2), span("stock", "CLIENT", "3", "2", 3)]
+    apart = formats.read(write_lines(tmp_path / "a", shop), write_lines(tmp_path / "b", stock))
+    assert apart.calls["parent"].to_list() == [1, 2, 3, None]
+    assert apart.digest == formats.read(write_lines(tmp_path / "c", shop + stock)).digest

@@ -100,6 +100,13 @@ def _measures(given: str | Sequence[str]) -> list[Measure]:
     return [measure for measure in MEASURES if measure in names]
 
 
+def _on_samples(before: float, after: float) -> list[str]:
+    """Return a note if a side is a sample, given the sample rates."""
+    if before != after:
+        return [f"Not compared: the rate; the sample rates differ, {before:g} and {after:g}."]
+    return [f"Counts and rates are those of a sample at the rate {before:g}."] if before < 1 else []
+
+
 class _Comparison:
     """Collects the findings and notes of one measure after another."""
 
@@ -111,7 +118,7 @@ class _Comparison:
         self._undecided: list[Change] = []
         self._overall: list[Change] = []
         self._measures: list[str] = []
-        self._notes: list[str] = []
+        self._notes = _on_samples(*sides.sample_rates)
         self._lengths = None
         if sides.times is not None and all(np.ptp(each) > 0 for each in sides.times):
             self._lengths = np.array([np.ptp(each) for each in sides.times])

@@ -59,6 +59,7 @@ class Sides:
         strata: `service` and `route`, as far as both sides share their values.
         times: The times of each side in seconds; ``None`` if rates cannot be compared.
         are_simultaneous: Whether the sides are from the same period, like a canary and the rest.
+        sample_rates: The share of all requests that each side has.
     """
 
     side: np.ndarray
@@ -68,6 +69,7 @@ class Sides:
     strata: pl.DataFrame
     times: tuple[np.ndarray, np.ndarray] | None
     are_simultaneous: bool
+    sample_rates: tuple[float, float]
 
 
 def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
@@ -91,7 +93,8 @@ def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
         isinstance(each, Recording) and not each.facts.start for each in (before, after)
     )
     are_simultaneous = times is not None and not is_undated and _overlap(*times)
-    is_sampled_alike = _sample_rate(before) == _sample_rate(after)
+    sample_rates = _sample_rate(before), _sample_rate(after)
+    is_sampled_alike = sample_rates[BEFORE] == sample_rates[AFTER]
     return Sides(
         side=side,
         duration=duration if failed is None else np.where(failed, np.nan, duration),
@@ -100,6 +103,7 @@ def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
         strata=rows.select(name for name in strata if not _is_renamed(rows[name], side)),
         times=times if is_sampled_alike and not are_simultaneous else None,
         are_simultaneous=are_simultaneous,
+        sample_rates=sample_rates,
     )
 
 
@@ -210,5 +214,6 @@ def _overlap(first: np.ndarray, second: np.ndarray) -> bool:
     return bool(shared > min(np.ptp(first), np.ptp(second)) / 2)
 
 
-def _sample_rate(source: object) -> float | None:
-    return source.facts.sample_rate if isinstance(source, Recording) else None
+def _sample_rate(side: object) -> float:
+    source = side.facts if isinstance(side, Recording) else dataframes.source_of(side)
+    return (source and source.sample_rate) or 1.0

@@ -22,6 +22,7 @@ from foundation_lab.analytics.investigation.worst_period import (
 from foundation_lab.analytics.series.windows import red_metrics
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.overview import sample_text
+from foundation_lab.recording.strays import strays_of
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.investigation.verdict import Verdict
@@ -121,11 +122,12 @@ def investigate(
         ('changed', 'search', 'strong')
     """
     recording = as_recording(recording)
-    asked = _asked(recording.clock, at, start, end)
-    moment = None if at is None else recording.clock.seconds(at)
-    if is_large(recording):
-        return _in_excerpt(recording, asked, moment)
-    return _in_memory(recording, asked, moment)
+    if start is None and end is None and (strays := strays_of(recording)):
+        usual = recording if is_large(recording) else recording.between(strays.start, strays.end)
+        found = _investigated(usual, at, None, None)
+        left_out = f"{strays.text(recording)}; only that time was searched."
+        return replace(found, scope=f"{left_out} {found.scope or ''}".rstrip())
+    return _investigated(recording, at, start, end)
 
 
 def investigate_sample(sample: Recording, weight: int) -> Investigation:
@@ -135,6 +137,16 @@ def investigate_sample(sample: Recording, weight: int) -> Investigation:
 
 
 # -- private ---------------------------------------------------------------------------------------
+
+
+def _investigated(
+    recording: Recording, at: Moment | None, start: Moment | None, end: Moment | None
+) -> Investigation:
+    asked = _asked(recording.clock, at, start, end)
+    moment = None if at is None else recording.clock.seconds(at)
+    if is_large(recording):
+        return _in_excerpt(recording, asked, moment)
+    return _in_memory(recording, asked, moment)
 
 
 def _in_memory(recording: Recording, asked: Period | None, at: float | None) -> Investigation:

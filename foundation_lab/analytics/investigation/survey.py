@@ -15,6 +15,7 @@ import polars as pl
 from foundation_lab.analytics.investigation.worst_period import FAILURE, Period, worse_windows
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.excerpt import between
+from foundation_lab.recording.strays import strays_of
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -49,11 +50,12 @@ def is_large(recording: Recording) -> bool:
 
 
 class Survey:
-    """The calls of a recording by service and window."""
+    """The calls of a recording by service and window; strays count for the first or the last."""
 
     def __init__(self, recording: Recording) -> None:
         self._recording = recording
-        self._begin, self._end = recording.horizon
+        strays = strays_of(recording)
+        self._begin, self._end = (strays.start, strays.end) if strays else recording.horizon
         self._width = (self._end - self._begin) / WINDOWS or 1.0
         names = [name for name in (_REQUEST, "call.finished") if name in recording.counts]
         self._histogram = pl.concat(map(self._counted, names))

@@ -23,6 +23,8 @@ from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.samples.percentiles import VALUE, measured, quantiles
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.overview import warn_of_sample
+from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -324,6 +326,8 @@ def red_metrics(
         [(0.0, 2, 0.2, 0.5, 0.2, 0.2)]
     """
     length = window_length(window, None)
+    if isinstance(frame, Recording):
+        warn_of_sample(frame.facts)
     timed = Timed.of(frame, time, column)
     column, outcome = timed.column, dataframes.column_name(outcome)
     require_columns(timed.rows, "outcome", [outcome])

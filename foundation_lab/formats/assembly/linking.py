@@ -69,9 +69,12 @@ def _may_enclose(calls: pl.DataFrame) -> bool:
 
 
 def _parents_by_span(calls: pl.DataFrame) -> pl.DataFrame:
+    has_repeats = may_repeat(calls["span"])
+    if has_repeats:
+        calls = _with_own_ids_of_servers(calls)
     spans = calls.select("correlation_id", "span", parent="sequence").drop_nulls("span")
     keys = ["span"]  # a join by one text is much faster than by two
-    if may_repeat(spans["span"]):
+    if has_repeats:
         keys = ["correlation_id", "span"]
         spans = spans.unique(keys, keep="last")
     return (
@@ -82,6 +85,30 @@ def _parents_by_span(calls: pl.DataFrame) -> pl.DataFrame:
         .filter(pl.col("trace").eq_missing(pl.col("correlation_id")))
         .filter(pl.col("sequence") != pl.col("parent"))
         .select("sequence", "parent")
+    )
+
+
+def _with_own_ids_of_servers(calls: pl.DataFrame) -> pl.DataFrame:
+    """Put each server below the client whose id it shares, as Zipkin's spans of two files may."""
+    trace, span, parent, service = map(pl.col, ("correlation_id", "span", "parent_span", "service"))
+    has_client = (pl.col("kind") == "client").any().over(trace, span)
+    calls = calls.select(
+        "sequence",
+        trace,
+        span,
+        parent,
+        service,
+        is_shared=(pl.col("kind") == "server") & has_client & span.is_not_null(),
+    )
+    servers = calls.filter("is_shared").select(trace, service, parent_span=span, is_inside=True)
+    keys = ["correlation_id", "service", "parent_span"]
+    return calls.join(servers.unique(), on=keys, how="left", maintain_order="left").with_columns(
+        span=pl.when("is_shared").then(pl.concat_str(span, service)).otherwise(span),
+        parent_span=pl.when("is_shared")
+        .then(span)
+        .when("is_inside")
+        .then(pl.concat_str(parent, service))
+        .otherwise(parent),
     )
 
 

@@ -20,6 +20,7 @@ from foundation_lab.formats.traces.sampling import sample_rate, stated_rates
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import DOES_NOT_FIT, SPINE, STAMPS, Facts, TableFacts
 from foundation_lab.recording.storage.parts import stamped
+from foundation_lab.recording.strays import strays_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -146,6 +147,9 @@ def described(
         sample_rate=rate,
     )
     recording = Recording(parts, facts, keep_alive=keep_alive)
+    if not contents.is_export and (strays := strays_of(recording)):
+        remedy = "if a clock was wrong, give that period as start and end"
+        contents.doubt(files[0], f"{strays.text(recording)}; {remedy}")
     doubts = (f"{DOES_NOT_FIT} {doubt}" for doubt in contents.doubts)
     notes = (*doubts, *totals(recording), *contents.notes, *contents.attributes.notes)
     recording.facts = msgspec.structs.replace(facts, notes=notes)

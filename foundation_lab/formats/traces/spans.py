@@ -401,9 +401,9 @@ class _Attributes:
             for each in own:
                 each.pop(key, None)
         numbers: dict[int, int] = {}
-        for identity, each in distinct.items() if inherited_keys - unwanted else ():
+        for identity, outer in distinct.items() if inherited_keys - unwanted else ():
             numbers[identity] = len(self._inherited)
-            self._inherited.append({key: each[key] for key in each if key not in unwanted})
+            self._inherited.append({key: outer[key] for key in outer if key not in unwanted})
         places = pl.Series(_INHERITED, list(map(numbers.get, identities)), pl.UInt32)
         return [json_texts(own).alias("attributes"), places]
 

@@ -250,7 +250,7 @@ def _are_simple(spans: list[_Span]) -> bool:
     spellings = [*ids, *({span.parent_id for span in spans} - ids - {None})]
     return (
         len(ids) == len(spans)
-        and set(map(len, spellings)) == {_DIGITS}
+        and {len(each or "") for each in spellings} == {_DIGITS}
         and identifiers(spellings) == spellings
         and not any(span.binary_annotations or (span.shared and not span.kind) for span in spans)
         and not any(mark.endpoint for span in spans for mark in span.annotations or ())

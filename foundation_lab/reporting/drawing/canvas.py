@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
+from foundation_lab.recording.overview import sample_text
 from foundation_lab.reporting.drawing.chart import USUAL_MARGINS, Axis, Chart, Margins, Panel
 from foundation_lab.reporting.drawing.incidents import alerts_of, faults_of
 from foundation_lab.reporting.drawing.marks import (
@@ -80,6 +81,8 @@ class Canvas:
         self.notes: list[str] = []
         self._title = title
         self._timeline = x if isinstance(x, Timeline) else None
+        if self._timeline and (sample := sample_text(self._timeline.recording.facts)):
+            self.notes.append(sample)
         self._most_points = most_points
         self._height = panel_height * len(headings) + _SURROUNDINGS
         self._marks: list[Mark] = []

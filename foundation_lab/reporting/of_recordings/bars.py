@@ -178,7 +178,7 @@ def metric(
             quantiles=(0.5, 0.99),
             window=width,
         )
-    samples = recording.series(shown, width)
+    samples = recording.samples(width).frame(shown)
     if samples.is_empty():
         return empty_chart(title, "The metric has no samples in this recording.")
     labels = samples.columns[1:-1]

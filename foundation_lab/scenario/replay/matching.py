@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.instants import reached
+from foundation_lab.recording.overview import sample_text
 from foundation_lab.scenario.replay.arrivals import recorded_in
 from foundation_lab.scenario.replay.traffic import Replayed, Traffic
 from foundation_lab.scenario.services.server import endpoints_of, with_endpoints
@@ -63,6 +64,12 @@ def traffic_of(spec: ReplaySpec, path: Path, services: Services) -> tuple[Traffi
         f"{sum(each.key is not None for each in requests):,} with keys; {times}"
     )
     text += f"; {len(unknown):,} to unknown endpoints are left out" if unknown else ""
+    facts = recorded.recording.facts
+    if facts.sample_rate:
+        text += (
+            f"; they are {sample_text(facts)}, so the real load needs scale: "
+            f"{1 / facts.sample_rate:.4g}"
+        )
     traffic = Traffic(end - begin, list(map(list, numbers)), requests)
     return traffic, "; ".join([text, *recorded.remarks])
 

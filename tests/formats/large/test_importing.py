@@ -12,8 +12,11 @@ import pytest
 from foundation_lab import formats
 from foundation_lab.errors import InvalidFile, TooLarge
 from foundation_lab.formats.large import chunks, estimate, importing, slices, staging
+from foundation_lab.formats.options import Options
+from foundation_lab.formats.sources import File
 from foundation_lab.recording.recording import Recording
 from foundation_lab.tables import files
+from foundation_lab.tables.parse_options import ParseOptions
 from tests.formats import random_traces
 from tests.formats.samples import write_lines
 
@@ -189,3 +192,13 @@ def test_a_disk_that_is_too_small_is_named(tmp_path, monkeypatch):
     monkeypatch.setattr(importing.shutil, "disk_usage", lambda _: usage)
     with pytest.raises(TooLarge, match=f"in {tmp_path}, .* use another disk"):
         formats.read(traces(tmp_path, 0), workers=1, scratch=tmp_path)
+
+
+@pytest.mark.parametrize("form", ["lines", "sorted keys"])
+def test_spans_of_zipkin_are_read_as_one_stream_however_they_are_written(tmp_path, form):
+    spans = random_traces.zipkin_list(random_traces.random_spans(2))
+    texts = map(json.dumps, spans) if form == "lines" else [json.dumps(spans, sort_keys=True)]
+    path = write_lines(tmp_path / "a.json", *texts)
+    size = estimate.Size(1e9, 1e6, 1e9)
+    (chunk,) = chunks.chunks_of(File(path), size, Options(ParseOptions()), tmp_path)
+    assert chunk.way == "stream"

@@ -1,0 +1,77 @@
+"""Imported calls that lie far from all others, as those of a host with a wrong clock do.
+
+One such call stretches the recording so much that all others fall into one window of time.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import polars as pl
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+_EVENTS: Final = ("foundation.request.finished", "call.finished")
+
+_MOST: Final = 0.02
+"""The largest share of strays on each side; more calls are a period of their own."""
+
+_FEWEST_CALLS: Final = 200
+"""Fewer calls do not show which period is the usual one."""
+
+_STRETCH: Final = 10
+"""Strays make the recording so many times as long; a quiet night beside a busy day does not."""
+
+_SHORTEST: Final = 3_000
+"""The seconds by which strays must lengthen it. A wrong time zone is off by an hour, and a pause
+before a load test is shorter."""
+
+_SAMPLED: Final = 100_000
+"""The number of calls, evenly spread, from which the usual period is estimated."""
+
+
+class Strays(NamedTuple):
+    """The number of stray calls, and the period of the others in seconds."""
+
+    calls: int
+    start: float
+    end: float
+
+    def text(self, recording: Recording) -> str:
+        """Return a sentence without its full stop."""
+        clock = recording.clock
+        period = f"{clock.text(self.start, date=True)} to {clock.text(self.end, date=True)}"
+        lie = "1 call lies" if self.calls == 1 else f"{self.calls:,} calls lie"
+        return f"{lie} far outside the time of all others, {period} {clock.zone}".rstrip()
+
+
+def strays_of(recording: Recording) -> Strays | None:
+    """Return the strays of an import, if it has any; no column is loaded whole."""
+    first, last = recording.horizon
+    if not recording.facts.files or last - first < _SHORTEST:
+        return None
+    names = [name for name in _EVENTS if name in recording.counts]
+    count = sum(recording.counts[name] for name in names)
+    if count < _FEWEST_CALLS:
+        return None
+    start = pl.col("start")
+    starts = pl.concat(recording.lazy_table(name).select(start) for name in names)
+    numbered = starts.with_row_index().filter(pl.col("index") % (count // _SAMPLED + 1) == 0)
+    sample = numbered.collect(engine="streaming")["start"].sort()
+    at_each_side = int(_MOST * len(sample))
+    low, high = sample[at_each_side], sample[-1 - at_each_side]
+    if last - first < _STRETCH * (high - low):
+        return None
+    is_near = start.is_between(low - (high - low), high + (high - low))
+    figures = starts.select(
+        strays=(~is_near).sum(),
+        begin=pl.when(is_near).then(start).min(),
+        end=pl.when(is_near).then(start).max(),
+        length=start.max() - start.min(),
+    )
+    strays, begin, end, length = figures.collect(engine="streaming").row(0)
+    if length < max(_STRETCH * (end - begin), end - begin + _SHORTEST):
+        return None
+    return Strays(strays, begin, math.nextafter(end, math.inf))
