@@ -70,7 +70,7 @@ class Period(NamedTuple):
         return inside > sum(end - start for start, end in spans) / 2
 
 
-def worst_periods(requests: pl.DataFrame) -> list[Period]:
+def worst_periods(requests: pl.DataFrame, fewest: int = ENOUGH_REQUESTS) -> list[Period]:
     """Return when requests were worse than in the best quarter of the time, the worst period first.
 
     The services that receive requests are examined one by one. The cost of a request is the
@@ -82,10 +82,12 @@ def worst_periods(requests: pl.DataFrame) -> list[Period]:
 
     Args:
         requests: `time`, `service`, `outcome` and `duration` of the outermost calls.
+        fewest: The number of requests below which a service is not examined.
     """
     periods = [
         period
         for own in requests.partition_by("service", maintain_order=True)
+        if len(own) >= fewest
         for period in _periods(own)
     ]
     found: list[Period] = []
@@ -104,9 +106,7 @@ def worse_windows(costs: np.ndarray) -> Iterator[tuple[int, int, float]]:
 
 def _periods(requests: pl.DataFrame) -> list[Period]:
     """Return the periods in which the requests of one service were worse than usual."""
-    count = min(len(requests) // _PER_WINDOW, MOST_WINDOWS)
-    if count < _FEWEST_WINDOWS:
-        return []
+    count = min(max(len(requests) // _PER_WINDOW, _FEWEST_WINDOWS), MOST_WINDOWS)
     begin, end = requests.select(pl.col("time").min(), last=pl.col("time").max()).row(0)
     width = (end - begin) / count
     if width <= 0:

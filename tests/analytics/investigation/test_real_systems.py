@@ -141,15 +141,15 @@ def test_numbered_replicas_are_one_service_unless_one_stands_out(tmp_path, slow,
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("period", [PERIOD, {}])
-def test_rare_route_that_became_slower_is_found_with_its_service(tmp_path, period):
+@pytest.mark.parametrize(("period", "rate"), [(PERIOD, 60), ({}, 60), ({}, 25)])
+def test_rare_route_that_became_slower_is_found_with_its_service(tmp_path, period, rate):
     def serve(system, now, is_late):
         name = f"GET /orders/{system.trace}" if system.trace % 16 == 0 else "GET /"
         work = system.about(0.06 if is_late and "orders" in name else 0.02)
         root = system.span("web", SERVER, now, now + work + 0.005, name=name)
         system.span("stock", SERVER, now, now + work, root)
 
-    found = investigate(System(tmp_path, serve, lambda _: 60).recording, **period)
+    found = investigate(System(tmp_path, serve, lambda _: rate).recording, **period)
     assert (found.service, found.evidence) == ("stock", "strong")
     assert found.start == pytest.approx(60, abs=3)
     assert found.affected[0].startswith("only route = GET /orders/{id}: latency ×2.")

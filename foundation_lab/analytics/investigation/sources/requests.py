@@ -31,6 +31,12 @@ _ABOVE_BURSTS: Final = 1.2
 _LEAST_SCORE: Final = 5.0
 """By how many standard deviations of Poisson arrivals it must exceed the usual one."""
 
+_FEWEST_OF_ROUTE: Final = 60
+"""The number of requests from which a route is searched for periods: four in each window.
+
+It is lower than that of a service, because `what_changed` must confirm the period of a route.
+"""
+
 _CLIENT_COLUMNS: Final = {"service", "client", "kind"}
 """Slices by these columns alone say no more than the ranking of the services."""
 
@@ -97,7 +103,8 @@ class Slices:
         rows = self._requests.join(routes, on="sequence", maintain_order="left")
         if rows["route"].n_unique() == 1:
             return []
-        return worst_periods(rows.with_columns(service=pl.format("{} {}", "service", "route")))
+        by_route = rows.with_columns(service=pl.format("{} {}", "service", "route"))
+        return worst_periods(by_route, _FEWEST_OF_ROUTE)
 
     def _worse(self, period: Period) -> list[Slice]:
         if self._requests.is_empty():
