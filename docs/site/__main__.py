@@ -20,6 +20,8 @@ from docs.site import reference
 from docs.site.generated import NOTICE
 
 ROOT = Path(__file__).parents[2]
+NOT_SEARCHED = "---\nsearch:\n  exclude: true\n---\n"
+"""The front matter of the notebooks, which would come before the recipes in search results."""
 CODE_OR_LINK = re.compile(
     r"^ *```.*?^ *```|^#[^\n]*|\[(?P<text>[^\]]*)\]\((?P<target>[^)\s]+)\)|`(?P<name>[^`\n]+)`",
     re.DOTALL | re.MULTILINE,
@@ -49,7 +51,8 @@ def stage(folder: Path) -> None:
     linked = [ROOT / "benchmarks/results.md", *ROOT.glob("notebooks/*/*.md")]
     for page in [*ROOT.glob("*.md"), *linked, *ROOT.glob("docs/**/*.md")]:
         text = page.read_text(encoding="utf-8").removeprefix(f"{NOTICE}\n\n")
-        pages[path_in_site(page)] = _linked(text, page, links, files)
+        front_matter = NOT_SEARCHED if page.parent.name == "with_outputs" else ""
+        pages[path_in_site(page)] = front_matter + _linked(text, page, links, files)
     contents = {path: text.encode() for path, text in pages.items()}
     contents |= {path_in_site(file): file.read_bytes() for file in files if file.suffix != ".md"}
     for path, content in contents.items():
