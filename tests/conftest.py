@@ -87,7 +87,7 @@ def runs_default_tests(config: pytest.Config) -> bool:
 def pytest_configure(config: pytest.Config) -> None:
     by_default = runs_default_tests(config) and not os.environ.get("CI")
     sizes.quick = by_default or config.option.markexpr.startswith("not slow")
-    if runs_default_tests(config):
+    if runs_default_tests(config) or sizes.quick:
         gc.set_threshold(*RARE_COLLECTIONS)
 
 

@@ -53,6 +53,7 @@ def test_only_the_command_line_imports_the_top_level_package() -> None:
     assert graph.find_modules_that_directly_import(PACKAGE) <= {f"{PACKAGE}.cli.app"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "statement",
     [

@@ -36,6 +36,7 @@ OF_WINDOWS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", [0.1, 0.01, 0.001])
 @pytest.mark.parametrize("analysis", OF_WINDOWS.values(), ids=OF_WINDOWS)
 def test_unix_timestamps_give_the_same_result_as_times_from_0(analysis, step):

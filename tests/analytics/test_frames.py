@@ -75,6 +75,7 @@ EVERY = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("analysis", EVERY.values(), ids=EVERY)
 def test_a_frame_comes_back_as_the_kind_that_was_given(plain, analysis):
     result = analysis(plain)
@@ -102,6 +103,7 @@ def test_dates_as_text_give_the_same_summary(plain, dated, analysis):
     assert_frame_equal(analysis(dated, time="timestamp"), analysis(plain))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", EVERY)
 def test_rows_may_be_shuffled(plain, name):
     shuffled = plain.sample(fraction=1, shuffle=True, seed=3)

@@ -146,6 +146,7 @@ def test_independent_series_rarely_move_together(kind):
     assert_rare(lambda chance: move_together(noise(chance, 200), noise(chance, 200)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", NOISE)
 def test_series_with_a_common_part_move_together(kind):
     def trial(chance):
@@ -162,6 +163,7 @@ def test_evidence_for_rare_events_is_near_fishers_exact_test(common):
     assert 0.5 < found / stats.hypergeom.sf(common - 1, 2000, 40, 40) < 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "count", "level"),
     [("normal", 20, 0.05), ("skewed", 20, 0.12), *((kind, 200, 0.06) for kind in NOISE)],

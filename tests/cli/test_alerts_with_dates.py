@@ -53,6 +53,7 @@ def test_json_has_dates_beside_the_seconds(folder):
     assert document["incidents"][0]["dates"]["start"] == "2026-03-14T12:19:00+00:00"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "row",
     [

@@ -653,6 +653,7 @@ def test_scenario_can_be_given_by_name(tmp_path: Path) -> None:
 # Invalid files
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "says"),
     [
@@ -711,6 +712,7 @@ def torn(folder: Path) -> None:
     manifest.write_text(manifest.read_text()[:500])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("damage", "says"),
     [

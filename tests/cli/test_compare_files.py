@@ -31,6 +31,7 @@ def test_a_slower_route_fails_the_gate_and_is_drawn(tmp_path):
     assert 'aria-label="regression"' in (tmp_path / "page.html").read_text(encoding="utf-8")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("after", "measures"), [({}, []), ({"pay": 30}, ["latency"]), ({"count": 960}, ["rate"])]
 )

@@ -94,6 +94,7 @@ def test_example_runs(folder: Path, example: str) -> None:
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.slow
 def test_until_takes_a_length_of_time(folder: Path) -> None:
     run = ("run", "first_run", "--no-report", "-q", "--out", "short", "--until")
     assert "'200ms'" in command_line(*run, "soon", folder=folder).stderr

@@ -89,6 +89,7 @@ def busy() -> str:
     return text_of(sim)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("service", "words"),
     [

@@ -70,6 +70,7 @@ def test_sensitivity_shows_its_table_and_exits_with_3_if_some_runs_fail(run, mon
     assert re.search("error: 1 of 4 runs failed.*a bug", done.stderr)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "command",
     [

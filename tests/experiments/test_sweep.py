@@ -24,6 +24,7 @@ def noisy(seed, shift=0.0):
     return 5 + common + shift * (1 + own)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keep", ["aggregates", "events"])
 def test_row_has_the_figures_of_the_single_run(tmp_path, keep):
     results = sweep_here(

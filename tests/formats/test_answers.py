@@ -32,6 +32,7 @@ def read(tmp_path):
     return lambda *lines: formats.read(write_lines(tmp_path / "saved", *lines))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("complete", "remark", "words"),
     [

@@ -45,6 +45,7 @@ def test_pieces_of_damaged_lines_give_the_same_calls_and_faults(tmp_path, in_sma
     assert places[0] == places[1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("indent", [None, 1])
 @pytest.mark.parametrize("form", ["otlp_document", "jaeger_answer", "zipkin_list"])
 def test_one_large_document_is_read_item_by_item(tmp_path, in_small_pieces, form, indent):

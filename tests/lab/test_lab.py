@@ -77,6 +77,7 @@ def test_run_is_complete_at_the_horizon(recording: Recording) -> None:
     assert facts.scenario is not None
 
 
+@pytest.mark.slow
 def test_example_scenario_uses_every_part_of_the_format(recording: Recording) -> None:
     families = {name.split(".")[1] for name in recording.counts}
     assert families == {

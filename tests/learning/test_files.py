@@ -75,6 +75,7 @@ def test_call_with_a_wrong_clock_is_moved_into_its_caller(traces):
     assert endpoints(path) == {"home": ["cart.get", {"work": "20ms"}]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", ["true", "work", "5s", "007", "0x1F", "a.b", "ö\nseed: 2 \x1b", "x" * 200]
 )
@@ -129,6 +130,7 @@ def test_wrong_arguments_are_refused():
         lab.learn(empty, sample_rate=10)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["shop.yaml", "shop.requests.parquet"])
 def test_save_replaces_only_a_learned_model_and_only_by_force(traces, tmp_path, name):
     model, path = lab.learn(traces(PLAIN)), tmp_path / "shop.yaml"
@@ -142,6 +144,7 @@ def test_save_replaces_only_a_learned_model_and_only_by_force(traces, tmp_path, 
     assert (tmp_path / name).read_text() == "mine"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("column", "value", "message"),
     [

@@ -51,6 +51,7 @@ def test_model_of_a_random_system_has_its_workers_and_latencies(form):
     assert fit["p95_model"].to_list() == pytest.approx(fit["p95"].to_list(), rel=0.2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("work", "workers"), [(WORK, 2), (0.3, 4), (4.6, 50)])
 def test_workers_are_found_for_random_and_constant_times(work, workers):
     found = lab.learn(run(api=server(work, workers=workers))).services
@@ -125,11 +126,13 @@ def test_retries_and_time_limits_are_learned_from_exported_traces(form, tmp_path
     assert fit["error_rate_model"].to_list() == pytest.approx(fit["error_rate"].to_list(), abs=0.02)
 
 
+@pytest.mark.slow
 def test_ignored_errors_and_background_calls_are_learned():
     known = [{"call": ["a.get"], "ignore_errors": True}, {"call": ["b.get"], "background": True}]
     assert steps(run(api=server(*known), a=server(WORK, error_rate=0.2), b=server(0.01))) == known
 
 
+@pytest.mark.slow
 def test_requests_that_a_failure_cut_short_keep_their_later_calls():
     model = lab.learn(run(api=server("a", "b"), a=server(WORK, error_rate=0.5), b=server(WORK)))
     sites = call_sites(model.scenario().services["api"].endpoints["get"])
@@ -220,6 +223,7 @@ def test_model_warns_if_its_seeds_differ_less_than_days_do(form, work, remedy):
     assert ("too narrow" in model.text) == bool(remedy)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kinds", [20_000, 30])
 def test_readable_form_keeps_the_load_of_rare_kinds_of_requests(kinds, monkeypatch):
     monkeypatch.setattr("foundation_lab.learning.model._ALL_KINDS", kinds)
@@ -284,6 +288,7 @@ def test_correlation_across_services_survives_a_limit_on_kinds_of_requests(kinds
     assert correlations(own, np.ones(2)) == pytest.approx([0.9] * 3, abs=0.15)
 
 
+@pytest.mark.slow
 def test_exact_form_has_variants_and_repeats_its_arrivals():
     model = lab.learn(run(api=server(0.1)))
     same, more, slow = (lab.run(model, variant=each) for each in (None, "more_load", "slow_api"))

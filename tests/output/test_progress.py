@@ -68,6 +68,7 @@ def test_sweep_shows_its_bar_and_none_of_its_runs(notebook, at_once):
     assert "virtual" not in "".join(notebook)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("run", [lab.run, lab.aggregate])
 def test_live_figure_grows_remains_and_changes_no_digest(notebook, at_once, run):
     times = []

@@ -195,6 +195,7 @@ def test_event_name_keeps_one_table_when_it_gets_a_class() -> None:
     assert frame.select("jam", "grams").rows() == [("plum", 10.0), ("cherry", 20.0)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("error", [MemoryError, KeyboardInterrupt])
 def test_packing_that_fails_midway_can_be_repeated(
     error: type[BaseException], monkeypatch: pytest.MonkeyPatch

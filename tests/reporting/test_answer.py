@@ -62,6 +62,7 @@ def test_weak_evidence_names_no_service():
     assert dict(reasons(known, summary))["Evidence"] == "No service stands out enough to be named."
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("until", "start"), [(10, "Nothing unusual: 100 %"), (1, "Too few requests")]
 )

@@ -30,6 +30,7 @@ def text_of(page):
     return html.unescape(re.sub(r"\s+", " ", re.sub(r"<[^>]+>", " ", page)))
 
 
+@pytest.mark.slow
 def test_routes_have_their_figures_and_stand_above_the_views(tmp_path):
     carts = [(f"/cart/{n}", 404 if n else 200, 0.1) for n in range(30)]
     recording = log(tmp_path, [*carts, ("/pay", 200, 0.2), ("/pay", 500, 0.8)])

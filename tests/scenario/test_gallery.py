@@ -111,6 +111,7 @@ def test_nested_checkouts_deadlock_after_a_burst() -> None:
     assert set(finished(stuck)["error"].drop_nulls()) == {"CheckoutTimeout"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cure", ["nine_at_a_time", "one_connection"])
 def test_nested_checkout_deadlock_is_prevented(cure: str) -> None:
     assert success(run("nested_checkout", cure)) == 1
@@ -274,6 +275,7 @@ def test_large_request_blocks_the_small_requests_behind_it() -> None:
     assert (small["lag"] > 0.1).to_numpy().mean() > 0.1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cure", ["four_loops", "shared_processor", "computed_elsewhere"])
 def test_small_requests_are_fast_without_head_of_line_blocking(cure: str) -> None:
     assert latency(run("head_of_line", cure), 0.95) < 0.005
@@ -335,6 +337,7 @@ def test_slow_payments_reach_visitors_unless_the_gateway_keeps_workers_free() ->
     assert (buyers.filter(pl.col("time").is_between(22, 60))["outcome"] == "ok").mean() < 0.02
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("variant", "requests"), [(None, 27), ("one_tier", 3)])
 def test_retries_of_tiers_multiply(variant: str | None, requests: int) -> None:
     calls = run("retries_in_every_tier", variant).calls

@@ -71,6 +71,7 @@ def test_no_health_report_falls_on_the_horizon(every: float, horizon: float) -> 
     assert reports == round(horizon / every) - 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("every", "horizon"), [(0.1, 700), (0.7, 4900), (0.3, 2100)])
 def test_checks_of_a_monitor_do_not_drift(every: float, horizon: float) -> None:
     monitor = f"services.eye={{kind: health_monitor, watch: [{{service: db, interval: {every}}}]}}"

@@ -27,6 +27,7 @@ def test_loaded_scenario_is_immutable(tmp_path: Path) -> None:
         scenario.seed = 8  # type: ignore[misc]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "path", "value", "says"),
     [

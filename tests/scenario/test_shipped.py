@@ -43,6 +43,7 @@ def test_scenario_has_the_name_of_its_file_and_a_description(path: Path) -> None
     assert len(str(data["description"])) > 100
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", SHIPPED, ids=lambda path: path.stem)
 def test_scenario_completes_and_is_reproducible(path: Path) -> None:
     horizon = {"load_balancer_day": 3600.0, "agents_vote": 300.0}.get(path.stem, 20.0)

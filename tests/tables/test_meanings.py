@@ -107,6 +107,7 @@ def test_heading_that_contradicts_the_size_is_refused(tmp_path: Path) -> None:
     assert "two meanings: us, or s since 1970" in refusal(times, tmp_path, "time_us", "1772442000")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [

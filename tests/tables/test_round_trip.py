@@ -57,6 +57,7 @@ def read_back(columns: dict[str, list[str]], separator: str, **remedies: Any) ->
                 options[asked[0]] = remedies.pop(asked[0])
 
 
+@pytest.mark.slow
 @seeded
 @given(
     values=st.lists(st.just(0) | st.integers(-2000, 20_000) | st.integers(0, 10**8), min_size=1),

@@ -129,6 +129,7 @@ def test_positive_waits_in_mm1_are_exponential() -> None:
     assert agrees(long, 0.36788)
 
 
+@pytest.mark.slow
 @slow_but_first("stages, seed", {"Erlang-3": (3, 202), "exponential": (1, 201)})
 def test_loss_without_a_queue_agrees_with_erlang_b(stages: int, seed: int) -> None:
     recording = run(1.5, 3, seed, stages, 0)

@@ -44,6 +44,7 @@ def course(name: str, unit: float) -> tuple[list[Any], Simulation]:
     return events.rows(), sim
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", MODELS)
 def test_model_emits_the_same_events_in_every_unit_of_time(name: str) -> None:
     expected, _ = course(name, 1.0)

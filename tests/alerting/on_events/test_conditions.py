@@ -64,6 +64,7 @@ def judged(rule: ThresholdRule, events: list[tuple[float, bool]]) -> tuple[list[
     return changes, deadlines
 
 
+@pytest.mark.slow
 @given(
     events=st.lists(st.tuples(st.sampled_from([0.0, 0.25, 1.0, 4.0]), st.booleans()), max_size=40),
     metric=st.sampled_from(["count", "rate", "ratio"]),

@@ -204,6 +204,7 @@ def with_open_windows(query: str) -> str:
     return shorter.replace("ms:]", "ms:15s]")
 
 
+@pytest.mark.slow
 @needs_promtool
 @pytest.mark.parametrize("version", [2, 3])
 def test_values_equal_those_of_prometheus(tmp_path: Path, version: int) -> None:

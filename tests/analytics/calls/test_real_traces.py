@@ -53,6 +53,7 @@ def two_faults():
     return shop({range(300, 360): {"stock": 0.1}, range(360, 480): {"db": 0.4}})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "service", "evidence", "reason"),
     [
@@ -110,6 +111,7 @@ def test_finding_returns_if_the_one_that_displaced_it_is_displaced():
     assert [each.period.start for each in findings_of([], periods, explain)] == [20, 0]
 
 
+@pytest.mark.slow
 def test_period_begins_with_the_first_requests_that_its_cause_affected():
     found = analytics.investigate(
         shop(
@@ -127,6 +129,7 @@ def test_system_that_never_recovers_is_compared_with_its_short_beginning():
     assert (found.service, round(found.start)) == ("db", 101)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("operation", "expected"), [("GET {}", ("stock", "strong")), ("GET", ("web", "weak"))]
 )
@@ -159,6 +162,7 @@ def test_few_requests_show_a_large_change_but_cannot_rule_one_out():
     assert "too few requests to judge: 60" in repr(analytics.investigate(shop(count=60)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "service", "text"),
     [

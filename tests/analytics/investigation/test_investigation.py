@@ -34,6 +34,7 @@ def benchmark():
     return module
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("family", ["retry storm", "breaker flapping", "slow dependency"])
 def test_investigation_names_the_service_with_the_fault(benchmark, family):
     recording, culprit = benchmark.run(family, 3000)
@@ -112,6 +113,7 @@ def pooled(cause):
     return sim.recording
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cause", ["db", "pool"])
 def test_pool_has_its_own_row_and_is_named_only_if_nothing_behind_it_is_worse(cause):
     recording = pooled(cause)

@@ -66,6 +66,7 @@ def sentence(recording):
     return answer(Evidence(recording), summarise(recording)).sentence
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("slow", ["postgresql", "shop"])
 def test_database_without_spans_is_blamed_for_its_own_time_alone(tmp_path, slow):
     def serve(system, now, is_late):
@@ -95,6 +96,7 @@ def test_consumer_that_falls_behind_is_named(tmp_path):
     assert found.services["self_time"][0] == pytest.approx(0.4, rel=0.1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("has_queue", "service"), [(True, "rates"), (False, "shop")])
 def test_callee_explains_a_much_slower_caller_only_if_that_has_a_queue(
     tmp_path, has_queue, service
@@ -128,6 +130,7 @@ def test_rise_of_traffic_is_the_cause_of_a_full_accept_queue(tmp_path):
     assert "the cause is probably the traffic: requests rose" in sentence(system.recording)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("slow", "service"), [({1, 2}, "app"), ({2}, "app-2")])
 def test_numbered_replicas_are_one_service_unless_one_stands_out(tmp_path, slow, service):
     def serve(system, now, is_late):
@@ -191,6 +194,7 @@ def test_calls_without_a_duration_do_not_count_as_fast(tmp_path):
     assert investigate(formats.read(tmp_path / "web.log"), start=100).service is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("key", "value"), [("http.url", "https://ann:pw@pay.test:8443/v1"), ("rpc.service", "pay.test")]
 )

@@ -65,6 +65,7 @@ def failing(second):
     return noise + [("cart", "ERROR", message)] * (second >= 450 and second % 3 == 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("period", [PERIOD, {}, {"at": 500}])
 def test_new_error_names_its_service_although_another_logs_more_errors(tmp_path, period):
     found = investigate(formats.read(log(tmp_path, failing)), **period)
@@ -105,6 +106,7 @@ def test_single_new_error_is_listed_without_a_period(tmp_path):
     assert 'new error in cart: "disk full" (first at 12:05:00, 1 in all)' in repr(found)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("period", [PERIOD, {}, {"start": 480}])
 def test_metric_far_outside_its_range_names_the_service_of_a_pod(tmp_path, period):
     pods = ("web-7d9f8b6c5-x2x4z", "cart-5b67c48447-mv5hb")
@@ -175,6 +177,7 @@ def test_counters_become_rates_and_histograms_means():
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("slow_from", "service"), [(450, "cart"), (600, "stock")])
 def test_metrics_decide_only_if_the_traces_do_not(tmp_path, slow_from, service):
     path = metrics(tmp_path, "cpu_percent", {"stock": (450, 980)})
@@ -190,6 +193,7 @@ def test_errors_of_a_caller_count_half_and_equal_clues_are_not_conclusive():
     assert not is_conclusive("web", clues, {})
 
 
+@pytest.mark.slow
 def test_report_and_chart_show_the_clues(tmp_path):
     path = metrics(tmp_path, "cpu_percent", {"cart": (450, 98)})
     recording = formats.read(log(tmp_path, failing), path)
@@ -223,12 +227,14 @@ def test_too_little_data_is_not_called_unchanged(tmp_path, name, text):
     assert "have too little data in this period" in repr(investigate(recording, start=0))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("label", ["PodName", "Service Name", "kubernetes_pod_name", "component"])
 def test_label_of_a_service_has_many_spellings(tmp_path, label):
     path = metrics(tmp_path, "cpu_percent", {"cart": (450, 98)}, label)
     assert investigate(formats.read(path), **PERIOD).service == "cart"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("headings", "service"),
     [
@@ -262,6 +268,7 @@ def test_few_usual_samples_are_weak_evidence(tmp_path):
     assert (found.service, found.evidence) == ("cart", "weak")
 
 
+@pytest.mark.slow
 def test_slight_change_of_a_metric_gives_a_candidate_but_is_not_a_change(tmp_path):
     found = investigate(
         formats.read(metrics(tmp_path, "latency_p99", {"cart": (450, 12)})), **PERIOD

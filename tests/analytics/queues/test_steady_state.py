@@ -25,6 +25,7 @@ def process(likeness, rows, seed, start=0.0):
     return lfilter([1], [1, -likeness], noise) + start * likeness ** np.arange(rows)
 
 
+@pytest.mark.slow
 @given(st.lists(st.integers(-9, 9), min_size=10, max_size=60))
 def test_the_warm_up_is_the_one_with_the_smallest_error(values):
     means = np.array(values[: len(values) // 5 * 5], dtype=float).reshape(-1, 5).mean(1)

@@ -31,6 +31,7 @@ def test_each_pair_has_the_lag_and_correlation_that_it_has_alone(has_gaps):
         assert row["correlation"] == pytest.approx(expected.correlation)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("likeness", [0.0, 0.9])
 def test_unrelated_series_rarely_move_together(likeness):
     smallest = [

@@ -90,6 +90,7 @@ def test_journey_has_times_services_and_events() -> None:
     ]
 
 
+@pytest.mark.slow
 @given(IDS)
 def test_each_event_with_an_id_belongs_to_one_journey(ids: list[str | None]) -> None:
     events = rows_with(ids, "time").with_columns(service=pl.lit("db"), event=pl.lit("e"))

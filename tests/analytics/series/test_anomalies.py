@@ -156,6 +156,7 @@ def by_hand(ticks, values, period):
         yield np.median(window), spread, len(window)
 
 
+@pytest.mark.slow
 @given(
     rows=st.lists(
         st.tuples(st.integers(0, 40), st.integers(-9, 9) | st.floats(-9, 9)), max_size=40
@@ -169,6 +170,7 @@ def test_it_is_the_median_and_the_spread_of_each_window(rows, period):
     assert found == [pytest.approx(row, nan_ok=True) for row in by_hand(ticks, values, period)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["latencies", "counts"])
 def test_healthy_skewed_values_have_few_anomalies(kind: str) -> None:
     rng = np.random.default_rng(SEED)

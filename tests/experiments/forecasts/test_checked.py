@@ -39,6 +39,7 @@ def real_p95(recording):
     return recording.frame("request.finished")["duration"].quantile(0.95, "linear")
 
 
+@pytest.mark.slow
 def test_a_right_model_forecasts_the_rise_of_a_busier_period(model):
     checked = check(model, traces(16))
     row = p95_of(checked)

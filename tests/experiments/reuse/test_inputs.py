@@ -51,6 +51,7 @@ def in_a_thread(seed):
     return seed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("model", "change", "subject"),
     [

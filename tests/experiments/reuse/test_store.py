@@ -59,6 +59,7 @@ def test_folder_serves_one_experiment_at_a_time(tmp_path):
         sweep_here(queue, out=tmp_path, progress=lambda *_: sweep_here(queue, out=tmp_path))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "after", "resumed"),
     [

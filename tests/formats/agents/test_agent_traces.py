@@ -297,6 +297,7 @@ def as_export(rows):
     return "\n".join(lines).replace("02T", "02 ").replace(".000Z", ".000000")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [

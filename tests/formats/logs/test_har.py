@@ -40,6 +40,7 @@ def test_entries_are_calls_of_their_hosts(read):
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("response", "outcome", "error"),
     [

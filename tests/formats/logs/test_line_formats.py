@@ -89,6 +89,7 @@ COMBINED = '::1 - - [02/Mar/2026:12:00:00 +0000] "GET {} HTTP/1.1" 200 1'
 W3C = "#Fields: date time cs-uri-stem cs-uri-query sc-status time-taken"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "log",
     [
@@ -122,6 +123,7 @@ def test_few_lines_of_another_format_do_not_decide(read_lines):
 AWS = '::1:5 ::2:80 0.001 0.020 0.300 {} - 1 2 "{}" "-" - -'
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "expected"),
     [

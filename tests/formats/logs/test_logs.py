@@ -337,6 +337,7 @@ def assert_both_requests(recording):
     assert recording.facts.start == NOON
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", LOGS)
 def test_every_format_gives_the_same_requests(read, name):
     assert_both_requests(read(LOGS[name]))
@@ -360,6 +361,7 @@ def test_logs_may_be_compressed_and_come_from_windows(read, name):
     assert_both_requests(read(gzip.compress(text.encode("utf-16"))))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["nginx", "IIS", "Caddy", "logfmt"])
 def test_damaged_line_is_listed_with_its_number_in_any_block(read, name, monkeypatch):
     monkeypatch.setattr(files, "PART", 333)
@@ -369,6 +371,7 @@ def test_damaged_line_is_listed_with_its_number_in_any_block(read, name, monkeyp
         assert len(read(text.encode() + b"\ncut \xff\n" + text.encode()).calls) == 36
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::foundation_lab.formats.NotAllRead")
 @pytest.mark.parametrize(
     "late",
@@ -495,6 +498,7 @@ def test_user_chooses_among_several_whole_numbers(read):
         read(text, duration="x")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sent", ["-", "", r"\x16\x03\x01", 'GET /a?b="c" HTTP/1.1', "GET /a b"])
 def test_malformed_request_counts(read, sent):
     line = f'::1 - - [02/Mar/2026:12:00:09 +0000] "{sent}" 400 0 "-" "-" 0.001'
@@ -502,6 +506,7 @@ def test_malformed_request_counts(read, sent):
     assert calls.select("time", "duration", "error").row(2) == (9, 0.001, "HTTP 400")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "outcome"),
     [

@@ -163,6 +163,7 @@ def test_request_without_a_line_with_its_duration_still_counts(read):
 # -- Messages that are lines of another log --------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("headings", [("timestamp", "message"), ("@timestamp", "@message")])
 def test_each_kind_of_message_in_a_table_is_read(export, headings):
     recording = export(

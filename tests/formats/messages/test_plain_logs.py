@@ -152,6 +152,7 @@ def test_uncaught_exception_is_not_hidden_in_the_line_before(read):
     assert records(recording, "error") == [(None,), ("shop.errors.Declined",), (None,)]
 
 
+@pytest.mark.slow
 def test_services_of_compose_may_alternate_and_have_different_formats(read):
     recording = read(
         "Attaching to api-1, db-1",
@@ -170,6 +171,7 @@ def test_services_of_compose_may_alternate_and_have_different_formats(read):
     assert recording.calls.select("service", "outcome").rows() == [("web", "error")]
 
 
+@pytest.mark.slow
 def test_own_time_with_nine_decimals_is_not_taken_for_that_of_a_collector(read):
     recording = read(
         f"api-1 | {STAMP} INFO started", "db-1  | 2026-03-02 12:00:07 UTC [7] LOG:  ready"
@@ -188,6 +190,7 @@ def test_long_line_of_a_container_is_put_together_and_the_path_names_the_service
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tail", ["order=1 user=ann status=paid", '{"order": 1}'], ids=str)
 def test_sentences_that_end_with_fields_are_records(read, tail):
     recording = read(
@@ -260,6 +263,7 @@ def test_word_of_a_level_in_a_sentence_is_not_a_level():
     assert headers_of(pl.Series(lines))["level"].to_list() == [None, None]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fields", "services"),
     [
@@ -280,6 +284,7 @@ def test_fields_of_kubernetes_name_the_service(read, fields, services):
     assert records(recording, "service", "level") == [(name, "WARN") for name in services.split()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "headings",
     [
@@ -301,6 +306,7 @@ def test_dataframe_with_nested_fields_of_kubernetes_is_a_log():
     assert records(formats.read(rows), "service", "message") == [("cart", "done")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "text"),
     [

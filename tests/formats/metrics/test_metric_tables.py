@@ -35,6 +35,7 @@ def read(tmp_path):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "expression"),
     [
@@ -125,6 +126,7 @@ def test_incomplete_answer_of_cloudwatch_is_noted(tmp_path):
     assert "CPU may lack values (PartialData)" in str(recording)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("cell", "value"),
     [

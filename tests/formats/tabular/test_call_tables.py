@@ -183,6 +183,7 @@ def test_table_without_any_duration_is_refused(tmp_path):
         formats.read(path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("odd", ["0", "000", "-", "", "odd"])
 def test_odd_status_is_counted_and_an_argument_decides(tmp_path, odd):
     path = write(tmp_path / "log.csv", LOG.replace("404", odd))

@@ -120,6 +120,7 @@ def test_code_is_a_status_only_if_its_values_show_it(codes):
     assert set(calls(code=codes)["outcome"]) == {"ok"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "expected"),
     [

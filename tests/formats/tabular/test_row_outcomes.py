@@ -87,6 +87,7 @@ LOAD_TESTS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tool", LOAD_TESTS)
 def test_client_error_fails_a_load_test(log, tool):
     path = log(LOAD_TESTS[tool])
@@ -132,6 +133,7 @@ def envoy(status, flags="-", **more):
     return line | {"response_code": status, "response_flags": flags} | more
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "flags", "expected"),
     [
@@ -158,6 +160,7 @@ def test_flags_of_envoy_decide_with_the_status(log, status, flags, expected):
     assert judged(log(text)) == [expected]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
@@ -246,6 +249,7 @@ CLOUDFRONT = "#Fields: date time x-edge-location sc-status time-taken\n2026-03-0
 CLOUDFLARE = {"EdgeStartTimestamp": NOON, "EdgeEndTimestamp": NOON}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
@@ -277,6 +281,7 @@ def test_tools_mark_timeouts_and_clients_that_left_in_their_own_way(log, line, e
 # -- Errors and verdicts ---------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("key", ["error", "err"])
 @pytest.mark.parametrize("nothing", ["<nil>", "nil", "null", "None", "undefined", "false", '""'])
 def test_no_error_may_be_written_in_many_ways(log, key, nothing):

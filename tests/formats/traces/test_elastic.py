@@ -85,6 +85,7 @@ def test_transactions_and_spans_are_nested_calls(read, file):
     assert recording.facts.sample_rate is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "fields", "expected"),
     [

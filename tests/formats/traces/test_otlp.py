@@ -250,6 +250,7 @@ def test_log_record_without_a_time_is_reported(tmp_path):
         assert len(formats.read(write_lines(tmp_path / "logs.json", line))) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("code", range(17))
 def test_span_without_a_status_fails_with_the_grpc_codes_of_the_server(tmp_path, code):
     served = span(1, 0, 5, kind=2, attributes=attributes({"rpc.grpc.status_code": code}))

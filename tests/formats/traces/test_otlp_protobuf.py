@@ -119,6 +119,7 @@ def framed(size):
     return lambda body: len(body).to_bytes(size) + body
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "frame", [bytes, framed(4), framed(5), gzip.compress], ids=["bare", "collector", "grpc", "gzip"]
 )

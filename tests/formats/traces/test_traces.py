@@ -75,6 +75,7 @@ def callers(calls):
     return {names[own]: names.get(parent) for own, parent in calls[["sequence", "parent"]].rows()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", FILES)
 @pytest.mark.parametrize("tool", ANSWERS)
 def test_several_answers_in_a_file_are_read(calls, tool, file):
@@ -123,6 +124,7 @@ def test_zipkin_v1_has_both_sides_in_one_span(calls):
     assert found["duration"].to_list() == [0.001, 0.003]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("found", "outcome"),
     [

@@ -50,6 +50,7 @@ def read(tmp_path):
     return lambda *lines: formats.read(write_lines(tmp_path / "saved", *lines))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", FILES)
 def test_segments_and_subsegments_are_nested_calls(read, file):
     recording = read(*FILES[file])
@@ -68,6 +69,7 @@ def test_segments_and_subsegments_are_nested_calls(read, file):
     assert "does not state its sample rate" in recording.describe()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fields", "outcome", "error"),
     [

@@ -54,6 +54,7 @@ def test_digest_depends_on_the_seed() -> None:
     assert busy().recording.digest != busy(seed=SEED + 1).recording.digest
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row_limit", [1, 7, 79, 80, 10_000])
 def test_row_limit_changes_neither_digest_nor_frames(row_limit: int) -> None:
     plain, spilled = busy(steps=8).recording, busy(steps=8, row_limit=row_limit).recording

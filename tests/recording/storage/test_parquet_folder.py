@@ -28,6 +28,7 @@ def change_manifest(folder: Path, **changes: Any) -> None:
     path.write_text(json.dumps(json.loads(path.read_text()) | changes))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row_limit", [None, 7])
 def test_loaded_recording_equals_the_saved_one(tmp_path: Path, row_limit: int | None) -> None:
     sim = busy(steps=6, row_limit=row_limit)
@@ -151,6 +152,7 @@ def test_truncated_manifest_raises(saved: Path, size: int) -> None:
         Recording.load(saved)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("content", [b"\xff\xfe", b"[]", b'{"format_version": "1"}', b"{}"])
 def test_manifest_with_another_structure_raises(saved: Path, content: bytes) -> None:
     (saved / "manifest.json").write_bytes(content)

@@ -37,6 +37,7 @@ def text(value):
     return {"stringValue": value}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "attributes", "route"),
     [

@@ -22,6 +22,7 @@ def texts(svg):
     return {each.text for each in ET.fromstring(svg).findall(".//{*}text")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [*CHARTS, "waterfall"])
 def test_picture_has_the_title_and_legend_and_an_edit_changes_nothing_else(name):
     figure = getattr(charts, name)(incident())

@@ -36,6 +36,7 @@ def traces(figure: Any) -> dict[str, Any]:
     return {trace.name: trace for trace in figure.data}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CHARTS)
 def test_chart_without_data_shows_a_message(name: str) -> None:
     figure = getattr(charts, name)(Simulation(seed=7).recording)
@@ -43,6 +44,7 @@ def test_chart_without_data_shows_a_message(name: str) -> None:
     assert "this recording" in figure.layout.annotations[0].text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CHARTS)
 def test_every_chart_supports_wall_clock_time(with_all: Recording, name: str) -> None:
     figure = getattr(charts, name)(with_all, wall_clock=True)
@@ -57,6 +59,7 @@ def test_wall_clock_time_needs_a_start() -> None:
         charts.latency(recording, wall_clock=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CHARTS)
 def test_number_of_points_is_limited(with_all: Recording, name: str) -> None:
     sizes = [max(len(trace.x), len(trace.y)) for trace in getattr(charts, name)(with_all).data]
@@ -64,6 +67,7 @@ def test_number_of_points_is_limited(with_all: Recording, name: str) -> None:
     assert sum(sizes) <= 20_000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in CHARTS if name != "incidents"])
 def test_every_chart_over_time_shows_faults_and_alerts(with_all: Recording, name: str) -> None:
     figure = getattr(charts, name)(with_all, wall_clock=False)

@@ -88,6 +88,7 @@ def test_report_names_the_most_frequent_error_and_links_its_figures(path: Path) 
     assert figures == re.findall(r'href="#(chart-[\w-]+)"', page) != []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("keys", "observed"),
     [

@@ -147,6 +147,7 @@ def test_problem_is_reported_without_secrets(old: str, new: str, problem: str) -
     assert "S3" not in str(raised.value)
 
 
+@pytest.mark.slow
 def test_scenario_evaluates_rules_of_prometheus_and_keeps_them() -> None:
     team, notes = InMemoryNotifier("team"), []
     recording = lab.run(

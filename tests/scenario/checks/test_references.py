@@ -118,6 +118,7 @@ CASES = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("old", "new", "path", "message"), CASES)
 def test_invalid_reference_is_reported_with_its_path_and_line(
     tmp_path: Path, old: str, new: str, path: str, message: str

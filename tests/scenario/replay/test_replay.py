@@ -98,6 +98,7 @@ def test_faults_slow_down_recorded_times_and_added_retries_draw_their_own():
     assert again.frame("backend.served")["service_time"].to_list() == pytest.approx([0.2, 1, 1])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", ["tuesday", "traces.jsonl"])
 def test_learned_model_gives_each_request_its_own_recorded_work(source):
     recorded = record(*TWO_ENDPOINTS, "services.db.concurrency=99")
@@ -145,6 +146,7 @@ def test_key_may_be_an_attribute_of_spans(tmp_path):
     assert again.frame("cache.miss")["key"].to_list() == ["42"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("keys", "text"),
     [

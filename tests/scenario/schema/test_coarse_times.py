@@ -68,6 +68,7 @@ def access_log(times):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("workload", "resolution"),
     [

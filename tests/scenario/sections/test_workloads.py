@@ -327,6 +327,7 @@ WRONG_ARRIVALS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("spec", "place", "says"), WRONG_ARRIVALS)
 def test_invalid_arrivals_are_reported_with_their_path(
     tmp_path: Path, spec: str, place: str, says: str

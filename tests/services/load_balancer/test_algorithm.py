@@ -119,6 +119,7 @@ def test_least_loaded_picks_randomly_among_equally_loaded_hosts() -> None:
 LOOKING = ["least_loaded", "power_of_two", "peak_ewma"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("algorithm", LOOKING)
 @given(weights=st.lists(st.integers(1, 9), min_size=2, max_size=5))
 def test_idle_hosts_are_picked_in_proportion_to_their_weights(

@@ -103,6 +103,7 @@ def test_hosts_can_be_functions_or_load_balancers() -> None:
     assert not inner.available
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("algorithm", ALGORITHMS)
 def test_every_algorithm_works_while_hosts_are_added_and_removed(algorithm: str) -> None:
     sim = Simulation(seed=4)

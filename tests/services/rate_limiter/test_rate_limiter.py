@@ -267,6 +267,7 @@ limits = st.one_of(
 )
 
 
+@pytest.mark.slow
 @examples(400)
 @given(
     limit=limits,

@@ -52,6 +52,7 @@ def test_livelock_error_names_time_and_processes(
         sim.run(until=60, progress=progress)
 
 
+@pytest.mark.slow
 def test_many_processes_may_start_at_one_instant() -> None:
     sim = Simulation(seed=1)
     sim.longest_instant = 1
