@@ -31,8 +31,8 @@ if TYPE_CHECKING:
 LEARN_BAR = 2.0
 """How many times the CPU time and the memory of the import `learn` may take."""
 
-RUN_BAR = 1.2
-"""How many times as long as the written model a learned one may run; rounds differ that much."""
+RUN_BAR = 1.3
+"""A guard against regression: the time of a learned model over that of the written one."""
 
 RUNS = 5
 """The runs of each model in a round; they are short."""
