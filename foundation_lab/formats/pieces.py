@@ -189,8 +189,8 @@ def _later_border(text: bytes, begin: int) -> int:
 
     The second key distinguishes Jaeger's traces from their spans.
     """
-    border = _BORDER.match(text, begin - len(b"},"))
-    if border is None:
+    border = _BORDER.match(text, max(text.rfind(b"}", 0, begin), 0))
+    if border is None or border.end() < begin:
         return 0
     second_key = rb'\s*:\s*"\w*"' + re.escape(border[2]) if border[2] else b""
     alike = re.compile(re.escape(border[1]) + second_key)

@@ -313,9 +313,9 @@ def _wanted(options: Options) -> list[str]:
 
 def _read_text(path: Path, head: bytes, options: Options, contents: Contents) -> None:
     text = head.decode(errors="replace")
-    lines = pl.Series(
-        re.split(r"[\r\n]+", re.sub(r"\x1b\[[0-9;]*m", "", text).strip())
-    ).str.strip_chars()
+    uncoloured = re.sub(r"\x1b\[[0-9;]*m", "", text).strip()
+    filled = list(filter(None, uncoloured.replace("\r", "\n").split("\n")))  # faster than a pattern
+    lines = pl.Series(filled or [""]).str.strip_chars()
     objects = lines.str.contains(r'^(?:\[?\{|"[^"]*"\s*:)')
     wanted, json = _wanted(options), BEGINNING.search(head)
     layout = find_layout(text, wanted)

@@ -93,12 +93,14 @@ def test_a_damaged_span_has_its_number_beyond_the_first_block(tmp_path, in_small
     assert "line 1, span 8: " in recording.facts.unread[0]
 
 
-def test_items_are_decoded_together_and_keep_their_numbers(monkeypatch):
+@pytest.mark.parametrize("comma", [",", "\n,", ",\n  "])
+def test_items_are_decoded_together_and_keep_their_numbers(monkeypatch, comma):
     monkeypatch.setattr(pieces, "SIZE", 900)
     monkeypatch.setattr(pieces, "LONGEST", 900)
     monkeypatch.setattr(pieces, "GUESSED", 200)
     inner = [{"id": "a", "name": 1}] * 2  # only the second key distinguishes these from an item
-    text = json.dumps([{"id": "a", "number": n, "inner": inner} for n in range(1, 201)]).encode()
+    made = [{"id": "a", "number": n, "inner": inner} for n in range(1, 201)]
+    text = f"[{comma.join(map(json.dumps, made))}]".encode()
     parts = (text[first : first + 30] for first in range(0, len(text), 30))
     *found, _ = pieces.pieces(parts, lambda key, guess: json.loads(guess))
     numbered = [
