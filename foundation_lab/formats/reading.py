@@ -81,7 +81,7 @@ def read(
     documents with text above them. The path ``"-"`` is standard input, and a named pipe works like
     a file. An empty file beside others is left out, with a note. A folder stands for the files in
     and below it, and a pattern such as ``"traces/*.gz"`` for those that match it; of these, files
-    of an unknown format are listed as not read.
+    of an unknown format are listed as not read. A file that is given twice is read once.
 
     Names, labels, errors and notes never contain the query string or the password of a URL.
     Spans and log records keep their attributes, and those of their process such as the version and

@@ -375,7 +375,7 @@ def _read_json(path: Path, head: bytes, options: Options, contents: Contents) ->
 
 def _keys_in(head: bytes) -> set[str]:
     """Return the keys by which a format is recognised."""
-    keys = {key.decode() for key in set(re.findall(rb'"(\w+)"\s*:', head))}
+    keys = {key.decode() for key in set(re.findall(rb'"(\w++)"\s*+:', head))}
     if re.search(rb'"(?:span|transaction)\.duration\.us"', head):
         keys.add("span")  # Elasticsearch may return nested keys as one
     if not re.search(rb'"timestamp"\s*:\s*"?\d{15,16}\b', head):

@@ -50,3 +50,14 @@ def test_folder_is_refused_with_what_to_give_instead(tmp_path):
     saved = Simulation().recording.save(tmp_path / "run")
     with pytest.raises(IsADirectoryError, match=r"is a recording; open it with Recording\.load"):
         formats.read(saved)
+
+
+@pytest.mark.parametrize(
+    "fractions",
+    [("125", "500"), ("125000", "500000"), ("125000000", "500000999"), ("125", "5")],
+)
+def test_fractions_of_seconds_are_read_whatever_their_length(tmp_path, fractions):
+    path = tmp_path / "calls.csv"
+    rows = (f"2026-03-02T12:00:0{n}.{each}Z,0\n" for n, each in enumerate(fractions))
+    path.write_text("time,duration_ms\n" + "".join(rows))
+    assert formats.read(path).calls["time"].to_list() == [0, 1.375]

@@ -121,8 +121,9 @@ def _columns(seen: Seen, above: str) -> Iterator[tuple[str, Seen]]:
 
 
 def _values(objects: list[Any], path: str) -> list[Any]:
-    with suppress(AttributeError):  # an enclosing object is missing
+    try:
         return list(map(attrgetter(path), objects))
-    for name in path.split("."):
-        objects = [getattr(each, name, None) for each in objects]
-    return objects
+    except AttributeError:  # an enclosing object is missing
+        for name in path.split("."):
+            objects = [getattr(each, name, None) for each in objects]
+        return objects

@@ -114,6 +114,8 @@ def texts_of(table: Table, heading: str, role: str) -> pl.Series:
         column = column.bin.encode("hex")
     elif column.dtype.is_float() and (column % 1 == 0).all():  # pandas' integers with gaps
         column = column.cast(pl.Int64, strict=False)
+    if column.dtype.is_integer():
+        return column.cast(pl.String)
     column = column.cast(pl.String)
     if not (stripped := column.str.strip_chars()).equals(column):  # a copy takes memory
         column = stripped

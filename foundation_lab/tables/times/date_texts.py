@@ -118,7 +118,11 @@ def _like_the_first(column: pl.Series) -> Dates:
     form = "%d/%b/%Y:%H:%M:%S" if first[2:3] == "/" else iso
     zone = re.search(r"(?:Z| ?([+-])([0-9]{2}):?([0-9]{2}))$", first[19:])
     text = column.str.strip_suffix(zone[0]) if zone else column
-    clock = text.str.to_datetime(f"{form}%.f", strict=False, time_unit="us")
+    digits, lengths = len(text[0].partition(".")[2]), text.str.len_bytes()
+    # polars reads a fixed number of digits five times as fast, and such times rarely repeat.
+    is_fixed = digits in {3, 6, 9} and lengths.min() == lengths.max()
+    fraction = f".%{digits}f" if is_fixed else "%.f"
+    clock = text.str.to_datetime(form + fraction, strict=False, time_unit="us", cache=not is_fixed)
     wrong = clock.dt.year() < 100  # %Y also takes the 13 of 13-03-26
     offset = None
     if zone:
