@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.manual.blocks import RECIPES, blocks_of, run_command, run_page
+from tests.manual.blocks import RECIPES, ROOT, blocks_of, run_command, run_page
 
 pytestmark = pytest.mark.slow
 
@@ -25,4 +25,11 @@ def test_race_of_the_recipe_is_found_and_mended(tmp_path):
     for part in story.text.replace("...", "\n").splitlines():
         assert " ".join(part.split()) in " ".join(printed.split()), printed
     code, printed = search(program.text.replace("        return await waiter\n", cure.text))
+    assert code == 0, printed
+
+
+def test_a_users_test_runs_in_a_clone_without_the_developers_plugins(tmp_path):
+    (tmp_path / "pyproject.toml").write_bytes((ROOT / "pyproject.toml").read_bytes())
+    (tmp_path / "test_own.py").write_text("def test_own(virtual_time): ...")
+    code, printed = run_command("pytest -q -p no:asyncio -p no:timeout test_own.py", tmp_path)
     assert code == 0, printed
