@@ -144,6 +144,8 @@ class Investigation:
             lines.append(f"and {len(self.events) - _SHOWN} more events")
         for start, end, service, evidence in self.periods[1:].iter_rows():
             cause = f"probably explained by {service}" if evidence == "strong" else "cause unclear"
+            if len(self.services) == 1 and service == self.service:
+                cause = "requests were worse than usual"  # there is no other service to blame
             lines.append(f"Also from {self.clock.period(start, end)}, {cause}.")
         return [*lines, *self._basis()]
 

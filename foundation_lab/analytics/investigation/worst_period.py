@@ -123,7 +123,8 @@ def _periods(requests: pl.DataFrame) -> list[Period]:
     times, costs = windows["time"].to_numpy(), windows["cost"].to_numpy()
     if len(costs) < _SHORT:
         return []
-    parts = _parts(costs)
+    has_durations = requests["duration"].count() > 0
+    parts = _parts(costs) if has_durations else _parts_by_failures(costs, len(requests))
     normal = _best_parts(parts, costs)
     usual = np.concatenate([costs[first:last] for first, last in normal])
     bounds = np.append(times, end)
@@ -150,12 +151,24 @@ def _edge(requests: pl.DataFrame, level: float) -> float:
     return float(requests["time"][(requests["cost"] - level).cum_sum().arg_max() or 0])
 
 
-def _parts(costs: np.ndarray) -> list[tuple[int, int]]:
+def _parts(costs: np.ndarray, least_noise: float = 0.0) -> list[tuple[int, int]]:
     """Return parts of about equal cost; `_worse` decides which differences are significant."""
     usual_step = float(np.median(np.abs(np.diff(costs))))
-    noise = max(usual_step * _NORMAL, 1e-6 * float(costs.std()))
+    noise = max(usual_step * _NORMAL, 1e-6 * float(costs.std()), least_noise)
     changes = best_division(costs, least=3, penalty=3 * noise**2 * np.log(len(costs)))
     return list(pairwise([0, *changes, len(costs)]))
+
+
+def _parts_by_failures(costs: np.ndarray, requests: int) -> list[tuple[int, int]]:
+    """Return `_parts` for requests without durations, whose costs count only their failures.
+
+    Most windows then cost exactly 0, so their steps do not show the noise, which also grows with
+    the share of failures. After the arcsine transformation, a share of n requests has the variance
+    1 / (4 n) at every level.
+    """
+    shares = np.clip(costs / FAILURE, 0, 1)
+    per_window = requests / len(costs)
+    return _parts(np.arcsin(np.sqrt(shares)), least_noise=(4 * per_window) ** -0.5)
 
 
 def _cost() -> pl.Expr:

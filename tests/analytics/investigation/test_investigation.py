@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib.util
 from pathlib import Path
 
+import numpy as np
 import polars as pl
 import pytest
 
@@ -22,6 +23,7 @@ from foundation_lab import (
     poisson,
 )
 from foundation_lab.analytics import investigate, red_metrics, self_times
+from foundation_lab.analytics.investigation.worst_period import worst_periods
 
 PROGRAM = Path(__file__).parents[3] / "benchmarks" / "investigation.py"
 
@@ -80,6 +82,29 @@ def test_each_period_of_an_access_log_has_its_service(tmp_path):
     assert found.periods["service"].to_list() == ["stock", "shop"]
     assert found.periods["start"].to_list() == pytest.approx([90, 30], abs=5)
     assert "explained by shop" in repr(found)
+
+
+def test_further_period_of_a_log_is_not_blamed_on_its_only_service(tmp_path):
+    slow = [*range(300, 400), *range(900, 1100)]
+    rows = [f"{n / 10},{50 + n % 7 + (400 if n in slow else 0)}" for n in range(1200)]
+    log = tmp_path / "access.csv"
+    log.write_text("\n".join(["time,ms", *rows]))
+    found = investigate(formats.read_calls(log, time="time", duration="ms"))
+    (further,) = (line for line in found.sentences if line.startswith("Also"))
+    assert further.endswith("requests were worse than usual.")
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_failures_in_a_log_without_durations_are_one_whole_period(seed):
+    time = np.arange(18_000) / 5
+    chance = np.where((time >= 1500) & (time < 1800), 0.08, 0.002)
+    has_failed = np.random.default_rng(seed).random(len(time)) < chance
+    requests = pl.DataFrame({"time": time, "outcome": np.where(has_failed, "error", "ok")})
+    (period,) = worst_periods(
+        requests.with_columns(service=pl.lit("web"), duration=pl.lit(None, pl.Float64))
+    )
+    assert (period.start, period.end) == pytest.approx((1500, 1800), abs=30)
+    assert (requests.filter(period.sides[1])["outcome"] == "error").mean() > 0.001
 
 
 def test_recording_without_calls_has_no_finding():
