@@ -79,7 +79,7 @@ def compare(
     scheduler: Scheduler = None,
     by: By = None,
 ) -> None:
-    """Run a scenario and its variants, and compare the outcomes of their requests.
+    """Compare two logs, files of traces or recordings, or a scenario with its variants.
 
     With two files of telemetry or two recordings, say for which routes and attributes latency,
     errors or traffic changed; --set is then that of import. The exit code is 1 if requests became

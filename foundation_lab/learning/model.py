@@ -434,7 +434,7 @@ class Model:
         return (
             f"{count_text(len(system.services), 'service')} with "
             f"{count_text(len(system.endpoints), 'endpoint')}, learned from "
-            f"{count_text(requests, 'request')} "
+            f"{count_text(requests, 'call')} "
             f"in {duration_text(system.horizon)}{of_sample}."
         )
 

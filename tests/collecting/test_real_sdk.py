@@ -108,7 +108,7 @@ def test_three_commands_give_a_model(start, tmp_path):
     assert recording.calls["operation"].to_list() == ["GET /cart/<int:number>"] * 100
     assert "metric.sample" in recording.counts
     assert (tmp_path / "runs/shop/report.html").is_file()
-    assert "learned from 100 requests" in output_of(start(LEARN))
+    assert "learned from 100 calls" in output_of(start(LEARN))
 
 
 def test_compare_finds_the_slower_route_in_two_runs_of_pytest(start, tmp_path):

@@ -37,7 +37,7 @@ def test_text_has_the_summary_the_variants_and_the_recorded_names(learn):
     text = learn(*shop(), originals={"db": "my db", "api.get": "GET /"}).text
     data = read_yaml(text).data
     assert (data["name"], data["seed"], data["horizon"]) == ("my_shop", 1, 1.102)
-    assert data["description"] == "2 services with 2 endpoints, learned from 4 requests in 1.1 s."
+    assert data["description"] == "2 services with 2 endpoints, learned from 4 calls in 1.1 s."
     assert data["variants"] == {
         "more_load": ["faults=[{kind: load_step, workload: 'api_get', factor: 1.5, start: 0}]"],
         "slow_db": ["faults=[{kind: slow_down, service: 'db', factor: 2, start: 0}]"],

@@ -88,7 +88,7 @@ def test_every_request_arrives_at_its_time_and_fails_if_it_did(learn, tmp_path):
     data = read_yaml(model.text).data
     assert data["horizon"] == pytest.approx(25, abs=0.02)
     assert data["learned"]["workloads"]["api_get"]["success"] == 1 - 358 / 2500
-    assert "from 5,000 requests in 25 s; steps and limits from 1,0" in data["description"]
+    assert "from 5,000 calls in 25 s; steps and limits from 1,0" in data["description"]
     assert model.fit["requests"].to_list() == [2500, 2500]
     assert "come from 20 periods" in repr(model)
     assert "not typical" not in repr(model)
