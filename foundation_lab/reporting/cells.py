@@ -39,8 +39,8 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.summary.requests import Client
     from foundation_lab.reporting.summary.summary import Summary
 
-MOST_EVENTS: Final = 300_000
-"""The answer for more events takes several seconds, which is too long for showing a variable."""
+MOST_EVENTS: Final = 1_000_000
+"""The answer for more events takes too long for showing a variable."""
 
 MOST_CHANGES: Final = 3_000_000
 """The same limit for a SimPy model, which needs no investigation."""
