@@ -133,11 +133,13 @@ class Experiment:
             raise ValueError("the seed cannot be varied like a setting; give seeds instead")
         model: Model
         run: Callable[..., Outcome] = run_once
+        is_unchanged = False
         if self.scenario is None:
             model = _Function(cast("Callable[..., Any]", self.source), setting)
             found = self._fingerprint(dict(setting))
         else:
             model = self.scenario.model(setting)
+            is_unchanged = self.scenario.is_unchanged(model)
             if not self.with_ranges:
                 model.basis = None
             if model.basis is not None:
@@ -149,7 +151,7 @@ class Experiment:
         origin = None
         if self.out is not None:
             origin = store.Origin(product_digest(), self._packages, found.digest)
-        runs = Runs(setting, model, basis=model.basis)
+        runs = Runs(setting, model, basis=model.basis, is_unchanged=is_unchanged)
         self._entries[runs] = _Entry(job, labels([setting])[0], origin)
         return runs
 

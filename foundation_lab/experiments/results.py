@@ -14,6 +14,7 @@ import polars as pl
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
 from foundation_lab.experiments.comparison import tables
+from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.forecasts.ranges import range_of
 from foundation_lab.experiments.forecasts.trust import Trust, caution_lines, trust_of
 from foundation_lab.experiments.intervals import Interval, holm, wilson
@@ -75,6 +76,7 @@ class Runs:
         seeds: The seeds of the planned runs, in order.
         outcomes: The finished runs by seed.
         basis: What the model rests on, if it was learned from traces.
+        is_unchanged: Whether the model is a scenario that has these values already.
     """
 
     setting: Setting
@@ -82,6 +84,7 @@ class Runs:
     seeds: list[int] = field(default_factory=list)
     outcomes: dict[int, Outcome] = field(default_factory=dict)
     basis: Basis | None = None
+    is_unchanged: bool = False
 
     @property
     def finished(self) -> list[Outcome]:
@@ -319,7 +322,9 @@ class Results:
         chosen = self.metrics(*metrics)
         return estimates_figure(self, chosen, x, require_confidence(confidence))
 
-    def view(self, *metrics: str, client: str | None = None, baseline: int | Setting = 0) -> View:
+    def view(
+        self, *metrics: str, client: str | None = None, baseline: int | Setting | None = None
+    ) -> View:
         """Return which change helped, as a view that needs no kernel; `save` writes it as a page.
 
         If the settings combine their values in every way, each varied name gets a slider. They
@@ -329,15 +334,16 @@ class Results:
         events also show their requests over time, and their success in the last tenth of the run.
 
         "Better" and "worse" mark the differences from the baseline that `summary` calls
-        significant, given the same metrics. A latency is labelled "lower" or "higher" instead if
-        the faster of the two settings failed more than a tenth of its requests, because its latency
-        then says little. "Needs more seeds" means that the interval of a difference excludes 0, but
-        that among so many comparisons this may be chance.
+        significant, given the same metrics and baseline. A latency is labelled "lower" or "higher"
+        instead if the faster of the two settings failed more than a tenth of its requests, because
+        its latency then says little. "Needs more seeds" means that the interval of a difference
+        excludes 0, but that among so many comparisons this may be chance.
 
         Args:
             *metrics: By default those of `summary`; without sliders, mean is left out.
             client: The client whose requests count; all by default.
-            baseline: As for `summary`.
+            baseline: As for `summary`. By default, sliders start at the scenario's own values if
+                these are one of the settings; otherwise it is the first setting.
 
         Raises:
             UnknownName: There is no such metric or client.
@@ -345,7 +351,11 @@ class Results:
         """
         from foundation_lab.experiments.comparison.page import comparison  # noqa: PLC0415  (slow)
 
-        place = _position("baseline", baseline, [runs.setting for runs in self.runs])
+        settings = [runs.setting for runs in self.runs]
+        if baseline is None:
+            unchanged = [place for place, runs in enumerate(self.runs) if runs.is_unchanged]
+            baseline = unchanged[0] if unchanged and grid_of(settings) else 0
+        place = _position("baseline", baseline, settings)
         return comparison(self, metrics, client, baseline=place)
 
     def recording(self, row: int | Mapping[str, Any] | pl.DataFrame) -> Recording:

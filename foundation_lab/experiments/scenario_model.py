@@ -99,8 +99,7 @@ class ScenarioSource:
         scenario = self.with_setting(setting)
         refuse_excessive_load(scenario)
         return ScenarioModel(
-            # Finished runs remain valid when only the plan of experiments changes.
-            json=scenario.model_dump_json(by_alias=True, exclude={"sweep", "variants"}),
+            json=_as_json(scenario),
             keep=self.keep or _least_to_keep(scenario),
             first_seed=scenario.seed,
             volume=sum(volume.number for volume in volumes(scenario)),
@@ -108,6 +107,10 @@ class ScenarioSource:
             layout=Layout.of(scenario),
             basis=basis_of(scenario),
         )
+
+    def is_unchanged(self, model: ScenarioModel) -> bool:
+        """Return whether the setting of a model has only the values that the scenario has."""
+        return model.json == self._baseline_json
 
     def with_setting(self, setting: Setting) -> Scenario:
         """Return the scenario with the variant and the values of a setting."""
@@ -134,6 +137,10 @@ class ScenarioSource:
         return complete_scenario(document, None, ())
 
     @cached_property
+    def _baseline_json(self) -> str:
+        return _as_json(self.baseline)
+
+    @cached_property
     def _document(self) -> Document:
         return _document_of(cast("str | Path | Scenario", self.scenario))
 
@@ -141,6 +148,11 @@ class ScenarioSource:
         block = self.baseline.sweep
         values = () if block is None else block.vary.get(path, ())
         return [as_yaml(value) for value in values]
+
+
+def _as_json(scenario: Scenario) -> str:
+    """Return a scenario without its plan of experiments, whose changes leave runs valid."""
+    return scenario.model_dump_json(by_alias=True, exclude={"sweep", "variants"})
 
 
 def _least_to_keep(scenario: Scenario) -> Keep:

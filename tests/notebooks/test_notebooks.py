@@ -134,6 +134,7 @@ def check_experiments(notebook: nbformat.NotebookNode) -> None:
     """Three slots are enough, and the function of a cell agrees with queueing theory."""
     figure, *_, found, precise = displayed(notebook)
     assert FIGURE in figure
+    assert "baseline 4" in views(notebook)[0]
     assert "concurrency=3 is the first value" in str(found["text/plain"])
     assert re.search(r"3 +┆ 0\.14.*\n. 5 +┆ 0\.20", str(precise["text/plain"]))
 

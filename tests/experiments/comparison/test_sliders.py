@@ -317,3 +317,11 @@ def test_sliders_follow_the_keyboard_in_a_page_and_stay_apart_in_a_notebook():
         assert chosen == ["2", "plain", "1", "30", "2", "</script><b>&\ufffd"]
         assert notebook.locator(".tile strong").last.inner_text() == "26"
     assert problems == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("values", "expected"), [([2, 4], "4"), ([2, 3], "2")])
+def test_sliders_start_at_the_values_of_the_scenario_if_they_are_in_the_grid(values, expected):
+    results = sweep_here("first_run", {SLOTS: values}, seeds=1, until=0.2)
+    assert f"<small>baseline {expected}</small>" in results.view().body
+    assert "<small>baseline 2</small>" in results.view(baseline=0).body
