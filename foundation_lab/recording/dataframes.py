@@ -144,9 +144,14 @@ def indexed_by_time(rows: pl.DataFrame, source: Source) -> pd.DataFrame:
 
 def source_of(frame: Any) -> Source | None:
     """Return what a frame keeps of its recording; nothing if it has its own regular windows."""
-    if not is_pandas(frame) or _SOURCE not in frame.attrs or getattr(frame.index, "freq", None):
+    if not is_pandas(frame) or _SOURCE not in frame.attrs or is_resampled(frame):
         return None
     return Source(**frame.attrs[_SOURCE])
+
+
+def is_resampled(frame: Any) -> bool:
+    """Return whether a frame was made from that of a recording, and has regular windows as rows."""
+    return is_pandas(frame) and _SOURCE in frame.attrs and bool(getattr(frame.index, "freq", None))
 
 
 def column_name(label: object) -> str:

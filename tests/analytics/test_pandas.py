@@ -14,7 +14,7 @@ import simpy
 from polars.testing import assert_frame_equal
 
 from foundation_lab import analytics, formats, lab
-from foundation_lab.reporting import charts
+from foundation_lab.reporting import charts, views
 
 START = pd.Timestamp("2026-03-02 10:00", tz="UTC")
 
@@ -428,6 +428,31 @@ def test_investigate_gives_the_same_answer_for_the_frame():
 def test_calls_that_would_be_misread_are_refused(columns, message):
     with pytest.raises(ValueError, match=message):
         analytics.investigate(pd.DataFrame(columns))
+
+
+@pytest.mark.parametrize("function", [analytics.investigate, charts.throughput, views.explore])
+def test_windows_of_a_resampled_frame_do_not_count_as_calls(function):
+    means = recording().to_pandas("requests").resample("1s")["duration"].mean()
+    with pytest.raises(TypeError, match="windows, not calls; give the frame before"):
+        function(means)
+
+
+@pytest.mark.slow
+def test_calls_without_services_have_no_cause():
+    durations = np.random.default_rng(1).exponential(0.02, 3000)
+    durations[1500:2000] += 0.5
+    series = pd.Series(durations, pd.date_range(START, periods=3000, freq="100ms"))
+    answer = str(analytics.investigate(series))
+    assert "requests were slower" in answer
+    assert "the cause is unknown" in answer
+
+
+@pytest.mark.slow
+def test_explore_counts_the_same_requests_in_a_frame_and_has_no_line_of_python():
+    expected, found = views.explore(recording()), views.explore(recording().to_pandas("calls"))
+    assert found.data["total"] == expected.data["total"]
+    assert sum(found.data["total"]) > 50
+    assert ['type="hidden"' in each.body for each in (found, expected)] == [True, False]
 
 
 def test_calls_without_rows_are_too_few():

@@ -25,6 +25,9 @@ if TYPE_CHECKING:
 Calls: TypeAlias = Any
 """A recording, or a frame or series of calls; see `as_recording`."""
 
+UNNAMED_SERVICE: Final = "calls"
+"""The service of a frame without that column."""
+
 _REQUEST, _CALL = "foundation.request.finished", "call.finished"
 _FILES: Final = ("dataframe",)
 _OTHER_HEADINGS: Final = "formats.read_calls(frame) reads other headings, units and statuses"
@@ -50,7 +53,7 @@ def as_recording(calls: Calls) -> Recording:
     of `Recording.calls` are optional, and all further columns become attributes.
 
     Raises:
-        TypeError: It is neither a recording nor a frame.
+        TypeError: It is neither a recording nor a frame, or its calls were resampled.
         ValueError: The frame has no times, or its columns are not those of calls.
     """
     if isinstance(calls, Recording):
@@ -59,6 +62,11 @@ def as_recording(calls: Calls) -> Recording:
         raise TypeError(
             f"a {type(calls).__name__} has no calls; give a recording, such as the result of "
             "lab.run or formats.read, or a frame of calls"
+        )
+    if dataframes.is_resampled(calls):
+        raise TypeError(
+            "the rows of a resampled frame are windows, not calls; give the frame before "
+            "resample, or pass this one to charts.plot or analytics.change_points"
         )
     if dataframes.to_polars(calls.head(1)).is_empty():
         return Recording([], Facts(name="calls", files=_FILES))
@@ -139,7 +147,7 @@ def _completed(rows: pl.DataFrame) -> pl.DataFrame:
     elif rows["sequence"].has_nulls() or rows["sequence"].is_duplicated().any():
         raise ValueError("column 'sequence' is not unique; give the calls of one recording")
     operation = next((name for name in (*OPERATIONS, "route") if name in rows.columns), None)
-    defaults = {"service": "calls", "kind": "client", "outcome": "ok"}
+    defaults = {"service": UNNAMED_SERVICE, "kind": "client", "outcome": "ok"}
     absent = {name: pl.lit(defaults.get(name)) for name in (*SCHEMA, "node") if name not in rows}
     absent |= dict.fromkeys(("event", "process", "cause"), pl.lit(None))
     if operation is not None:

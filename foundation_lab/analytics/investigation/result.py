@@ -8,6 +8,7 @@ from typing import Final, Literal, NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.calls.recordings import UNNAMED_SERVICE
 from foundation_lab.analytics.investigation.chance import score_of_shares
 from foundation_lab.analytics.investigation.clues import CLUES, Source
 from foundation_lab.analytics.investigation.worst_period import ENOUGH_REQUESTS
@@ -216,6 +217,8 @@ class Investigation:
         reasons = dict(self.services.select("service", "reason").iter_rows())
         if self.service is None:
             return ["No single service explains it."]
+        if list(reasons) == [UNNAMED_SERVICE] and not self.is_overload:
+            return ["The calls name no services, so the cause is unknown."]
         first = f"{self.service}: {reasons[self.service]}."
         if self.is_overload:
             lines = [f"The cause is probably a rise of traffic: {self.traffic}."]

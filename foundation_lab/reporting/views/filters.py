@@ -56,7 +56,8 @@ class Filters(NamedTuple):
     """The filters of a view.
 
     Attributes:
-        source: Python code that returns all requests, with the columns of the conditions.
+        source: Python code that returns all requests, with the columns of the conditions;
+            empty if there is none.
         offered: The filters; those of one group follow each other.
         note: A sentence on what has no filter, if anything.
     """

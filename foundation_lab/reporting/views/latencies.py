@@ -11,6 +11,8 @@ import numpy as np
 import polars as pl
 
 from foundation_lab import analytics
+from foundation_lab.analytics.calls.recordings import Calls, as_recording
+from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.reporting.units import duration_text, share_text
 from foundation_lab.reporting.views.drawing import (
     Windows,
@@ -37,7 +39,6 @@ from foundation_lab.reporting.views.view import (
     MESSAGE_HEIGHT,
     View,
     output_bytes,
-    require_recording,
 )
 
 if TYPE_CHECKING:
@@ -106,7 +107,7 @@ _DISTRIBUTION_HEIGHT: Final = 220
 _NO_FILTERS: Final = Filters()
 
 
-def explore(recording: Recording, requests: int = EXAMPLES) -> View:
+def explore(recording: Calls, requests: int = EXAMPLES) -> View:
     """Return latencies and failures over time, and the slowest requests of a selected period.
 
     Drag to select a period, and choose a filter: a route, the service that received the requests,
@@ -122,13 +123,14 @@ def explore(recording: Recording, requests: int = EXAMPLES) -> View:
     fit, the least important ones are left out, and the request says so.
 
     Args:
-        recording: A recording, simulated or imported.
+        recording: A recording, simulated or imported, or a frame of calls as for
+            `analytics.investigate`. The view of a frame has no line of Python.
         requests: How many requests the view contains: the slowest of all, the slowest of each
             window of time, and failures of each kind. The slowest of each filter are added.
 
     Raises:
-        TypeError: `recording` is not a recording.
-        ValueError: `requests` is not a positive whole number.
+        TypeError: `recording` is neither a recording nor a frame.
+        ValueError: `requests` is not a positive whole number, or a frame does not hold calls.
 
     Examples:
         >>> from foundation_lab import lab
@@ -136,14 +138,18 @@ def explore(recording: Recording, requests: int = EXAMPLES) -> View:
         >>> views.explore(lab.run("slow_payments", until=2), requests=10)  # a notebook draws it
         Requests of slow_payments
     """
-    require_recording(recording)
+    is_given_as_frame = is_frame(recording)
+    recording = as_recording(recording)
     if not isinstance(requests, Integral) or requests < 1:
         raise ValueError(f"requests={requests!r}: give a whole number from 1 on, such as 100")
     rows = analytics.requests(recording.calls)
     if rows.is_empty():
         return explore_of(recording, rows, [])
     found = examples(recording, chosen(rows, windows_of(recording), int(requests)))
-    return explore_of(recording, rows, found, filters_of(recording, rows))
+    filters = filters_of(recording, rows)
+    if is_given_as_frame:  # the line of Python reads a recording
+        filters = filters._replace(source="")
+    return explore_of(recording, rows, found, filters)
 
 
 def windows_of(recording: Recording) -> Windows:
@@ -363,11 +369,12 @@ def _controls(filters: Filters) -> str:
     only = (
         f'<label>only <select class="only"><option>all requests</option>{groups}</select></label>'
     )
+    hidden = "" if filters.source else ' type="hidden"'
     return (
         '<div class="bar control">Drag over the figure, or select<label>from <select></select>'
         "</label><label>to <select></select></label><button>all</button>"
         f'{only if groups else ""}<label><input type="checkbox"/> failed only</label></div>'
-        '<input class="filter control" readonly="" aria-label="the selection in Python"/>'
+        f'<input class="filter control"{hidden} readonly="" aria-label="the selection in Python"/>'
     )
 
 

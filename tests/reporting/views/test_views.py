@@ -181,7 +181,7 @@ def test_save_replaces_only_saved_views(tmp_path):
 
 def test_wrong_arguments_are_refused_with_a_remedy():
     with pytest.raises(TypeError, match="is a DataFrame; give the result of"):
-        views.explore(burst().calls)
+        views.playback(burst().calls)
     with pytest.raises(ValueError, match="requests=0: give a whole number"):
         views.explore(burst(), requests=0)
     with pytest.raises(ValueError, match="give a time from 0 s to 20 s"):
