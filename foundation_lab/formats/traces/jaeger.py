@@ -200,7 +200,7 @@ def _span(processes: _Processes, span: _Span) -> Span:
         start, duration = _nanoseconds(start), _nanoseconds(duration)
     attributes = _attributes(span.tags)
     kind = str(attributes.pop("span.kind", "internal"))
-    has_status = span.logs or not attributes.keys().isdisjoint(_OF_STATUS)
+    has_status = span.logs or not _OF_STATUS.isdisjoint(attributes)
     failed, message = _take_status(attributes, span.logs) if has_status else (False, "")
     return Span(  # by position, since keywords take twice as long
         trace,
