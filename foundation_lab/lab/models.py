@@ -31,10 +31,12 @@ def record(
 
     A resource is named after its attribute `name`, or else after the variable that holds it, such
     as ``nurse``, ``triage.staff`` or ``lanes[2].till``. A process is named after its generator
-    function. Times are the model's own numbers, whatever its unit.
+    function; a second function of the same name also after its class, such as ``Truck.run``.
+    Times are the model's own numbers, whatever its unit.
 
-    A capacity that the model assigns is recorded at once. Items that it adds to ``store.items``
-    during the run are noticed at the next put or get. The block also records the models of other
+    A capacity that the model assigns is recorded at once, and so are its edits of ``store.items``.
+    Edits of a list that it has assigned to ``store.items``, and changes of a property `capacity`,
+    are noticed at the next use of the resource. The block also records the models of other
     threads, but not those of other processes.
 
     Args:

@@ -104,7 +104,7 @@ def resource_usage(recording: Any, *, start: float | None = None, end: float | N
         max_wait=wait.max(),
         mean_put_wait=pl.col("duration").filter(granted_puts).mean(),
         mean_hold=pl.col("duration").filter(having("released", "preempted")).mean(),
-        withdrawn=having("withdrawn").sum().cast(pl.Int64),
+        withdrawn=(having("withdrawn").sum() - having("returned").sum()).cast(pl.Int64),
         preempted=having("preempted").sum().cast(pl.Int64),
         still_waiting=pl.col("waiting").last(),
     )

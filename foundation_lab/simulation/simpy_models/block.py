@@ -118,7 +118,8 @@ def _watching(construct: Callable[..., None], kind: str) -> Callable[..., None]:
     def constructor(resource: Any, *arguments: Any, **options: Any) -> None:
         construct(resource, *arguments, **options)
         is_incomplete = kind == "other" and isinstance(resource, tuple(KINDS))
-        if not is_incomplete and (run := _run_of(resource._env)):
+        has_clock = hasattr(resource._env, "_now")  # a model may give None, and no environment
+        if has_clock and not is_incomplete and (run := _run_of(resource._env)):
             run.watch(resource, kind)
 
     return constructor
@@ -128,7 +129,11 @@ def _starting(construct: Callable[..., None]) -> Callable[..., None]:
     def constructor(process: Any, env: Any, generator: Any) -> None:
         construct(process, env, generator)
         if run := _RUNS.get(id(env)) or _run_of(env):
-            run.process_started(process)
+            try:
+                name, function = generator.__name__, generator.__qualname__
+            except AttributeError:  # an object with the methods of a generator
+                name = function = type(generator).__name__
+            run.process_started(process, name, function)
 
     return constructor
 
@@ -138,7 +143,9 @@ def _starting_in_simulation(start: Callable[..., Any]) -> Callable[..., Any]:
         started = start(sim, generator, **options)
         # The processes of services and workloads have events of their own.
         if is_of_model(sys._getframe(1).f_code) and (run := _run_of(sim)):
-            run.process_started(started)
+            name = started.name
+            is_default = name == getattr(generator, "__name__", None)
+            run.process_started(started, name, generator.__qualname__ if is_default else name)
         return started
 
     return process

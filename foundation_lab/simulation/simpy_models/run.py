@@ -4,20 +4,23 @@ from __future__ import annotations
 
 import math
 import warnings
+from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.names import Names, Origin
-from foundation_lab.simulation.simpy_models.watch import SlotWatch, Watch
+from foundation_lab.simulation.simpy_models.watch import SlotWatch, StoreWatch, Watch
 from foundation_lab.telemetry.events.simpy import ProcessChanged, ResourceChanged
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.recording.recording import Recording
+
+_WATCHES: Final[dict[str, type[Watch]]] = {"resource": SlotWatch, "store": StoreWatch}
 
 
 class NotRecorded(RuntimeWarning):
@@ -48,6 +51,7 @@ class Run:
         self.request_numbers = count(1)
         self._process_numbers = count(1)
         self._names = Names()
+        self._first_functions: dict[str, str] = {}
         self._watches: dict[int, Watch] = {}
         self._unnamed: dict[Watch, Origin] = {}
         self._held_back: list[tuple[Watch, tuple[Any, ...]]] = []
@@ -62,22 +66,26 @@ class Run:
 
     def watch(self, resource: Any, kind: str) -> None:
         """Record a new resource from now on."""
-        watch = (SlotWatch if kind == "resource" else Watch)(self, resource, kind)
+        watch = _WATCHES.get(kind, Watch)(self, resource, kind)
         self._watches[id(resource)] = watch
         self._unnamed[watch] = Origin(resource, kind)
 
     def assign(self, resource: Any, name: str, value: Any) -> None:
         """Set the capacity, level or items of a resource on behalf of the model."""
-        watch = self._watches.get(id(resource))
+        self.adjust(self._watches.get(id(resource)), partial(vars(resource).update, {name: value}))
+
+    def adjust(self, watch: Watch | None, change: Callable[[], Any]) -> Any:
+        """Make a change to a resource on behalf of the model, and return its result."""
         if watch in self._unnamed and float(self.env._now) != watch.created:
             self.name_resources()
-        vars(resource)[name] = value
+        result = change()
         if watch is not None and (watch.name is not None or watch in self._first_states):
             watch.adjusted()
+        return result
 
     def emit_before_name(self, watch: Watch, _name: None, *fields: Any) -> None:
         """Emit a change of a resource that has no name yet."""
-        self._first_states.setdefault(watch, (watch.level(), watch.resource._capacity))
+        self._first_states.setdefault(watch, watch.state)
         self._held_back.append((watch, fields))
         is_setup = not self._has_begun and self.env._active_proc is None
         if not is_setup or float(self.env._now) != self._start:
@@ -98,8 +106,8 @@ class Run:
         self.sim._now = self._start if changes[:from_setup] and self.sim is not self.env else now
         for watch, name in zip(unnamed, self._names.of(list(unnamed.values())), strict=True):
             watch.name, watch.emit = name, emit
-            state = (watch.level(), watch.resource._capacity)
-            level, capacity = self._first_states.pop(watch, state)
+            watch.follow_new_queue()
+            level, capacity = self._first_states.pop(watch, watch.state)
             age = max(float(self.sim._now) - watch.created, 0.0)
             emit(name, "created", watch.kind, None, 0, age, level, 0, capacity)
         for place, (watch, fields) in enumerate(changes):
@@ -110,12 +118,21 @@ class Run:
 
     # -- Processes -----------------------------------------------------------------------------
 
-    def process_started(self, process: Any) -> None:
-        """Record a new process."""
+    def process_started(self, process: Any, name: str, function: str) -> None:
+        """Record a new process.
+
+        Args:
+            process: The process.
+            name: Its name, such as ``run``.
+            function: The qualified name of its generator function. It gives the name, such as
+                ``Truck.run``, if another function has the short one already.
+        """
+        if self._first_functions.setdefault(name, function) != function:
+            name = ".".join(function.replace(".<locals>", "").split(".")[-2:])
         now = self.env._now
         if self._held_back and now != self._start:
             self.name_resources()
-        name, number = process.name, next(self._process_numbers)
+        number = next(self._process_numbers)
         self.living[process] = name, number, now
         self.sim._now = now
         self._emit_process(name, "started", number, 0.0)
@@ -163,13 +180,25 @@ class Run:
         self._emit_process = _ignore
         for watch in self._watches.values():
             watch.emit = _ignore
-        if lost := [str(each.name) for each in self._watches.values() if each.has_lost_a_list]:
-            message = (
-                f"the figures of {', '.join(lost[:3])} are wrong: the model replaced the list of "
-                "users or a queue; change the list in place, or set the class attribute PutQueue"
+        if note := self._note_of_wrong_figures():
+            warnings.warn(note, NotRecorded, stacklevel=1)
+            self._final.facts = msgspec.structs.replace(self._final.facts, notes=(note,))
+
+    def _note_of_wrong_figures(self) -> str | None:
+        watches = self._watches.values()
+        if wrong := [str(each.name) for each in watches if each.has_lost_a_list]:
+            reason = (
+                "the model replaced the list of users or a queue; change the list in place, or "
+                "set the class attribute PutQueue to a subclass of list"
             )
-            warnings.warn(message, NotRecorded, stacklevel=1)
-            self._final.facts = msgspec.structs.replace(self._final.facts, notes=(message,))
+        elif wrong := [str(each.name) for each in watches if each.has_missed_a_grant]:
+            reason = (
+                "the model added users that were not in the queue; take slots with request(), and "
+                "remove a request from the queue only after its grant"
+            )
+        else:
+            return None
+        return f"the figures of {', '.join(wrong[:3])} are wrong: {reason}"
 
     def _now(self) -> float:
         """Return the time; that of the last event, if the model ran to an infinite timeout."""

@@ -7,7 +7,9 @@ Those methods run several times for each request, so they repeat a few lines to 
 
 from __future__ import annotations
 
+import operator
 import sys
+from contextlib import suppress
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
@@ -27,14 +29,18 @@ Since = tuple[int, float, "str | None", str]
 _RARE_CHANGES: Final = ("insert", "extend", "clear", "__delitem__", "__setitem__", "__iadd__")
 """The methods of a list that SimPy does not call, but a model may."""
 
+_STEPS_OF_SIMPY: Final = frozenset({"_do_put", "_do_get"})
+"""The methods in which a store changes its items for a put or a get."""
+
 
 class Watch:
-    """Emits the changes of a store or container; `SlotWatch` does so for a resource.
+    """Emits the changes of a container; its subclasses do so for a store and for a resource.
 
     Attributes:
         kind: ``resource``, ``store``, ``container``, or ``other`` for a class of the model.
         name: The name in the recording, once it is known.
         emit: Emits a `ResourceChanged` from its fields.
+        has_missed_a_grant: Whether the model has given a slot away without a request in the queue.
     """
 
     def __init__(self, run: Run, resource: Any, kind: str) -> None:
@@ -43,25 +49,43 @@ class Watch:
         self.created = float(run.env._now)
         self.emit: Callable[..., object] = partial(run.emit_before_name, self)
         self._env, self._sim, self._numbers = run.env, run.sim, run.request_numbers
-        self._living = run.living
+        self.has_missed_a_grant = False
+        self._run, self._living = run, run.living
+        has_own_capacity = kind == "resource" and _overrides_capacity(type(resource))
+        self._sized: Any = _OwnCapacity(resource) if has_own_capacity else resource
         self._waiting: dict[Any, Since] = {}
+        self._withdrawn: dict[Any, Since] = {}
+        self._withdrawn_at = self.created
         self._lists: dict[str, Any] = {}
         self._queues: dict[str, Any] = {}
         self._replace_lists()
 
     def level(self) -> float:
         """Return the slots in use, the items or the amount."""
-        if self.kind == "store":
-            return len(self.resource.items)
         return float(self.resource._level) if self.kind == "container" else 0.0
+
+    @property
+    def state(self) -> tuple[float, float]:
+        """The level and the capacity."""
+        return self.level(), self._sized._capacity
 
     @property
     def has_lost_a_list(self) -> bool:
         """Whether the model has replaced a list, so that later changes were missed."""
         return any(getattr(self.resource, name) is not own for name, own in self._lists.items())
 
+    def follow_new_queue(self) -> None:
+        """Watch a queue that the model has assigned, if it is of a class of its own.
+
+        A plain list would have to be copied, and the model may hold a reference to it.
+        """
+        for name, action in (("put_queue", "put"), ("get_queue", "get")):
+            given = getattr(self.resource, name)
+            if self._lists.get(name, given) is not given and type(given) is not list and not given:
+                self._watch_queue(name, action)
+
     def adjusted(self) -> None:
-        """Emit that the model has assigned a capacity, a level or items."""
+        """Emit that the model has changed a capacity, a level or items."""
         self._changed("adjusted", (0, self._env._now, None, self.kind))
 
     def compare(self) -> None:
@@ -74,72 +98,114 @@ class Watch:
                 self._appender(action, _keep)(request)
 
     def _replace_lists(self) -> None:
-        self._replace_queue("put_queue", "put")
-        self._replace_queue("get_queue", "get")
+        self._watch_queue("put_queue", "put")
+        self._watch_queue("get_queue", "get")
+
+    def _watch_queue(self, name: str, action: str) -> None:
+        queue = self._replace_queue(name, action)
+        plain_pop, waiting, sized = partial(type(queue).pop, queue), self._waiting, self._sized
+        env, sim, level = self._env, self._sim, self.level
+
+        def pop(index: int = -1) -> Any:
+            request = plain_pop(index)
+            if request._value is PENDING:
+                self._left(request)
+            elif request in waiting:
+                number, began, owner, action = waiting.pop(request)
+                now = sim._now = env._now
+                self.emit(
+                    self.name, "granted", action, owner, number, now - began,
+                    level(), len(waiting), sized._capacity,
+                )  # fmt: skip
+            return request
+
+        queue.pop = pop
 
     def _replace(self, name: str) -> Any:
         """Give the resource a list whose methods can be replaced, and return it."""
         given = getattr(self.resource, name)
         base: Any = type(given)
-        cls = _watched(base)
-        own = cls() if base is list else given
-        own.__class__ = cls  # a queue of another class keeps its attributes
+        cls: Any = _watched(base)
+        own = cls.__new__(cls)
+        # The class of a `deque` is fixed: the model keeps its queue, which counts as lost.
+        with suppress(TypeError):
+            if base is not list:
+                given.__class__, own = cls, given  # it keeps its attributes
+            setattr(self.resource, name, own)
         own.watch, self._lists[name] = self, own
-        setattr(self.resource, name, own)
         return own
 
     def _replace_queue(self, name: str, action: str) -> Any:
         queue = self._queues[action] = self._replace(name)
-        plain_pop, plain_remove, waiting = queue.pop, queue.remove, self._waiting
-
-        def pop(index: int = -1) -> Any:
-            request = plain_pop(index)
-            if request in waiting:
-                self._popped(request)
-            return request
+        plain_remove = queue.remove
 
         def remove(request: Any) -> None:
             plain_remove(request)
             self._left(request)
 
-        queue.append, queue.pop, queue.remove = self._appender(action, queue.append), pop, remove
+        queue.append, queue.remove = self._appender(action, queue.append), remove
         return queue
 
     def _appender(self, action: str, plain_append: Callable[[Any], None]) -> Callable[[Any], None]:
         """Return a function that appends a request to a queue, and emits that."""
-        waiting, numbers, resource = self._waiting, self._numbers, self.resource
+        waiting, numbers, sized = self._waiting, self._numbers, self._sized
         env, sim, level, living = self._env, self._sim, self.level, self._living
+        withdrawn = self._withdrawn
 
         def append(request: Any) -> None:
             plain_append(request)
             if request in waiting:  # a custom `append` has called `insert`
                 return
             now = sim._now = env._now
+            if request in withdrawn and now == self._withdrawn_at:  # it moves within the queue
+                waiting[request] = withdrawn.pop(request)
+                self._changed("returned", waiting[request])
+                return
             number, process = next(numbers), request.proc
             owner = living[process][0] if process in living else getattr(process, "name", None)
             waiting[request] = number, now, owner, action
             self.emit(
                 self.name, "requested", action, owner, number, 0.0,
-                level(), len(waiting), resource._capacity,
+                level(), len(waiting), sized._capacity,
             )  # fmt: skip
 
         return append
 
     def _left(self, request: Any) -> None:
         since = self._waiting.pop(request, None)
-        if since is not None:
-            self._changed("granted" if request.triggered else "withdrawn", since)
-
-    def _popped(self, request: Any) -> None:
-        self._left(request)
+        if since is None:
+            return
+        if request.triggered:
+            self._changed("granted", since)
+            return
+        if self._withdrawn_at != self._env._now:
+            self._withdrawn_at = self._env._now
+            self._withdrawn.clear()
+        self._withdrawn[request] = since
+        self._changed("withdrawn", since)
 
     def _changed(self, change: str, since: Since) -> None:
         number, began, owner, action = since
         now = self._sim._now = self._env._now
         self.emit(
             self.name, change, action, owner, number, now - began,
-            self.level(), len(self._waiting), self.resource._capacity,
+            self.level(), len(self._waiting), self._sized._capacity,
         )  # fmt: skip
+
+
+class StoreWatch(Watch):
+    """Emits the changes of a store, also those that the model makes to its list of items."""
+
+    def level(self) -> float:
+        """Return the number of items."""
+        return len(self.resource.items)
+
+    def _replace_lists(self) -> None:
+        super()._replace_lists()
+        if type(self.resource.items) is list:
+            items = _Items(self.resource.items)
+            items.adjust = partial(self._run.adjust, self)
+            vars(self.resource)["items"] = items
 
 
 class SlotWatch(Watch):
@@ -156,7 +222,6 @@ class SlotWatch(Watch):
         self._holding: dict[Any, Since] = {}
         users = self._replace("users")
         self.level = users.__len__  # type: ignore[method-assign]  # saves a call
-        queue = self.resource.queue = self._replace_queue("put_queue", "request")
         self._requested, plain_pop = self._appender("request", _keep), users.pop
 
         def pop(index: int = -1) -> Any:
@@ -165,10 +230,27 @@ class SlotWatch(Watch):
             return request
 
         users.pop, users.remove = pop, self._releaser(users.remove)
+        self._watch_queue("put_queue", "request")
+
+    def _watch_queue(self, name: str, _action: str) -> None:
+        is_alias = self.resource.queue is self.resource.put_queue
+        queue = self._replace_queue(name, "request")
+        if is_alias:
+            self.resource.queue = self.resource.put_queue
+        plain_pop = partial(type(queue).pop, queue)
+
+        def pop(index: int = -1) -> Any:
+            request = plain_pop(index)
+            # `foundation_lab.Resource` takes a request from the queue before it grants the slot.
+            if sys._getframe(1).f_code.co_name != "_trigger_put":
+                self._left(request)
+            return request
+
         if isinstance(self.resource, resources.Resource):
-            users.append = self._append_user  # its fast path bypasses the queue
+            self._lists["users"].append = self._append_user  # its fast path bypasses the queue
+            queue.pop = pop
         else:
-            queue.pop = self._granter(partial(type(queue).pop, queue))
+            queue.pop = self._granter(plain_pop)
 
     def _append_user(self, request: Any) -> None:
         if request not in self._waiting:
@@ -187,14 +269,9 @@ class SlotWatch(Watch):
         else:
             super()._left(request)
 
-    def _popped(self, request: Any) -> None:
-        # `foundation_lab.Resource` takes a request from the queue before it grants the slot.
-        if sys._getframe(2).f_code.co_name != "_trigger_put":
-            self._left(request)
-
     def _granter(self, plain_pop: Callable[[int], Any]) -> Callable[[int], Any]:
         """Return a `pop` for the queue, from which SimPy takes a request after its grant."""
-        waiting, holding, resource = self._waiting, self._holding, self.resource
+        waiting, holding, sized = self._waiting, self._holding, self._sized
         env, sim, users = self._env, self._sim, self._lists["users"]
 
         def pop(index: int = -1) -> Any:
@@ -207,7 +284,7 @@ class SlotWatch(Watch):
             holding[request] = number, now, owner, action
             self.emit(
                 self.name, "granted", action, owner, number, now - began,
-                len(users), len(waiting), resource._capacity,
+                len(users), len(waiting), sized._capacity,
             )  # fmt: skip
             return request
 
@@ -215,27 +292,72 @@ class SlotWatch(Watch):
 
     def _releaser(self, plain_remove: Callable[[Any], None]) -> Callable[[Any], None]:
         """Return a function that removes a request from the users, and emits that."""
-        waiting, holding, resource = self._waiting, self._holding, self.resource
+        waiting, holding, sized = self._waiting, self._holding, self._sized
         env, sim, users = self._env, self._sim, self._lists["users"]
-        preempts = isinstance(resource, simpy.PreemptiveResource)
+        preempts = isinstance(self.resource, simpy.PreemptiveResource)
 
         def remove(request: Any) -> None:
             plain_remove(request)
             if request not in holding:  # the model has added it itself
+                self.has_missed_a_grant = True
                 return
             number, began, owner, action = holding.pop(request)
             is_preempted = preempts and sys._getframe(1).f_code.co_name == "_do_put"
             now = sim._now = env._now
             self.emit(
                 self.name, "preempted" if is_preempted else "released", action, owner, number,
-                now - began, len(users), len(waiting), resource._capacity,
+                now - began, len(users), len(waiting), sized._capacity,
             )  # fmt: skip
 
         return remove
 
 
+class _OwnCapacity:
+    """Gives the `capacity` of a subclass, which SimPy obeys, as the faster `_capacity`."""
+
+    def __init__(self, resource: Any) -> None:
+        self._resource = resource
+
+    @property
+    def _capacity(self) -> Any:
+        return self._resource.capacity
+
+
+def _overrides_capacity(cls: Any) -> bool:
+    return cls.capacity is not simpy.Resource.capacity
+
+
+class _Items(list[Any]):
+    """The items of a store. Changes other than those of a put or a get are made by `adjust`."""
+
+    adjust: Callable[..., Any] = operator.call  # a copy has no store, and only makes the change
+
+    def __reduce_ex__(self, _protocol: object) -> tuple[Any, ...]:
+        return list, (), None, iter(self)
+
+
+def _adjusting(change: Callable[..., Any]) -> Callable[..., Any]:
+    def method(items: _Items, *arguments: Any) -> Any:
+        if sys._getframe(1).f_code.co_name in _STEPS_OF_SIMPY:
+            return change(items, *arguments)
+        return items.adjust(partial(change, items, *arguments))
+
+    return method
+
+
+for _name in ("append", "pop", "remove", *_RARE_CHANGES):
+    setattr(_Items, _name, _adjusting(getattr(list, _name)))
+
+
 def _keep(_request: Any) -> None:
     """Change no list: the request is in its place already."""
+
+
+def _list_of_class(cls: Any, requests: list[Any]) -> Any:
+    """Return a copy of a queue, such as a `SortedQueue`, without calling its constructor."""
+    queue = cls.__new__(cls)
+    list.extend(queue, requests)
+    return queue
 
 
 @cache
@@ -251,7 +373,12 @@ def _watched(base: Any) -> type:
         return method
 
     def as_plain_copy(self: Any, _protocol: int) -> tuple[Any, ...]:
-        return list, (list(self),)
+        hooks = {"watch", "append", "pop", "remove"}
+        state = {name: value for name, value in vars(self).items() if name not in hooks}
+        if base is list:
+            return list, (), None, iter(self)
+        return _list_of_class, (base, list(self)), state
 
     rare = {name: comparing(getattr(base, name)) for name in _RARE_CHANGES if hasattr(base, name)}
-    return type(base.__name__, (base,), {**rare, "__reduce_ex__": as_plain_copy})
+    copying = {"__reduce_ex__": as_plain_copy} if issubclass(base, list) else {}
+    return type(base.__name__, (base,), rare | copying)

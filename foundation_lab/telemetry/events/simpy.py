@@ -32,10 +32,11 @@ class ResourceChanged(Event, frozen=True):
     `change` is ``requested``, ``granted`` or ``withdrawn``, with the wait as `duration`; or
     ``released`` or ``preempted``, with the time for which the slot was held. `action` is then
     ``request``, ``put`` or ``get``, `owner` is the process that asked, and `request` numbers the
-    requests of the run from 1.
+    requests of the run from 1. ``returned`` undoes a withdrawal of the same instant: the model has
+    moved the request within its queue.
 
     The first change of a resource is ``created``, with its age as `duration` and its kind as
-    `action`. ``adjusted`` means that the model assigned a capacity, a level or items.
+    `action`. ``adjusted`` means that the model changed a capacity, a level or items.
 
     `level` (slots in use, items or amount), `waiting` and `capacity` hold after the change.
     """

@@ -1,5 +1,6 @@
 """Recorded figures equal those worked out by hand, and recording does not change a model."""
 
+import collections
 import copy
 import math
 import random
@@ -157,6 +158,126 @@ def test_replaced_queue_gives_a_warning():
 
     with pytest.warns(NotRecorded, match="figures of desk are wrong"):
         model()
+
+
+def test_edits_of_the_items_of_a_store_count_from_their_instant(engine):
+    make, package = engine
+    with lab.record() as runs:
+        env = make()
+        rack = package.FilterStore(env)
+        rack.items.append("a")
+        env.process(later(env, 2, lambda: rack.items.extend("bc")))
+        env.process(later(env, 4, lambda: rack.items.remove("b")))
+        env.process(later(env, 5, rack.get))
+        env.process(later(env, 6, rack.items.pop))
+        env.run(until=10)
+    assert usage(runs[0], "rack")["mean_level"] == pytest.approx(1.1)
+    assert runs[0].frame("simpy.resource").filter(change="adjusted").height == 3
+    assert type(copy.deepcopy(rack.items)) is list
+    assert type(rack.items)("xy").pop() == "y"  # as `dataclasses.asdict` copies a list
+
+
+def test_request_that_moves_within_the_queue_keeps_its_wait(engine):
+    make, package = engine
+
+    def swap():
+        desk.queue[0], desk.queue[1] = desk.queue[1], desk.queue[0]
+
+    with lab.record() as runs:
+        env = make()
+        desk = package.Resource(env)
+        for at in range(3):
+            env.process(use(env, desk, at, 5))
+        env.process(later(env, 3, lambda: desk.queue.append(desk.queue.pop(0))))
+        env.process(later(env, 4, swap))
+        env.run(until=20)
+    row = usage(runs[0], "desk")
+    assert (row["requests"], row["withdrawn"], row["mean_wait"], row["max_wait"]) == (3, 0, 4, 8)
+
+
+def test_capacity_of_a_subclass_decides_the_utilisation():
+    class Ward(simpy.Resource):
+        capacity = property(lambda _: 2)
+
+    with lab.record() as runs:
+        env = simpy.Environment()
+        ward = Ward(env, 10)
+        env.process(use(env, ward, 0, 99))
+        env.run(until=10)
+    assert usage(runs[0], "ward")["utilisation"] == 0.5
+
+
+def test_queue_that_a_constructor_assigns_is_followed():
+    class Stack(list):
+        def append(self, request):
+            self.insert(0, request)
+
+    class LastFirst(simpy.Resource):
+        def __init__(self, env):
+            super().__init__(env)
+            self.queue = self.put_queue = Stack()
+
+    with lab.record() as runs:
+        env = simpy.Environment()
+        tray = LastFirst(env)
+        for at in range(3):
+            env.process(use(env, tray, at, 3))
+        env.run(until=10)
+    assert usage(runs[0], "tray")["max_wait"] == 5
+
+
+@pytest.mark.parametrize("queue", [list, collections.deque])
+def test_grants_that_bypass_the_watch_give_a_warning(queue):
+    class Eager(simpy.Resource):
+        PutQueue = queue
+
+        def _trigger_put(self, _event):
+            while self.put_queue and not self.users:
+                request = self.put_queue[0]
+                del self.put_queue[0]
+                self._do_put(request)
+
+    def model():
+        with lab.record():
+            env = simpy.Environment()
+            desk = Eager(env)
+            env.run(env.process(use(env, desk, 0, 3)))
+
+    with pytest.warns(NotRecorded, match="figures of desk are wrong"):
+        model()
+
+
+def test_copy_of_a_queue_keeps_its_order_of_priorities():
+    with lab.record():
+        desk = simpy.PriorityResource(simpy.Environment())
+        twin = copy.deepcopy(desk.queue)
+        for priority in (2, 1):
+            twin.append(desk.request(priority))
+    assert [each.priority for each in twin] == [1, 2]
+
+
+def test_resource_without_an_environment_is_left_alone():
+    with lab.record() as runs:
+        simpy.Resource(None)
+    assert not runs
+
+
+def test_methods_of_the_same_name_are_different_processes(engine):
+    class Car:
+        def run(self, env):
+            yield env.timeout(1)
+
+    class Truck:
+        def run(self, env):
+            yield env.timeout(2)
+
+    with lab.record() as runs:
+        env = engine[0]()
+        for vehicle in Car(), Truck(), Car():
+            env.process(vehicle.run(env))
+        env.run()
+    started = runs[0].frame("simpy.process").filter(change="started")
+    assert started["name"].to_list() == ["run", "Truck.run", "run"]
 
 
 def test_model_created_before_the_block_gives_a_warning(engine):
