@@ -34,6 +34,7 @@ MET: Final = "met"
 _PERCENTILE: Final = re.compile(r"(?:(?P<of>.+)\.)?p(?P<digits>\d\d|99\d+)")
 _SHARES: Final = ("success", "share", ".utilisation")
 """The endings of the names of metrics that are shares, if all their values are from 0 to 1."""
+_PERCENTAGE: Final = re.compile(r"(\d+(?:\.\d+)?) ?%")
 
 
 class Metric(NamedTuple):
@@ -148,6 +149,11 @@ def metric_named(name: str, outcomes: Sequence[Outcome]) -> Metric:
     return metric
 
 
+def names_a_share(name: str) -> bool:
+    """Return whether the name of a metric is that of a share, such as `success`."""
+    return name.endswith(_SHARES)
+
+
 def usual_metrics(outcomes: Sequence[Outcome]) -> list[str]:
     """Return the metrics that are shown by default."""
     names = _numeric_names(outcomes)
@@ -192,7 +198,7 @@ def _figure(name: str, outcomes: Sequence[Outcome]) -> Metric | None:
     if not (is_numeric or have_all_failed):
         return None
     are_from_0_to_1 = all(0 <= value <= 1 for value in values)
-    is_share = name.endswith(_SHARES) and are_from_0_to_1
+    is_share = names_a_share(name) and are_from_0_to_1
     is_latency = _are_in_seconds(outcomes) and _last_key(name) in LATENCIES
     return Metric(name, "share" if is_share else "mean", name, is_latency=is_latency)
 
@@ -265,7 +271,8 @@ def limits_of(at_most: Limits | None, at_least: Limits | None) -> list[Limit]:
         if not isinstance(given, Mapping | None):
             raise TypeError(f"{argument}={given!r}; name the metric, as in {{'p99': {given!r}}}")
         for metric, limit in (given or {}).items():
-            value = as_seconds(limit)
+            percentage = _PERCENTAGE.fullmatch(str(limit)) if names_a_share(metric) else None
+            value = float(f"{percentage[1]}e-2") if percentage else as_seconds(limit)
             if value is None or not math.isfinite(value):
                 message = f"{limit!r} is not a limit for {metric}"
                 raise ValueError(f"{message}; give a number such as 0.99, or a time such as 200ms")

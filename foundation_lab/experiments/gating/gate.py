@@ -10,7 +10,13 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 from foundation_lab.experiments.forecasts.ranges import MEANING, SLOWER
 from foundation_lab.experiments.gating import summaries
 from foundation_lab.experiments.intervals import wilson
-from foundation_lab.experiments.metrics import MET, limits_of, metric_named, too_few_succeeded
+from foundation_lab.experiments.metrics import (
+    MET,
+    limits_of,
+    metric_named,
+    names_a_share,
+    too_few_succeeded,
+)
 from foundation_lab.experiments.settings import SEEDS, VARIANT, printable
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.quantities import seconds
@@ -64,7 +70,8 @@ def gate(
         **options: Further arguments of `sweep`, such as `workers` and `measure`.
 
     Raises:
-        ValueError: There is neither an objective nor a limit, or `sweep` refuses an argument.
+        ValueError: There is neither an objective nor a limit, a scenario's share has a limit above
+            1, or `sweep` refuses an argument.
         TypeError: `options` ask for several settings.
 
     Examples:
@@ -78,7 +85,7 @@ def gate(
         if name in options:
             raise TypeError(f"a gate runs one setting; replace {name} by overrides or variant")
     setting = {} if variant is None else {VARIANT: variant}
-    has_objectives = False
+    limits, has_objectives = limits_of(at_most, at_least), False
     if not callable(model):
         from foundation_lab.experiments.scenario_model import ScenarioSource  # noqa: PLC0415  (slow)
 
@@ -87,7 +94,11 @@ def gate(
         has_objectives = bool(scenario.objectives)
         # A sweep would keep aggregates, whose percentiles can be on the other side of a limit.
         options = {"keep": scenario.keep} | options
-    if not (has_objectives or limits_of(at_most, at_least)):
+        for metric, value, _ in limits:
+            if names_a_share(metric) and value > 1:
+                remedy = f"write {value / 100:g} or {value:g}%"
+                raise ValueError(f"{value:g} is not a limit for {metric}, a share; {remedy}")
+    if not (has_objectives or limits):
         raise ValueError(
             "the gate has nothing to check; add objectives to the scenario, or give a limit: "
             "--at-least success=0.99, or at_least={'success': 0.99} in Python"

@@ -127,6 +127,8 @@ def _title(found: Investigation) -> str:
         return found.sentences[0].removesuffix(".").removesuffix(" in this period")
     if found.is_overload:
         return f"Changed at {found.clock.text(found.start)}, probably explained by the traffic"
+    if found.affected and len(found.services) == 1:  # a log's only service has its file's name
+        return f"Changed at {found.clock.text(found.start)}, for some of the requests"
     is_strong = found.evidence == "strong"
     cause = f"probably explained by {found.service}" if is_strong else "cause unclear"
     return f"Changed at {found.clock.text(found.start)}, {cause}"

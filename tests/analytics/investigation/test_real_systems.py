@@ -10,7 +10,7 @@ import pytest
 
 from foundation_lab import formats
 from foundation_lab.analytics import investigate
-from foundation_lab.reporting import summarise
+from foundation_lab.reporting import charts, summarise
 from foundation_lab.reporting.answer import answer
 from foundation_lab.reporting.evidence import Evidence
 
@@ -156,6 +156,17 @@ def test_rare_route_that_became_slower_is_found_with_its_service(tmp_path, perio
     assert (found.service, found.evidence) == ("stock", "strong")
     assert found.start == pytest.approx(60, abs=3)
     assert found.affected[0].startswith("only route = GET /orders/{id}: latency ×2.")
+
+
+@pytest.mark.slow
+def test_chart_of_a_slower_route_does_not_blame_the_only_service(tmp_path):
+    def serve(system, now, is_late):
+        name = "orders" if system.trace % 8 == 0 else "home"
+        work = system.about(0.06 if is_late and name == "orders" else 0.02)
+        system.span("access", SERVER, now, now + work, name=name)
+
+    found = investigate(System(tmp_path, serve, lambda _: 20).recording, **PERIOD)
+    assert charts.plot(found).layout.title.text.endswith(", for some of the requests")
 
 
 def test_few_slow_calls_of_one_of_many_services_are_not_strong_evidence(tmp_path):

@@ -205,3 +205,18 @@ def test_recipes_of_the_manual_pass(tmp_path):
     arguments = shlex.split(command.replace("$GITHUB_STEP_SUMMARY", "summary"))
     assert command_line(*arguments, folder=tmp_path).returncode == 0
     assert "20 of 20" in (tmp_path / "summary").read_text()
+
+
+def test_limit_of_a_share_may_be_a_percentage():
+    def half(seed):
+        return {"success": 0.5}
+
+    assert gate(half, seeds=1, at_least={"success": "50%"})
+    assert not gate(half, seeds=1, at_least={"success": "50.1 %"})
+    with pytest.raises(ValueError, match="'5%' is not a limit for p99"):
+        gate("first_run", at_most={"p99": "5%"})
+
+
+def test_limit_that_no_share_can_reach_is_refused():
+    with pytest.raises(ValueError, match=r"99 is not a limit for success, a share; write 0\.99 or"):
+        gate("first_run", at_least={"success": 99})
