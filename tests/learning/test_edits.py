@@ -37,7 +37,7 @@ def test_changed_added_and_deleted_values_survive_and_the_others_are_learned_ane
         assert (web["workers"], "abandoned" in web) == (12, False)
         assert web["endpoints"]["get"]["recorded"]["calls"]["db.get"]["call"][0] == "limit"
         assert data["services"]["limit"]["seconds"] == 0.123456
-        assert f"from {2 * count} requests" in data["description"]
+        assert f"from {2 * count} calls" in data["description"]
     assert "workers: 12  # entered" in file.read_text()
 
 

@@ -61,8 +61,9 @@ def test_every_event_has_a_description_and_marked_fields(cls: type[Event]) -> No
 @pytest.mark.parametrize("cls", OWN, ids=lambda cls: cls.event_name)
 def test_every_duration_is_measured_in_seconds(cls: type[Event]) -> None:
     units = {field.name: field.unit for field in fields_of(cls)}
+    unit = "{time}" if cls.event_name.startswith("foundation.simpy.") else "s"  # the model's own
     for name in ("duration", "delay", "timeout", "retry_after", "wait", "service_time", "period"):
-        assert units.get(name, "s") == "s"
+        assert units.get(name, unit) == unit
 
 
 @pytest.mark.parametrize("cls", OWN, ids=lambda cls: cls.event_name)

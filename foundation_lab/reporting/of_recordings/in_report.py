@@ -42,13 +42,13 @@ CHARTS: dict[str, ChartOfRecording] = {
 
 def charts_in_report(recording: Recording, metrics: Sequence[Metric]) -> dict[str, Chart]:
     """Return the usual charts, then those of declared metrics and of imported ones."""
-    # The report labels the timeline itself, so the charts need no dates.
-    usual = {} if is_simpy_model(recording.counts) else CHARTS  # their axes are in seconds
-    charts = {name: draw(recording, wall_clock=False) for name, draw in usual.items()}
+    usual = {} if is_simpy_model(recording.counts) else dict(CHARTS)  # their axes are in seconds
     # The rate of samples is only that of the scrapes, and calls have a chart of their own.
     is_imported_calls = recording.facts.files and recording.counts.keys() <= IMPORTED_EVENTS
     if recording.counts.keys() == {SAMPLE} or is_imported_calls:
-        del charts["event_rates"]
+        del usual["event_rates"]
+    # The report labels the timeline itself, so the charts need no dates.
+    charts = {name: draw(recording, wall_clock=False) for name, draw in usual.items()}
     for number, metric in enumerate(metrics):
         charts[f"metric_{number}"] = bars.metric(recording, metric, wall_clock=False)
     for number, chart in enumerate(imported_metrics(recording)):

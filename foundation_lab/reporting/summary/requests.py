@@ -252,10 +252,19 @@ def _errors(recording: Recording, event: str) -> pl.DataFrame | None:
         return None
     columns = ["sequence", "time", field]
     if recording.facts.files and "outcome" in schema:
-        calls = recording.frame(event, ["service", "outcome", *columns])
-        errors = calls.filter(pl.col("outcome").ne_missing("ok")).drop("outcome")
+        errors = _failed_calls(recording, event, field).select("service", *columns)
     elif "service" in schema:  # events without a class name their emitter only here
         errors = recording.frame(event, ["service", *columns])
     else:
         errors = with_service(recording, event, columns)
     return errors.drop_nulls(field).rename({field: "error"}).with_columns(event=pl.lit(event))
+
+
+def _failed_calls(recording: Recording, event: str, field: str) -> pl.DataFrame:
+    """Return the imported calls that failed; the others may not fit into the memory."""
+    has_failed = pl.col("outcome").ne_missing("ok") & pl.col(field).is_not_null()
+    rows = recording.lazy_table(event).filter(has_failed).select("sequence", "service", field)
+    failed = rows.collect(engine="streaming")
+    is_wanted = pl.col("sequence").is_in(failed["sequence"].implode())
+    times = recording.lazy().filter(is_wanted).select("sequence", "time")
+    return failed.join(times.collect(engine="streaming"), on="sequence", maintain_order="left")

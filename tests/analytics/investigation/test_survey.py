@@ -79,6 +79,25 @@ def test_the_report_names_the_cause_and_counts_all_requests():
     assert f"<b>{TRACES:,}</b>" in page
 
 
+def test_the_report_loads_neither_times_nor_errors_of_all_inner_calls(monkeypatch):
+    loaded, frame = set(), Recording.frame
+
+    def spy(recording, event, columns=None):
+        if event == "call.finished" and len(recording) > survey.LARGE:
+            loaded.update(columns or ["all"])
+        return frame(recording, event, columns)
+
+    calls = pl.DataFrame({"trace_id": pl.int_range(TRACES, eager=True)}).with_columns(
+        start=pl.col("trace_id") / 2, outcome=pl.lit("error"), error=pl.lit("HTTP 500")
+    )
+    outer = calls.with_columns(service=pl.lit("shop"), duration=0.2)
+    inner = calls.with_columns(pl.col("start") + 0.05, service=pl.lit("db"), duration=0.1)
+    recording = formats.read_calls(pl.concat([outer, inner]), start="start", unit="s")
+    monkeypatch.setattr(Recording, "frame", spy)
+    assert "HTTP 500" in report.render(recording)
+    assert loaded == {"duration"}
+
+
 def test_a_report_whose_requests_do_not_fit_is_that_of_a_sample(monkeypatch):
     monkeypatch.setattr(report, "free_bytes", lambda: 4e6)
     page = report.render(shop(INCIDENT))
