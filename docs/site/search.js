@@ -24,7 +24,8 @@
     for (const [field, words] of Object.entries(fields))
       for (const { term } of words)
         counts.set(term, (counts.get(term) ?? 0) + (field === "title" ? TITLE_WEIGHT : 1));
-    return { id, fields, counts, weight: /^(reference|project)\//.test(location) ? 1 : MANUAL_WEIGHT };
+    const isManual = !/^(reference\/|project\/|#|$)/.test(location); // the front page has only excerpts
+    return { id, fields, counts, weight: isManual ? MANUAL_WEIGHT : 1 };
   };
 
   const ranked = (sections, terms) => {

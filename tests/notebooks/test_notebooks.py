@@ -73,7 +73,7 @@ def check_first_run(notebook: nbformat.NotebookNode) -> None:
     assert len(views(notebook)) == 2
     assert any("shape: (5, 9)" in page for page in pages), "a polars frame of events"
     assert any("<th>75%</th>" in page for page in pages), "a pandas description"
-    assert any("<b>Recording</b>" in page for page in pages)
+    assert any("<b>first_run</b> · seed" in page for page in pages), "the cell of a recording"
     assert any("<b>Simulation</b>" in page for page in pages)
 
 
