@@ -17,6 +17,7 @@ import hashlib
 import importlib.metadata
 import platform
 from collections import deque
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from typing import TYPE_CHECKING
 
@@ -32,7 +33,7 @@ from foundation_lab.recording.storage.forks import require_threads
 from foundation_lab.recording.storage.parts import FolderPart, scan, spine_path, table_path
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Generator, Iterable, Iterator
     from pathlib import Path
 
     from foundation_lab.output.reservation import Output
@@ -41,22 +42,40 @@ if TYPE_CHECKING:
 
 PACKAGES = ("foundation-lab", "simpy", "polars", "msgspec")
 
+WITH_THREAD = 1_000_000
+"""From so many imported events on, a thread writes the files while the digest is computed.
+
+One after the other, these steps would take a quarter of an import on two cores.
+"""
+
 
 def write_folder(recording: Recording, output: Output) -> Path:
     """Write a recording to a folder reserved for it; see `Recording.save`."""
     recording._require_intact(*recording.counts)
+    is_large_import = recording.facts.files and len(recording) >= WITH_THREAD
     with output.written() as folder, ExitStack() as files:
         (folder / "events").mkdir(parents=True)
         stored = {}
         for name, batches in recording._stored().items():
             path = spine_path(folder) if name is None else table_path(folder, name)
             stored[name] = files.enter_context(closing(written(batches, path)))
+            if is_large_import:
+                stored[name] = files.enter_context(closing(_one_ahead(stored[name])))
         if recording._digest is None:  # each batch is made once, for its file and for the digest
             recording._digest = recording._digest_of(stored)
         for rest in stored.values():
             deque(rest, maxlen=0)
         (folder / MANIFEST).write_bytes(_manifest_json(recording, folder))
     return output.path
+
+
+def _one_ahead(batches: Iterator[pl.DataFrame]) -> Generator[pl.DataFrame, None, None]:
+    """Yield batches, while another thread makes the next one."""
+    with ThreadPoolExecutor(max_workers=1) as thread:
+        coming = thread.submit(next, batches, None)
+        while (batch := coming.result()) is not None:
+            coming = thread.submit(next, batches, None)
+            yield batch
 
 
 def open_folder(source: Path) -> tuple[FolderPart, Manifest]:

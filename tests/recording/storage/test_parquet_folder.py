@@ -8,10 +8,11 @@ import polars as pl
 import pytest
 
 from foundation_lab.errors import InvalidRecording
+from foundation_lab.formats import read_calls
 from foundation_lab.recording.difference import first_difference
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import FORMAT_VERSION
-from foundation_lab.recording.storage import parquet_folder as files
+from foundation_lab.recording.storage import batches, parquet_folder as files
 from foundation_lab.simulation.engine import Simulation
 from tests.recording.models import SEED, busy
 
@@ -277,3 +278,33 @@ def test_manifest_may_start_with_a_byte_order_mark(saved: Path) -> None:
     manifest = saved / "manifest.json"
     manifest.write_bytes(codecs.BOM_UTF8 + manifest.read_bytes())
     Recording.load(saved).verify()
+
+
+def imported() -> Recording:
+    calls = pl.DataFrame({"start": [0.5 * n for n in range(50)], "duration": 0.1, "service": "db"})
+    return read_calls(calls, start="start", unit="s")
+
+
+def test_import_that_is_written_by_a_thread_is_the_same(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    expected = imported()
+    monkeypatch.setattr(files, "WITH_THREAD", 1)
+    monkeypatch.setattr(batches, "ROWS", 16)
+    saved = Recording.load(imported().save(tmp_path / "run"))
+    assert saved.digest == expected.digest
+    assert saved.calls.equals(expected.calls)
+
+
+def test_error_of_the_writing_thread_reaches_the_caller(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def failing(rows, path):
+        yield next(rows)
+        raise OSError("the disk is full")
+
+    monkeypatch.setattr(files, "WITH_THREAD", 1)
+    monkeypatch.setattr(files, "written", failing)
+    with pytest.raises(OSError, match="disk is full"):
+        imported().save(tmp_path / "run")
+    assert list(tmp_path.iterdir()) == []
