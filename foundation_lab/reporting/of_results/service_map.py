@@ -60,7 +60,7 @@ _USUAL_CHARACTER: Final = 0.65
 """Upper limits, as shares of the size of the font. Capitals may take its full size."""
 
 _STEEPEST: Final = 20
-"""The height of the map is at most so many gaps, or their lines could not be told apart."""
+"""The height of the map is at most so many gaps, or their lines would merge."""
 
 
 def service_map(pairs: pl.DataFrame, _groups: Sequence[str] = ()) -> Chart:

@@ -83,7 +83,7 @@ class Acknowledged(Event, frozen=True):
 
 
 class Rejected(Event, frozen=True):
-    """A consumer rejected a message; `requeue` tells whether it will be delivered again."""
+    """A consumer rejected a message; `requeue` says whether it will be delivered again."""
 
     event_name: ClassVar[str] = "foundation.queue.rejected"
     call_part: ClassVar = DELIVERIES.end(fields=_OF_CONSUMER | {"error": "reason"}, since=2)
