@@ -28,7 +28,6 @@ HEAVY = {
 Arrow = tuple[str, str]
 
 
-@pytest.mark.slow
 def test_import_contracts_are_satisfied() -> None:
     lint_imports = Path(sys.executable).with_name("lint-imports")
     run = subprocess.run(
@@ -41,7 +40,6 @@ def test_import_contracts_are_satisfied() -> None:
     assert run.returncode == 0, run.stdout + run.stderr
 
 
-@pytest.mark.slow
 def test_architecture_diagram_matches_the_imports() -> None:
     drawn = arrows_drawn(diagram((ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")))
     real = arrows_imported()
@@ -53,7 +51,6 @@ def test_only_the_command_line_imports_the_top_level_package() -> None:
     assert graph.find_modules_that_directly_import(PACKAGE) <= {f"{PACKAGE}.cli.app"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "statement",
     [
@@ -77,7 +74,6 @@ def test_startup_does_not_import_heavy_packages(statement: str) -> None:
     assert HEAVY & set(run.stderr.split()) == set()
 
 
-@pytest.mark.slow
 def test_run_does_not_import_the_modules_of_sections_that_its_file_lacks(tmp_path: Path) -> None:
     program = (
         "import sys\n"
@@ -107,7 +103,6 @@ def test_module_names_are_specific() -> None:
     assert [str(path) for path in modules if path.stem in NAMES_WITHOUT_A_NOUN] == []
 
 
-@pytest.mark.slow
 def test_tests_do_not_sleep_on_the_wall_clock(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
     found = audit(["tests"])

@@ -24,7 +24,6 @@ SERVICES = sorted(
 )
 
 
-@pytest.mark.slow
 def test_examples_keys_and_events_equal_their_source() -> None:
     outdated = [page.relative_to(DOCS).as_posix() for page in generated.outdated()]
     assert not outdated, "run `make manual` (python -m docs.site.generated) and commit docs/"

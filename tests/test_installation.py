@@ -135,7 +135,6 @@ def test_no_message_or_page_asks_an_index_for_this_package():
     assert [path.name for path in files if by_name.search(path.read_text("utf-8"))] == []
 
 
-@pytest.mark.slow
 def test_command_installs_into_an_environment_without_pip_and_with_a_space(tmp_path):
     uv = pytest.importorskip("uv")
     venv.create(tmp_path / "my env", symlinks=True)
@@ -182,7 +181,6 @@ def sources(tmp_path_factory):
     return folder
 
 
-@pytest.mark.slow
 @pytest.mark.download
 @pytest.mark.parametrize("installer", ["pip", "uv pip"])
 @pytest.mark.parametrize("origin", ["a clone", "a wheel", "a git repository"])

@@ -49,7 +49,6 @@ def test_invariants_hold_at_every_event_of_a_family(family: ModuleType) -> None:
     assert witness.broken == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("path", GALLERY, ids=[path.stem for path in GALLERY])
 def test_invariants_hold_at_the_first_events_of_a_scenario(path: Path) -> None:
     sim = build(load_scenario(path, until=20))
@@ -59,7 +58,6 @@ def test_invariants_hold_at_the_first_events_of_a_scenario(path: Path) -> None:
     assert witness.broken == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("first", range(0, 120, 20))
 def test_invariants_hold_at_every_event_of_random_models(first: int) -> None:
     for seed in range(first, first + 20):

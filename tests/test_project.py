@@ -57,7 +57,6 @@ def test_conda_environment_has_valid_match_specs() -> None:
         assert rattler.MatchSpec(line, strict=True).name.normalized == split(line)[0]
 
 
-@pytest.mark.slow
 def test_constraints_pin_every_dependency_to_an_allowed_version() -> None:
     pins: dict[str, list[str]] = {}
     for each in map(Requirement, lines_of("constraints.txt")):
@@ -75,7 +74,6 @@ def test_constraints_contain_no_urls_or_options() -> None:
     assert not re.search(r"://|^-| @ ", text, re.MULTILINE)
 
 
-@pytest.mark.slow
 def test_imported_packages_match_the_declared_dependencies() -> None:
     core = {Requirement(line).name for line in PROJECT["dependencies"]}
     extras = PROJECT["optional-dependencies"]
@@ -139,7 +137,6 @@ def test_notebook_has_a_title_and_no_saved_outputs(notebook: Path) -> None:
     assert content["metadata"]["kernelspec"]["name"] == "python3"
 
 
-@pytest.mark.slow
 def test_files_contain_no_todo_comments_or_development_paths() -> None:
     found = [
         f"{path.relative_to(ROOT)}:{number}: {line.strip()}"

@@ -50,7 +50,6 @@ def test_no_two_exported_classes_have_only_the_same_name() -> None:
     assert [names for names, count in counts.items() if count > 1] == []
 
 
-@pytest.mark.slow
 def test_subpackages_load_lazily_as_attributes() -> None:
     program = (
         "import sys, foundation_lab\n"

@@ -10,7 +10,6 @@ from tests.manual.blocks import COMMAND, README, ROOT, blocks_of, run_page
 TEXT = (ROOT / "README.md").read_text(encoding="utf-8")
 
 
-@pytest.mark.slow
 def test_readme_shows_what_its_examples_give(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     names = run_page(README, tmp_path)

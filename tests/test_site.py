@@ -29,7 +29,6 @@ def test_most_public_names_have_an_example():
     )
 
 
-@pytest.mark.slow
 def test_every_page_is_in_the_navigation(tmp_path):
     stage(tmp_path)
     navigation = str(YAML(typ="safe").load(tmp_path / "mkdocs.yml")["nav"])
@@ -59,7 +58,6 @@ QUESTIONS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.browser
 def test_search_answers_questions_with_the_right_page(tmp_path):
     stage(tmp_path)

@@ -41,7 +41,6 @@ def rounds(seed: int) -> int:
     return round(sim.now)
 
 
-@pytest.mark.slow
 def test_push_gossip_to_64_agents_takes_11_rounds() -> None:
     # Pittel, "On Spreading a Rumor", SIAM Journal on Applied Mathematics 47(1), 1987:
     # log2(n) + ln(n) + O(1) rounds, which is 10.2 + O(1) here.

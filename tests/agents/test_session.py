@@ -397,7 +397,6 @@ def test_agent_unregistered_during_a_session_is_lost() -> None:
     assert (session.error, session.duration) == ("no_majority", 0.5)
 
 
-@pytest.mark.slow
 def test_simulation_can_be_deleted_during_a_session() -> None:
     sim, coordinator = make_coordinator(27, think_time=1.0)
     coordinator.coordinate(AGENTS, Assignment("dig"), timeout=9.0)

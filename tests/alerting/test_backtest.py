@@ -90,7 +90,6 @@ SCRIPTS = st.lists(
 back 12 s, so that pause begins a new story."""
 
 
-@pytest.mark.slow
 @settings(deadline=None, max_examples=25)
 @given(
     gaps=SCRIPTS,
@@ -274,7 +273,6 @@ def test_backtest_reads_only_rows_that_pass_a_filter() -> None:
     assert read == [(10, "open"), (12, "open")]
 
 
-@pytest.mark.slow
 def test_backtest_costs_no_more_with_a_longer_window() -> None:
     sim = Simulation(seed=3)
     draw = sim.stream("requests")

@@ -199,7 +199,6 @@ def test_events_without_a_finite_measurement_are_ignored() -> None:
     assert drive.story == [(2, "firing")]
 
 
-@pytest.mark.slow
 @given(
     gaps=st.lists(st.sampled_from([0.0, 0.5, 1.0, 2.0, 5.0]), min_size=1, max_size=30),
     values=st.lists(st.integers(min_value=0, max_value=5), min_size=30, max_size=30),

@@ -40,7 +40,6 @@ def calls(problem: str) -> list[Call]:
     return found
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("problem", "rule"), [("failing", "Failing"), ("silent", "Silent"), ("slow", "Slow")]
 )

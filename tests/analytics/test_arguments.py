@@ -195,7 +195,6 @@ ANALYSES = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("make", [np.int64, np.uint8, np.array], ids=lambda make: make.__name__)
 @pytest.mark.parametrize("name", ANALYSES)
 def test_whole_numbers_of_numpy_give_the_same_result_as_those_of_python(name, make) -> None:

@@ -36,7 +36,6 @@ OF_WINDOWS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("step", [0.1, 0.01, 0.001])
 @pytest.mark.parametrize("analysis", OF_WINDOWS.values(), ids=OF_WINDOWS)
 def test_unix_timestamps_give_the_same_result_as_times_from_0(analysis, step):
@@ -65,7 +64,6 @@ def test_values_whose_squares_are_out_of_range_give_the_same_result(analysis, un
     assert list(analysis(scaled, unit)) == pytest.approx(list(analysis(log, 1)))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("deviation", [0, 0.1])
 @pytest.mark.parametrize("sentinel", [1e9, -1e300])
 @pytest.mark.parametrize("rows", [(0, 1), (0, 5), (100, 101), (100, 103), (400, 430), (599, 600)])
@@ -92,7 +90,6 @@ def test_huge_first_value_does_not_hide_the_warm_up():
     assert analytics.warm_up([1e12, *values[1:]]) == analytics.warm_up(values) >= 100
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("period", [7, 10, 12])
 def test_wave_follows_itself_without_a_lag(period):
     wave = np.sin(2 * np.pi * ROWS / period)

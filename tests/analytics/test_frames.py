@@ -75,7 +75,6 @@ EVERY = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("analysis", EVERY.values(), ids=EVERY)
 def test_a_frame_comes_back_as_the_kind_that_was_given(plain, analysis):
     result = analysis(plain)
@@ -103,7 +102,6 @@ def test_dates_as_text_give_the_same_summary(plain, dated, analysis):
     assert_frame_equal(analysis(dated, time="timestamp"), analysis(plain))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", EVERY)
 def test_rows_may_be_shuffled(plain, name):
     shuffled = plain.sample(fraction=1, shuffle=True, seed=3)
@@ -124,7 +122,6 @@ MESSY = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("case", MESSY)
 @pytest.mark.parametrize("name", EVERY)
 def test_a_messy_series_gives_no_error_and_no_nan(name, case):
@@ -143,7 +140,6 @@ def test_a_messy_series_gives_no_error_and_no_nan(name, case):
         assert result.is_empty()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "dtype",
     [pl.Datetime("ms"), pl.Datetime("ns", "Asia/Tokyo"), pl.Date, pl.Duration, pl.Time, pl.String],
@@ -155,7 +151,6 @@ def test_frame_without_rows_gives_none_whatever_the_type_of_its_time(plain, anal
     assert (found.height, found.columns) == (0, analysis(plain.clear()).columns)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("analysis", EVERY.values(), ids=EVERY)
 def test_decimal_times_give_the_same_result_as_floats(plain, analysis):
     found = analysis(plain.cast({"time": pl.Decimal(20, 3)}))

@@ -259,7 +259,6 @@ def assert_same(found, expected, origin=None):
     assert_frame_equal(rows, expected, check_dtypes=False, rel_tol=1e-5, abs_tol=2e-6)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", [*OF_CALLS, *OF_OTHER_FRAMES])
 def test_every_form_of_a_frame_gives_the_same_values(name):
     for title, form in FORMS.items():
@@ -273,7 +272,6 @@ def test_every_form_of_a_frame_gives_the_same_values(name):
             raise
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", OF_CALLS)
 def test_a_recording_and_its_calls_for_pandas_give_the_same_values(name):
     expected = OF_CALLS[name](PUBLIC[name], recording())
@@ -297,7 +295,6 @@ def test_a_recording_stands_for_its_events_where_events_are_needed():
     assert analytics.affected(recording(), recording(), "none").columns == events().columns
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", ["anomalies", "change_points", "critical_path", "ewma", "heat_map", "tumbling"]
 )
@@ -321,7 +318,6 @@ OF_SERIES = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", OF_SERIES)
 @pytest.mark.parametrize(
     ("unit", "zone", "label", "index"),
@@ -399,7 +395,6 @@ def test_a_frame_whose_times_were_moved_loses_no_rows(days):
     assert analytics.tumbling(moved, "1m")["count"].tolist() == [len(moved)]
 
 
-@pytest.mark.slow
 def test_investigate_gives_the_same_answer_for_the_frame():
     expected = analytics.investigate(slowed()).sentences
     assert "route = /cart and version = v2" in " ".join(expected)
@@ -438,7 +433,6 @@ def test_windows_of_a_resampled_frame_do_not_count_as_calls(function):
         function(means)
 
 
-@pytest.mark.slow
 def test_calls_without_services_have_no_cause():
     durations = np.random.default_rng(1).exponential(0.02, 3000)
     durations[1500:2000] += 0.5
@@ -448,7 +442,6 @@ def test_calls_without_services_have_no_cause():
     assert "the cause is unknown" in answer
 
 
-@pytest.mark.slow
 def test_explore_counts_the_same_requests_in_a_frame_and_has_no_line_of_python():
     expected, found = views.explore(recording()), views.explore(recording().to_pandas("calls"))
     assert found.data["total"] == expected.data["total"]
@@ -456,7 +449,6 @@ def test_explore_counts_the_same_requests_in_a_frame_and_has_no_line_of_python()
     assert ['type="hidden"' in each.body for each in (found, expected)] == [True, False]
 
 
-@pytest.mark.slow
 def test_calls_without_rows_are_too_few():
     nothing = slowed().to_pandas("calls")[:0]
     assert analytics.investigate(nothing).status == "too few"

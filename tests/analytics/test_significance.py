@@ -55,7 +55,6 @@ def assert_rare(trial, level=0.05):
     assert np.max(shares(trial)) <= stats.binom.isf(0.005, TRIALS, level) / TRIALS
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", [*NOISE, "queue"])
 def test_equal_runs_rarely_differ(kind):
     def trial(chance):
@@ -65,7 +64,6 @@ def test_equal_runs_rarely_differ(kind):
     assert_rare(trial)
 
 
-@pytest.mark.slow
 def test_queues_with_different_loads_differ_at_p99():
     def trial(chance):
         runs = (frame(waits(chance, 5000, load)) for load in (0.5, 0.9))
@@ -81,7 +79,6 @@ def test_one_incident_makes_a_difference_in_the_tail(q, sign):
     assert analytics.quantile_difference(frame(before), frame(after), q=q).is_significant
 
 
-@pytest.mark.slow
 def test_interval_of_a_percentile_of_waits_holds_the_closed_form():
     def trial(chance):
         shuffled = frame(waits(chance, 5000, 0.8))[chance.permutation(5000)]
@@ -91,19 +88,16 @@ def test_interval_of_a_percentile_of_waits_holds_the_closed_form():
     assert_rare(trial, level=0.08)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", NOISE)
 def test_noise_rarely_has_a_change_point(kind):
     assert_rare(lambda chance: bool(changes(NOISE[kind](chance, 200))))
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("count", [200, pytest.param(1000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("count", [200, pytest.param(1000, marks=pytest.mark.trials)])
 def test_waits_of_a_busy_queue_rarely_have_a_change_point(count):
     assert_rare(lambda chance: bool(changes(waits(chance, count))))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "added", [60.0 * (ROWS >= 100), (ROWS - 100).clip(0)], ids=["step", "rise"]
 )
@@ -119,7 +113,6 @@ STEPS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", STEPS)
 def test_step_is_found_as_often_as_by_plain_least_squares(kind):
     def trial(chance):
@@ -139,14 +132,12 @@ def move_together(first, second):
     return analytics.correlations(frame(first, other=second))["p_value"][0] < 0.05
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", [*NOISE, "queue"])
 def test_independent_series_rarely_move_together(kind):
     noise = NOISE.get(kind, waits)
     assert_rare(lambda chance: move_together(noise(chance, 200), noise(chance, 200)))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", NOISE)
 def test_series_with_a_common_part_move_together(kind):
     def trial(chance):
@@ -163,7 +154,6 @@ def test_evidence_for_rare_events_is_near_fishers_exact_test(common):
     assert 0.5 < found / stats.hypergeom.sf(common - 1, 2000, 40, 40) < 3
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "count", "level"),
     [("normal", 20, 0.05), ("skewed", 20, 0.12), *((kind, 200, 0.06) for kind in NOISE)],
@@ -184,7 +174,6 @@ def test_interval_of_a_busy_queue_holds_the_mean_wait_and_says_that_the_run_is_s
     assert_rare(trial, level=0.08)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", [*NOISE, "queue"])
 def test_long_run_is_not_too_short(kind):
     noise = NOISE.get(kind, partial(waits, load=0.7))

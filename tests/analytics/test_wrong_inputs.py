@@ -61,7 +61,6 @@ def test_events_are_not_calls(function):
         function(bank().events)
 
 
-@pytest.mark.slow
 def test_calls_without_durations_can_be_shown():
     calls = CALLS.drop("duration")
     assert "duration is unknown" in charts.waterfall(calls).layout.annotations[0].text

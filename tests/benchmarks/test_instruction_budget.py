@@ -25,13 +25,11 @@ needs_a_budget = pytest.mark.skipif(
 )
 
 
-@pytest.mark.slow
 @needs_a_budget
 def test_models_stay_within_their_instruction_budgets() -> None:
     assert "\n".join(excesses(counts("0"), stored[VERSION])) == ""
 
 
-@pytest.mark.slow
 @needs_a_budget
 def test_instruction_counts_are_independent_of_the_hash_seed() -> None:
     assert counts("0") == counts("1")

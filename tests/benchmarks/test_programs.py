@@ -18,7 +18,6 @@ def test_benchmark_programs_are_found() -> None:
     assert len(PROGRAMS) >= 8
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_program_writes_its_measurements_as_json(name: str) -> None:
     done = run(f"{name}.py", "1", SIZE.get(name, "240"), "--json")
@@ -37,7 +36,6 @@ def test_report_includes_every_program() -> None:
     assert [name for name in PROGRAMS if f'"{name}"' not in text] == []
 
 
-@pytest.mark.slow
 def test_report_shows_results_targets_and_the_python_version(tmp_path: Path) -> None:
     output = tmp_path / "results.md"
     done = run("report.py", "day", "--rounds=1", "--scale=0.001", f"--output={output}")

@@ -1,7 +1,6 @@
 import json
 from pathlib import Path
 
-import pytest
 from typer.testing import CliRunner
 
 from foundation_lab.cli.app import app
@@ -24,7 +23,6 @@ groups:
 """
 
 
-@pytest.mark.slow
 def test_rule_file_of_prometheus_is_evaluated_on_a_recording(tmp_path: Path) -> None:
     outcomes = (("error" if 60 < time < 300 and time % 4 == 0 else "ok") for time in range(600))
     sim = playing((float(time), finished(each)) for time, each in enumerate(outcomes))
@@ -42,7 +40,6 @@ def test_rule_file_of_prometheus_is_evaluated_on_a_recording(tmp_path: Path) -> 
     assert hint in run.stderr
 
 
-@pytest.mark.slow
 def test_files_of_rules_are_compared_by_the_incidents_they_find(tmp_path: Path) -> None:
     outcomes = (("error" if 60 < time < 300 and time % 4 == 0 else "ok") for time in range(600))
     sim = playing((float(time), finished(each)) for time, each in enumerate(outcomes))

@@ -38,7 +38,6 @@ def alerts(folder, *options, name="dated", incidents=None):
     return CliRunner().invoke(app, arguments)
 
 
-@pytest.mark.slow
 def test_table_has_times_of_the_day(folder):
     shown = " ".join(alerts(folder).stdout.split())
     assert "A 12:20:00 12:20:00 12:30:00" in shown
@@ -54,7 +53,6 @@ def test_json_has_dates_beside_the_seconds(folder):
     assert document["incidents"][0]["dates"]["start"] == "2026-03-14T12:19:00+00:00"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "row",
     [
@@ -74,7 +72,6 @@ def test_incidents_are_read_in_many_forms(folder, row):
     assert (found["start"], found["end"], found["time_to_detect"]) == (1140, 1800, 60)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("row", ["2026-03-14 09:19,09:30", "14.03.2026 09:19,14.03.2026 09:30"])
 def test_start_gives_a_recording_its_date_and_time_zone(folder, row):
     options = ("--json", "--start", "2026-03-14T09:00:00+01:00")
@@ -91,7 +88,6 @@ def test_incidents_outside_the_recording_are_left_out_with_a_note(folder):
     assert "2 of 3 incidents are left out" in run.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "row", "message"),
     [

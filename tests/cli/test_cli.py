@@ -112,7 +112,6 @@ def copy(recording: Recording, tmp_path: Path) -> Path:
 # Help
 
 
-@pytest.mark.slow
 def test_version_is_printed(tmp_path: Path) -> None:
     assert process("--version", folder=tmp_path) == (0, f"{__version__} ({DESCRIPTION})\n", "")
 
@@ -123,7 +122,6 @@ def test_help_lists_every_command(tmp_path: Path) -> None:
     assert all(re.search(rf"\b{command}\b", done.stdout) for command in {*COMMANDS} - {"replay"})
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("command", COMMANDS)
 def test_every_command_has_help_with_an_example(command: str, tmp_path: Path) -> None:
     done = command_line(command, "--help", folder=tmp_path)
@@ -145,10 +143,9 @@ def test_wrong_usage_exits_with_2_and_refers_to_help(
     assert "--help" in done.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments",
-    [("--help",), ("events", "--json"), pytest.param(("schema",), marks=pytest.mark.slow)],
+    [("--help",), ("events", "--json"), pytest.param(("schema",), marks=pytest.mark.trials)],
     ids=" ".join,
 )
 def test_light_commands_import_no_heavy_modules(arguments: tuple[str, ...], tmp_path: Path) -> None:
@@ -163,7 +160,6 @@ def test_light_commands_import_no_heavy_modules(arguments: tuple[str, ...], tmp_
 # run
 
 
-@pytest.mark.slow
 def test_run_prints_tables_and_saves_recording_and_report(path: Path, tmp_path: Path) -> None:
     done = command_line("run", path, "--until", 10, folder=tmp_path)
     assert done.returncode == 0, done.stderr
@@ -178,7 +174,6 @@ def test_run_prints_tables_and_saves_recording_and_report(path: Path, tmp_path: 
     assert Recording.load(folder).digest == lab.run(path, until=10).digest
 
 
-@pytest.mark.slow
 def test_folder_name_depends_on_the_whole_scenario(path: Path, tmp_path: Path) -> None:
     for options in ((), ("--seed", 8), ("--set", "services.db.concurrency=5")):
         done = command_line(
@@ -189,7 +184,6 @@ def test_folder_name_depends_on_the_whole_scenario(path: Path, tmp_path: Path) -
     assert [name.rsplit("-", 1)[0] for name in names] == ["shop-7", "shop-7", "shop-8"]
 
 
-@pytest.mark.slow
 def test_second_run_requires_force(path: Path, tmp_path: Path) -> None:
     options = ("run", path, "--until", 1, "--no-report", "--out", "r")
     assert command_line(*options, folder=tmp_path).returncode == 0
@@ -201,7 +195,6 @@ def test_second_run_requires_force(path: Path, tmp_path: Path) -> None:
     assert Recording.load(tmp_path / "r").facts.seed == 8
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("out", [".", "..", "mine", "mine/"])
 def test_force_replaces_only_recordings(out: str, path: Path, tmp_path: Path) -> None:
     here = tmp_path / "home"
@@ -214,7 +207,6 @@ def test_force_replaces_only_recordings(out: str, path: Path, tmp_path: Path) ->
     assert kept == ["home", "home/letter.txt", "home/mine", "home/mine/letter.txt"]
 
 
-@pytest.mark.slow
 def test_missing_parent_folders_are_created(path: Path, tmp_path: Path) -> None:
     done = command_line("run", path, "--until", 1, "--no-report", "--out", "a/b/c", folder=tmp_path)
     assert done.returncode == 0
@@ -250,7 +242,6 @@ def test_write_error_is_reported_in_one_message(path: Path, tmp_path: Path) -> N
     assert list(tmp_path.iterdir()) == []
 
 
-@pytest.mark.slow
 def test_run_is_saved_elsewhere_if_its_folder_was_created_meanwhile(
     path: Path, tmp_path: Path
 ) -> None:
@@ -268,7 +259,6 @@ def test_run_is_saved_elsewhere_if_its_folder_was_created_meanwhile(
     assert Recording.load(tmp_path / "r-2").facts.until == 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("full", ["disk", "all"])
 def test_full_disk_is_reported_and_the_summary_printed(
     full: str, path: Path, tmp_path: Path
@@ -299,7 +289,6 @@ def test_full_disk_is_reported_and_the_summary_printed(
     assert names(tmp_path) == ["temporary"]
 
 
-@pytest.mark.slow
 def test_full_disk_during_a_run_ends_it_and_keeps_its_rows(path: Path, tmp_path: Path) -> None:
     options = ("run", path, "--row-limit", 500, "-q", "--no-report", "--out", "r")
     with mock.patch(
@@ -311,7 +300,6 @@ def test_full_disk_during_a_run_ends_it_and_keeps_its_rows(path: Path, tmp_path:
     assert len(Recording.load(tmp_path / "r")) >= 500
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("function", "kept", "told"),
     [
@@ -345,13 +333,11 @@ def test_ctrl_c_reports_saved_files(
     assert names(tmp_path) == kept
 
 
-@pytest.mark.slow
 def test_quiet_prints_nothing(path: Path, tmp_path: Path) -> None:
     done = command_line("run", path, "--until", 1, "--quiet", folder=tmp_path)
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
 
 
-@pytest.mark.slow
 def test_json_output_is_a_single_document(path: Path, tmp_path: Path) -> None:
     done = command_line("run", path, "--until", 5, "--json", "--out", "r", folder=tmp_path)
     assert (done.returncode, done.stderr) == (0, "")
@@ -362,7 +348,6 @@ def test_json_output_is_a_single_document(path: Path, tmp_path: Path) -> None:
     assert (summary["recording"], summary["report"]) == ("r", "r/report.html")
 
 
-@pytest.mark.slow
 def test_output_to_a_pipe_has_no_colours(path: Path, tmp_path: Path) -> None:
     for variables in ({}, {"NO_COLOR": "1"}):
         done = command_line(
@@ -371,7 +356,6 @@ def test_output_to_a_pipe_has_no_colours(path: Path, tmp_path: Path) -> None:
         assert "\x1b" not in done.stdout
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("columns", ["80", "120"])
 def test_tables_fit_the_width_of_the_terminal(columns: str, path: Path, tmp_path: Path) -> None:
     done = command_line(
@@ -384,7 +368,6 @@ def test_tables_fit_the_width_of_the_terminal(columns: str, path: Path, tmp_path
     assert any(client.search(line) for line in lines)
 
 
-@pytest.mark.slow
 def test_missed_objective_exits_with_1_and_keeps_the_recording(path: Path, tmp_path: Path) -> None:
     arguments = (
         "run", path, "--until", 2, "--out", "r", "--no-report",
@@ -398,7 +381,6 @@ def test_missed_objective_exits_with_1_and_keeps_the_recording(path: Path, tmp_p
     assert (quiet.returncode, quiet.stdout) == (1, "")
 
 
-@pytest.mark.slow
 def test_failing_model_exits_with_3_and_keeps_the_recording(path: Path, tmp_path: Path) -> None:
     def broken(_backend: object) -> Iterator[float]:
         yield 0.5
@@ -414,7 +396,6 @@ def test_failing_model_exits_with_3_and_keeps_the_recording(path: Path, tmp_path
     assert (tmp_path / "r" / "report.html").is_file()
 
 
-@pytest.mark.slow
 def test_ctrl_c_exits_with_130_and_keeps_the_recording(path: Path, tmp_path: Path) -> None:
     # The model itself sends the signal at a virtual time, which avoids a race with the wall clock.
     program = (
@@ -441,7 +422,6 @@ def test_ctrl_c_exits_with_130_and_keeps_the_recording(path: Path, tmp_path: Pat
 # run --keep aggregates
 
 
-@pytest.mark.slow
 def test_run_with_aggregates_prints_tables_and_saves_a_file(path: Path, tmp_path: Path) -> None:
     done = command_line("run", path, "--until", 10, "--keep", "aggregates", folder=tmp_path)
     assert (done.returncode, done.stderr) == (0, "")
@@ -454,7 +434,6 @@ def test_run_with_aggregates_prints_tables_and_saves_a_file(path: Path, tmp_path
     assert Aggregates.load(file).digest == lab.aggregate(path, until=10).digest
 
 
-@pytest.mark.slow
 def test_scenario_can_request_aggregates(tmp_path: Path) -> None:
     path = shop(tmp_path / "s", ("horizon: 60", "horizon: 3\nkeep: aggregates"))
     assert command_line("run", path, "-q", "--out", "a.json", folder=tmp_path).returncode == 0
@@ -483,7 +462,6 @@ def test_options_that_need_events_are_rejected_before_the_run(
     assert "this run keeps aggregates only; leave it out, or let the run keep events" in message
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "command",
     [("report",), ("export", "--format", "csv"), ("reproduce",), ("replay",), ("alerts",)],
@@ -529,7 +507,6 @@ def test_missed_objective_of_a_run_with_aggregates_exits_with_1(path: Path, tmp_
     assert "missed" in done.stdout
 
 
-@pytest.mark.slow
 def test_failed_or_interrupted_run_saves_its_aggregates(path: Path, tmp_path: Path) -> None:
     program = (
         "import os, signal\n"
@@ -561,7 +538,6 @@ def varied(tmp_path: Path) -> Path:
     return shop(tmp_path / "varied", ("objectives:\n", variants + "objectives:\n"))
 
 
-@pytest.mark.slow
 def test_compare_shows_the_baseline_and_every_variant(varied: Path, tmp_path: Path) -> None:
     done = command_line("compare", varied, "--until", 5, "--json", folder=tmp_path)
     assert done.returncode == 0
@@ -576,7 +552,6 @@ def test_compare_shows_the_baseline_and_every_variant(varied: Path, tmp_path: Pa
     assert "less" not in table.stdout
 
 
-@pytest.mark.slow
 def test_compare_needs_events_only_for_its_figure(varied: Path, tmp_path: Path) -> None:
     command = ("compare", varied, "--until", 5, "--workers", 0, "--set", "keep=aggregates")
     counted = command_line(*command, "--json", folder=tmp_path)
@@ -592,7 +567,6 @@ def test_compare_needs_events_only_for_its_figure(varied: Path, tmp_path: Path) 
     assert not (tmp_path / "figure.html").exists()
 
 
-@pytest.mark.slow
 def test_compare_writes_a_figure_and_requires_force_to_replace_it(
     varied: Path, tmp_path: Path
 ) -> None:
@@ -634,7 +608,6 @@ def test_help_lists_commands_in_order_of_use(tmp_path: Path) -> None:
     ]
 
 
-@pytest.mark.slow
 def test_run_accepts_a_variant(varied: Path, tmp_path: Path) -> None:
     wrong = command_line("run", varied, "--variant", "mor", folder=tmp_path)
     assert wrong.returncode == 2
@@ -658,7 +631,6 @@ def test_scenario_can_be_given_by_name(tmp_path: Path) -> None:
 # Invalid files
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "says"),
     [
@@ -679,7 +651,6 @@ def test_invalid_scenario_is_reported_in_one_message_without_output(
     assert [each.name for each in tmp_path.iterdir()] == ["shop.yaml"]
 
 
-@pytest.mark.slow
 def test_invalid_override_is_reported_in_one_message(path: Path, tmp_path: Path) -> None:
     done = command_line("run", path, "--set", "services.db.concurency=3", folder=tmp_path)
     message = refused(done)
@@ -718,7 +689,6 @@ def torn(folder: Path) -> None:
     manifest.write_text(manifest.read_text()[:500])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("damage", "says"),
     [
@@ -742,7 +712,6 @@ def test_damaged_recording_is_reported_in_one_message(
 # Other commands
 
 
-@pytest.mark.slow
 def test_events_lists_every_event_with_its_fields(tmp_path: Path) -> None:
     done = process("events", "--json", folder=tmp_path)  # without the events that tests define
     listed = json.loads(done.stdout)
@@ -772,7 +741,6 @@ def test_events_accepts_patterns_and_reports_those_without_match(tmp_path: Path)
     assert "empty segment" in refused(command_line("events", "a..b", folder=tmp_path))
 
 
-@pytest.mark.slow
 def test_pages_replace_only_earlier_pages(saved: Path, tmp_path: Path) -> None:
     test = tmp_path / "test_shop.py"
     test.write_text("import time\n\ndef test_it():\n    time.sleep(1)\n")
@@ -786,7 +754,6 @@ def test_pages_replace_only_earlier_pages(saved: Path, tmp_path: Path) -> None:
     assert test.read_text() == code
 
 
-@pytest.mark.slow
 def test_report_writes_a_page_and_prints_its_path(saved: Path, tmp_path: Path) -> None:
     done = command_line("report", saved, "--out", "page.html", folder=tmp_path)
     assert (done.returncode, done.stdout) == (0, "page.html\n")
@@ -795,7 +762,6 @@ def test_report_writes_a_page_and_prints_its_path(saved: Path, tmp_path: Path) -
     assert page.rstrip().endswith("</html>")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", ["parquet", "csv", "json"])
 def test_export_writes_a_folder_and_prints_its_path(form: str, saved: Path, tmp_path: Path) -> None:
     done = command_line("export", saved, "--format", form, "--out", "exported", folder=tmp_path)
@@ -805,7 +771,6 @@ def test_export_writes_a_folder_and_prints_its_path(form: str, saved: Path, tmp_
     assert "exported" in refused(again)
 
 
-@pytest.mark.slow
 def test_export_dates_spans_at_the_given_start(saved: Path, tmp_path: Path) -> None:
     export = ("export", saved, "--format", "otlp", "--out", "spans", "--start")
     assert "give a time such as" in refused(command_line(*export, "noon", folder=tmp_path))
@@ -813,7 +778,6 @@ def test_export_dates_spans_at_the_given_start(saved: Path, tmp_path: Path) -> N
     assert '"86400000000000"' in (tmp_path / "spans" / "traces.jsonl").read_text()
 
 
-@pytest.mark.slow
 def test_unknown_export_format_is_rejected(saved: Path, tmp_path: Path) -> None:
     done = command_line("export", saved, "--format", "pdf", folder=tmp_path)
     assert done.returncode == 2
@@ -833,7 +797,6 @@ def test_validate_reports_every_file(path: Path, tmp_path: Path) -> None:
     assert command_line("validate", path, folder=tmp_path).returncode == 0
 
 
-@pytest.mark.slow
 def test_fault_after_the_horizon_is_valid_with_a_note(tmp_path: Path) -> None:
     shop(tmp_path, ("start: 40", "when: {kind: periodic, every: 60}"), ("at: 50", "at: 59.9"))
     note = (
@@ -858,7 +821,6 @@ def test_validate_checks_every_variant(tmp_path: Path) -> None:
     assert re.match(r"shop\.yaml:\d+:\d+: .*sed.*did you mean 'seed'\?", done.stderr)
 
 
-@pytest.mark.slow
 def test_schema_prints_a_single_json_document(tmp_path: Path) -> None:
     done = command_line("schema", folder=tmp_path)
     assert json.loads(done.stdout)["title"] == "Scenario"
@@ -879,7 +841,6 @@ def test_list_prints_each_scenario_with_its_description(tmp_path: Path) -> None:
     assert message == "nowhere: no such folder\n"
 
 
-@pytest.mark.slow
 def test_reproduce_reports_whether_the_recordings_are_equal(copy: Path, tmp_path: Path) -> None:
     done = command_line("reproduce", "copy", folder=tmp_path)
     digest = Recording.load(copy).digest
@@ -900,7 +861,6 @@ def test_reproduce_reports_whether_the_recordings_are_equal(copy: Path, tmp_path
     assert told["difference"].startswith("event ")
 
 
-@pytest.mark.slow
 def test_replay_prints_events_in_order(saved: Path, recording: Recording, tmp_path: Path) -> None:
     done = command_line("replay", saved, "retry", "--json", folder=tmp_path)
     lines = [json.loads(line) for line in done.stdout.splitlines()]
@@ -918,7 +878,6 @@ def test_replay_prints_events_in_order(saved: Path, recording: Recording, tmp_pa
     assert (quiet.returncode, quiet.stdout) == (0, "")
 
 
-@pytest.mark.slow
 def test_alerts_evaluates_rules_on_a_recording(saved: Path, tmp_path: Path) -> None:
     done = command_line("alerts", saved, folder=tmp_path)
     assert done.returncode == 0
@@ -935,21 +894,19 @@ def test_alerts_evaluates_rules_on_a_recording(saved: Path, tmp_path: Path) -> N
     assert re.match(r"rules\.yaml:1:8: rules: ", message)
 
 
-@pytest.mark.slow
 def test_alerts_requires_a_rule_file_if_the_recording_has_none(path: Path, tmp_path: Path) -> None:
     lab.run(path, until=1, overrides=["alerts=[]"]).save(tmp_path / "r")
     message = refused(command_line("alerts", "r", folder=tmp_path))
     assert message == "r: the recorded scenario has no alert rules; give a file of rules\n"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments",
     [
         ("replay",),
         ("events",),
         ("events", "--json"),
-        pytest.param(("schema",), marks=pytest.mark.slow),
+        pytest.param(("schema",), marks=pytest.mark.trials),
     ],
     ids=" ".join,
 )
@@ -972,7 +929,6 @@ def test_closed_pipe_is_not_an_error(
     assert (running.returncode, said) == (0, "")
 
 
-@pytest.mark.slow
 def test_import_saves_a_recording_for_the_other_commands(tmp_path: Path) -> None:
     log = tmp_path / "access.csv"
     log.write_text("at,svc,ms\n10,shop,250\n11,shop,-\n12,stock,7\n", encoding="utf-8")

@@ -24,7 +24,6 @@ def compare(folder, *more, before="a.log", **after):
     return command_line("compare", before, "b.log", "--set", "unit=us", *more, folder=folder)
 
 
-@pytest.mark.slow
 def test_a_slower_route_fails_the_gate_and_is_drawn(tmp_path):
     done = compare(tmp_path, "--out", "page.html", pay=300)
     assert done.returncode == 1
@@ -32,7 +31,6 @@ def test_a_slower_route_fails_the_gate_and_is_drawn(tmp_path):
     assert 'aria-label="regression"' in (tmp_path / "page.html").read_text(encoding="utf-8")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("after", "measures"), [({}, []), ({"pay": 30}, ["latency"]), ({"count": 960}, ["rate"])]
 )
@@ -42,7 +40,6 @@ def test_improvements_and_traffic_pass_the_gate(tmp_path, after, measures):
     assert [each["measure"] for each in json.loads(done.stdout)["findings"]] == measures
 
 
-@pytest.mark.slow
 def test_a_saved_recording_is_compared_with_a_file(tmp_path):
     write_log(tmp_path / "old.log")
     formats.read(tmp_path / "old.log", unit="us").save(tmp_path / "saved")
@@ -51,7 +48,6 @@ def test_a_saved_recording_is_compared_with_a_file(tmp_path):
     assert (finding["conditions"], finding["is_regression"]) == ({"route": "GET /pay/{id}"}, True)
 
 
-@pytest.mark.slow
 def test_the_gate_does_not_pass_on_too_few_requests_or_wrong_options(tmp_path):
     assert "needs 10 requests" in refused(compare(tmp_path, count=4))
     assert "--seeds applies to a scenario" in refused(compare(tmp_path, "--seeds", "3"))
@@ -59,7 +55,6 @@ def test_the_gate_does_not_pass_on_too_few_requests_or_wrong_options(tmp_path):
     assert "BEFORE AFTER" in refused(command_line("compare", "a.log", folder=tmp_path))
 
 
-@pytest.mark.slow
 def test_the_gate_does_not_pass_an_outage_in_a_folder_of_logs(tmp_path):
     for name, minute in {"old": 0, "new": 5}.items():
         (tmp_path / name).mkdir()

@@ -81,7 +81,6 @@ def folder(prepared: Path, tmp_path: Path) -> Path:
     return Path(shutil.copytree(prepared, tmp_path / "work"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("example", [*EXAMPLES, *OPTIONS])
 def test_example_runs(folder: Path, example: str) -> None:
     name, *arguments = shlex.split(example)
@@ -92,7 +91,6 @@ def test_example_runs(folder: Path, example: str) -> None:
     assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.slow
 def test_until_takes_a_length_of_time(folder: Path) -> None:
     run = ("run", "first_run", "--no-report", "-q", "--out", "short", "--until")
     assert "'200ms'" in command_line(*run, "soon", folder=folder).stderr
@@ -100,7 +98,6 @@ def test_until_takes_a_length_of_time(folder: Path) -> None:
     assert Recording.load(folder / "short").facts.until == 0.2
 
 
-@pytest.mark.slow
 def test_name_of_a_scenario_means_its_newest_recording(folder: Path) -> None:
     newest = lab.run("first_run", until=1, seed=9)
     newest.save(folder / "runs/first_run-9-00000000")
@@ -113,7 +110,6 @@ def test_name_of_a_scenario_means_its_newest_recording(folder: Path) -> None:
     assert "runs/first_run-7-1a2b3c4d" in refused(command_line("report", "first", folder=folder))
 
 
-@pytest.mark.slow
 def test_import_says_what_it_read_and_keeps_a_foreign_report(folder: Path) -> None:
     arguments = ("import", "access.csv", "--set", "time=timestamp", "--set", "duration=ms")
     done = command_line(*arguments, folder=folder)

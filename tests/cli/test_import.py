@@ -24,7 +24,6 @@ def test_options_apply_to_all_files(tmp_path):
     assert "median 2.5 ms" in done.stderr
 
 
-@pytest.mark.slow
 def test_table_can_be_imported_as_series(tmp_path):
     (tmp_path / "a.csv").write_text("time,latency\n2026-03-02 12:00:09,1\n")
     assert "--series" in refused(command_line("import", "a.csv", folder=tmp_path))
@@ -48,7 +47,6 @@ def test_standard_input_is_imported(tmp_path, monkeypatch):
     assert Recording.load(tmp_path / "runs/stdin").facts.files == ("stdin",)
 
 
-@pytest.mark.slow
 def test_learn_reads_standard_input_with_the_options_of_import(tmp_path, monkeypatch):
     learned = []
 
@@ -92,7 +90,6 @@ def test_a_wrong_period_or_sample_is_refused_without_a_traceback(tmp_path, optio
     assert message in refused(command_line("import", "calls.csv", option, folder=tmp_path))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "handler", "code", "left"),
     [

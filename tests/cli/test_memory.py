@@ -50,7 +50,6 @@ def test_growth_is_extrapolated_to_the_horizon(
     assert capsys.readouterr().err.count("--row-limit") == notes
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("function", "code"),
     [("simulation.engine.Simulation.run", 3), ("recording.storage.parquet_folder.write_folder", 2)],

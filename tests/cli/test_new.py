@@ -11,7 +11,6 @@ from foundation_lab.cli.output_files import created
 from tests.cli.test_cli import command_line, refused
 
 
-@pytest.mark.slow
 def test_scenario_and_test_run_and_the_last_line_says_what_is_next(tmp_path):
     done = command_line("new", "my projects/null", folder=tmp_path)
     assert done.stdout.endswith("jupyter lab 'my projects/null/null.ipynb'\n")
@@ -38,7 +37,6 @@ def test_nothing_is_written_if_the_name_is_taken_or_invalid(tmp_path, name, mess
     assert sorted(each.name for each in tmp_path.rglob("*")) == ["notes", "shop", "shop.yaml"]
 
 
-@pytest.mark.slow
 def test_sweep_writes_its_page(tmp_path):
     options = ("--vary", "services.db.error_rate=0,1", "--until", 2, "--seeds", 2, "--workers", 0)
     command_line("sweep", "first_run", *options, "--page", "page.html", folder=tmp_path)

@@ -33,7 +33,6 @@ notifiers:
 """
 
 
-@pytest.mark.slow
 def test_run_sends_notifications_only_on_request(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

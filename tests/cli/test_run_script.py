@@ -31,7 +31,6 @@ def run(tmp_path):
     return lambda *arguments: command_line("run", *arguments, folder=tmp_path)
 
 
-@pytest.mark.slow
 def test_output_of_the_script_is_followed_by_the_bottleneck(run, tmp_path):
     done = run("clinic.py", "--seed", 4, "--", "--nurses", 3)
     own, answer = done.stdout.split("\n\n")[:2]
@@ -43,14 +42,12 @@ def test_output_of_the_script_is_followed_by_the_bottleneck(run, tmp_path):
     assert "The bottleneck is nurse" in page.read_text(encoding="utf-8")
 
 
-@pytest.mark.slow
 def test_json_is_the_only_output_and_counts_from_the_warm_up(run):
     done = run("clinic.py", "--json", "--no-report", "--warm-up", 20)
     assert json.loads(done.stdout)["model_resources"][0]["utilisation"] == 0.4
     assert "opened with" in done.stderr
 
 
-@pytest.mark.slow
 def test_failure_names_its_line_and_saves_the_recording(run, tmp_path):
     done = run("clinic.py", "--out", "saved", "--", "--fail")
     assert done.returncode == 3

@@ -89,7 +89,6 @@ def busy() -> str:
     return text_of(sim)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("service", "words"),
     [

@@ -2,7 +2,6 @@
 
 import re
 
-import pytest
 from rich.console import Console
 from typer.testing import CliRunner
 
@@ -13,8 +12,6 @@ from foundation_lab.reporting.report import render
 from foundation_lab.telemetry import events as e
 from tests.reporting.test_report import Page
 from tests.reporting.worlds import play
-
-pytestmark = pytest.mark.slow
 
 
 def first_row(page, table):

@@ -49,7 +49,6 @@ def test_recording_exit_code_and_alerts_are_returned(tmp_path):
     assert [each.name for each in tmp_path.iterdir()] == ["shop"]
 
 
-@pytest.mark.slow
 def test_nothing_of_an_earlier_collection_is_replaced(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     left = tmp_path / "runs/collected.received/000001.pb"
@@ -84,7 +83,6 @@ def test_unknown_command_leaves_nothing(tmp_path):
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="it sends signals")
 def test_signal_goes_to_the_command_and_the_recording_is_saved(tmp_path):
     with command_line("--out", "shop", "--", *sender("input()"), folder=tmp_path) as process:
@@ -104,7 +102,6 @@ def stream(url, acknowledged, enough):
     enough.set()
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::foundation_lab.formats.NotAllRead")
 def test_acknowledged_requests_survive_kills(tmp_path):
     expected = {}

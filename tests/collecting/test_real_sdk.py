@@ -21,7 +21,6 @@ from foundation_lab.alerting import PatternRule
 from tests import downloads
 
 pytestmark = [
-    pytest.mark.slow,
     pytest.mark.download,
     pytest.mark.timeout(300),  # the first test includes the installation
     pytest.mark.skipif(sys.platform == "win32", reason="it runs the commands of a POSIX shell"),

@@ -18,7 +18,6 @@ from tests.formats.traces.test_otlp_protobuf import logs, metrics
 GZIP = {"Content-Encoding": "gzip"}
 
 
-@pytest.mark.slow
 def test_all_encodings_and_signals_give_the_recording_of_the_folder(receiver):
     requests = [
         (in_protobuf(0), PROTOBUF),
@@ -99,7 +98,6 @@ def test_retention_removes_only_what_is_older(tmp_path):
     assert recording.facts.start.endswith("12:00:50+00:00")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "headers"),
     [(in_protobuf(1), PROTOBUF), (in_json(request_at(1)), JSON)],

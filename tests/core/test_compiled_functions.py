@@ -372,7 +372,6 @@ def test_failed_allocation_registers_an_emitter_wholly_or_not_at_all():
 # -- No leaks --------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("discipline", [lambda: None, Lifo])
 def test_run_leaves_no_objects_or_references(discipline):
     def counts_after_a_run():

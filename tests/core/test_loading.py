@@ -79,7 +79,6 @@ int main(void) {
 """
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not _core.IS_COMPILED or not shutil.which("cc"), reason="needs a C compiler")
 def test_restarted_interpreter_leaves_pure_python(tmp_path):
     libraries, version = sysconfig.get_config_vars("LIBDIR", "LDVERSION")

@@ -21,7 +21,6 @@ for path in sys.argv[2:]:
 """
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.skipif(not _core.IS_COMPILED, reason=_core.DESCRIPTION)
 def test_shipped_scenarios_have_the_same_digests_with_and_without_the_compiled_core():

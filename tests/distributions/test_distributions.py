@@ -69,7 +69,6 @@ KNOWN: dict[str, tuple[Distribution, Any]] = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("distribution", "cdf"), KNOWN.values(), ids=KNOWN)
 def test_samples_have_the_distribution_and_the_mean(distribution: Distribution, cdf: Any) -> None:
     found = draw(distribution)

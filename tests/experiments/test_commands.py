@@ -26,7 +26,6 @@ def run(tmp_path):
     return run
 
 
-@pytest.mark.slow
 def test_sweep_shows_intervals_and_resumes_with_the_table_of_python(run, tmp_path):
     command = f"sweep --vary {SLOTS}=1..2 --variant failing --seeds 4 --seed 0"
     shown = run(f"{command} --at-least success=0.9").stdout
@@ -37,7 +36,6 @@ def test_sweep_shows_intervals_and_resumes_with_the_table_of_python(run, tmp_pat
     assert "runs/shop-sweep; 16 were there already" in again.stderr
 
 
-@pytest.mark.slow
 def test_compare_has_intervals_only_with_several_seeds(run, tmp_path):
     assert "One seed gives no interval" in run("compare", "sweep: {seeds: 9}").stdout
     assert "95 % intervals" in run("compare --seeds 3 --out page.html").stdout
@@ -46,7 +44,6 @@ def test_compare_has_intervals_only_with_several_seeds(run, tmp_path):
     assert row["difference_low"] < -0.5 < row["difference_high"] < 0
 
 
-@pytest.mark.slow
 def test_find_exits_with_1_without_an_answer(run):
     command = "find services.db.error_rate=0.8..0..0.4 --json --at-least"
     assert json.loads(run(f"{command} success=0.4").stdout)["value"] == 0.4
@@ -71,7 +68,6 @@ def test_sensitivity_shows_its_table_and_exits_with_3_if_some_runs_fail(run, mon
     assert re.search("error: 1 of 4 runs failed.*a bug", done.stderr)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "command",
     [
@@ -95,7 +91,6 @@ def test_exit_code_says_how_runs_ended(run, monkeypatch, command, error, code, t
     assert (done.returncode, text in done.stderr) == (code, True)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "text"),
     [
@@ -130,7 +125,6 @@ def test_validate_refuses_a_sweep_with_too_many_runs(run):
     assert re.search(r"shop.yaml:12:\d+: sweep: 1,200,000 runs are more", done.stderr)
 
 
-@pytest.mark.slow
 def test_results_are_printed_if_their_table_does_not_fit_on_the_disk(run, monkeypatch):
     monkeypatch.setattr(pl.DataFrame, "write_parquet", fill_disk)
     done = run("sweep --seeds 2")

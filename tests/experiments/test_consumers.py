@@ -34,7 +34,6 @@ def estimates(path, *metrics, **options):
     return results.summary()["estimate"].to_list()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("keep", ["aggregates", "events"])
 @pytest.mark.parametrize(("steps", "mailer"), [(IN_BACKGROUND, MAILER), ("[1, mailer]", QUEUE)])
 def test_jobs_are_timed_with_their_wait(system, steps, mailer, keep):

@@ -78,12 +78,10 @@ def test_simulation_keeps_its_own_stream_for_libraries():
     assert sweep(model).frame["value"].to_list() == expected
 
 
-@pytest.mark.slow
 def test_workers_draw_the_same_numbers():
     assert sweep(draws, workers=1).digest == sweep(draws).digest
 
 
-@pytest.mark.slow
 def test_metrics_are_the_figures_after_the_warm_up():
     results = sweep(bank)
     recording = results.recording(1)
@@ -100,7 +98,6 @@ def test_run_that_ends_within_its_warm_up_fails():
     assert "within its warm-up of 40" in sweep(bank, {"warm_up": [40]}).frame["error"][0]
 
 
-@pytest.mark.slow
 def test_intervals_hold_the_values_of_erlangs_formula():
     results = sweep(bank, {"until": [3000], "warm_up": [100]}, seeds=10)
     # M/M/2 at a load of 1.2: 45 % wait, for 1 / (2 - 1.2) on average.
@@ -113,7 +110,6 @@ def test_intervals_hold_the_values_of_erlangs_formula():
         assert row["low"] < expected[row["metric"]] < row["high"] < 1.5 * row["low"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "model",
     [lambda seed: bank(seed, own_seed=42), lambda _: np.random.default_rng(1).random()],

@@ -154,7 +154,6 @@ def test_text_of_a_model_cannot_control_the_terminal():
     assert repr(found).startswith(r"x=\x1b[2J is")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("nothing", [math.nan, None])
 def test_list_that_lacks_some_values_counts_as_missing(tmp_path, nothing):
     def recoveries(seed, hosts):

@@ -70,7 +70,6 @@ def test_bisection_uses_five_runs_and_the_answer_twenty():
     ]
 
 
-@pytest.mark.slow
 def test_larger_samples_reach_a_value_nearer_to_the_limit():
     def model(seed, n):
         return -0.2 * n + (-1) ** seed

@@ -21,7 +21,6 @@ def test_last_name_changes_fastest_and_numbers_of_numpy_become_plain():
     assert type(grid([{"a": np.int8(1)}])[0]["a"]) is int
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "text"),
     [

@@ -24,9 +24,10 @@ find = partial(lab.find, workers=0, progress=False)
 sensitivity = partial(lab.sensitivity, workers=0, progress=False)
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("count", [20, pytest.param(1000 if FULL else 100, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    "count", [20, pytest.param(1000 if FULL else 100, marks=pytest.mark.trials)]
+)
 def test_intervals_cover_the_mean_and_p99_of_the_wait_in_mm1(count):
     truth, covered = np.array([0.8 / 0.2, math.log(0.8 / 0.01) / 0.2]), []
     for first in range(0, 20 * count, 20):
@@ -38,7 +39,6 @@ def test_intervals_cover_the_mean_and_p99_of_the_wait_in_mm1(count):
     assert shares == pytest.approx([0.95, 0.95], abs={20: 0.11, 100: 0.049, 1000: 0.02}[count])
 
 
-@pytest.mark.slow
 def test_difference_of_percentiles_covers_the_truth():
     draw, covered = np.random.default_rng(1).exponential, []
     for _ in range(100):
@@ -73,7 +73,6 @@ def test_flags_get_wilsons_interval_and_mcnemars_test():
     assert 0 < row["difference_low"] < row["difference"] == 0.35 < row["difference_high"]
 
 
-@pytest.mark.slow
 def test_many_equal_settings_are_not_marked():
     summary = sweep_here(
         lambda seed, n: np.random.default_rng([seed, n]).normal(), {"n": range(100)}, seeds=5
@@ -89,7 +88,6 @@ def p99_wait(repetition, seed, size):
     return np.quantile(waits([repetition, seed], 5000, 0.7, 0.85 + 0.03 * size), 0.99)
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_find_keeps_the_limit_and_is_mostly_exact_between_close_values():
     limit = np.mean(

@@ -24,7 +24,6 @@ def noisy(seed, shift=0.0):
     return 5 + common + shift * (1 + own)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("keep", ["aggregates", "events"])
 def test_row_has_the_figures_of_the_single_run(tmp_path, keep):
     results = sweep_here(
@@ -221,7 +220,6 @@ def test_wrong_questions_are_refused(model, ask, text):
         ask(sweep_here(model, seeds=2))
 
 
-@pytest.mark.slow
 def test_arguments_replace_the_precision_and_seeds_of_the_block(tmp_path):
     file = shop(tmp_path, "sweep: {seeds: 2, precision: 0.001, variants: [failing]}")
     sweep = partial(sweep_here, file, max_seeds=3, until=1)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-import pytest
 from hypothesis import given, strategies as st
 
 from foundation_lab.distributions.distribution import uniform
@@ -61,7 +60,6 @@ instants = st.sampled_from([0.0, 0.5, 1.0, 1.5, 2.0, 3.0])
 lengths = st.sampled_from([0.5, 1.0, 1.5, 2.5])
 
 
-@pytest.mark.slow
 @examples(300)
 @given(
     faults=st.lists(

@@ -295,7 +295,6 @@ def day(faults: list[Fault]) -> tuple[str, dict[str, pl.DataFrame]]:
     return recording.digest, frames
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("fault", REQUEST_FAULTS, ids=lambda fault: fault.kind)
 def test_removing_a_fault_does_not_change_other_random_streams(fault: Fault) -> None:
     with_it, frames = day([fault])

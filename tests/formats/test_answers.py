@@ -32,7 +32,6 @@ def read(tmp_path):
     return lambda *lines: formats.read(write_lines(tmp_path / "saved", *lines))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("complete", "remark", "words"),
     [
@@ -59,7 +58,6 @@ def test_incomplete_answer_gives_a_warning_with_the_servers_words(read, complete
         assert len(read(complete | remark)) == len(whole)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("document", "words"),
     [
@@ -92,7 +90,6 @@ def test_failed_and_empty_answers_among_others_are_named(read):
     assert "answers without a series: 1" in notes(recording)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("content", "cause"),
     [

@@ -90,7 +90,6 @@ def test_a_combined_log_keeps_its_user_agent_and_appended_labels(tmp_path):
     assert "free text (keep_fields keeps them): urt" in recording.describe()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("count", [2, 9000])  # long files are decoded in another way
 def test_a_log_in_json_keeps_its_labels_and_a_stated_route(tmp_path, count):
     line = {
@@ -110,7 +109,6 @@ def test_a_log_in_json_keeps_its_labels_and_a_stated_route(tmp_path, count):
     assert "free text (keep_fields keeps them): bytes, " in recording.describe()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "lines"),
     [
@@ -136,7 +134,6 @@ def test_attributes_stay_with_their_rows_when_others_are_left_out(tmp_path):
     assert [row["zone"] for row in rows] == ["a", "c", "a"]
 
 
-@pytest.mark.slow
 def test_lines_that_a_collector_wrapped_keep_its_labels(tmp_path):
     source = {"time": "2026-03-02T12:00:01Z", "kubernetes": {"pod_name": "web-1"}, "zone": "b"}
     lines = [json.dumps({**source, "log": text}) for text in (f"{LINE} 0.250", "cache is warm")]

@@ -30,7 +30,6 @@ DOCUMENTS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", DOCUMENTS)
 def test_deeply_nested_telemetry_is_refused(tmp_path: Path, name: str) -> None:
     path = tmp_path / "deep.json"
@@ -39,7 +38,6 @@ def test_deeply_nested_telemetry_is_refused(tmp_path: Path, name: str) -> None:
         formats.read(path)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("depth", [100, 250, 310, 490, 3_000, 50_000])
 def test_deep_attribute_does_not_lose_other_lines(tmp_path: Path, depth: int) -> None:
     value = '{"arrayValue":{"values":[' * depth + "]}}" * depth

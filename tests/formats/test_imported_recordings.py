@@ -50,7 +50,6 @@ def test_percentiles_and_windows_are_computed(recording):
     assert analytics.tumbling(recording.calls, 0.25, "duration")["count"].sum() == 4
 
 
-@pytest.mark.slow
 def test_figures_and_report_show_the_requests(recording, tmp_path):
     assert len(charts.waterfall(recording).layout.yaxis.ticktext) == 4
     (client,) = summarise(recording).clients
@@ -70,7 +69,6 @@ def test_notes_for_learning_say_what_does_not_fit(doubtful):
     assert re.match("Does not fit: .*whole seconds", traces_of(doubtful).notes[0])
 
 
-@pytest.mark.slow
 def test_report_begins_with_what_does_not_fit(doubtful, tmp_path):
     page = write_report(doubtful, tmp_path / "report.html").read_text(encoding="utf-8")
     header = page[page.index("<header>") : page.index("</header>")]
@@ -111,7 +109,6 @@ def test_there_is_no_model_to_reproduce(recording):
         lab.reproduce(recording)
 
 
-@pytest.mark.slow
 def test_a_large_log_is_read_nearly_as_fast_as_by_hand(tmp_path):
     """By hand it takes the same columns without any check; a million rows give the same ratio."""
     rows = 50_000

@@ -33,7 +33,6 @@ def in_small_pieces(monkeypatch):
     return read
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_pieces_of_damaged_lines_give_the_same_calls_and_faults(tmp_path, in_small_pieces, seed):
     lines = random_traces.otlp_lines(random_traces.random_spans(seed, 25))
@@ -46,7 +45,6 @@ def test_pieces_of_damaged_lines_give_the_same_calls_and_faults(tmp_path, in_sma
     assert places[0] == places[1]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("indent", [None, 1])
 @pytest.mark.parametrize("form", ["otlp_document", "jaeger_answer", "zipkin_list"])
 def test_one_large_document_is_read_item_by_item(tmp_path, in_small_pieces, form, indent):
@@ -124,7 +122,6 @@ def test_a_damaged_item_has_its_number_among_many(tmp_path, in_small_pieces):
     assert "line 1, item 24: " in recording.facts.unread[0]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("sample_rate", [1, 0.5])
 def test_parts_of_a_zipkin_span_may_lie_far_apart(tmp_path, in_small_pieces, sample_rate):
     made = random_traces.zipkin_list(random_traces.random_spans(2, 20))

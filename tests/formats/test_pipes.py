@@ -25,7 +25,6 @@ def send(monkeypatch, tmp_path):
     assert not list(folder.iterdir())
 
 
-@pytest.mark.slow
 def test_standard_input_is_read_like_a_file_of_that_name(send, tmp_path, monkeypatch):
     content = gzip.compress(LINE * 3 + b"cut\n")
     monkeypatch.chdir(tmp_path)
@@ -64,7 +63,6 @@ def test_named_pipe_is_read(tmp_path, name, service):
     writer.join()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("content", [b"", b" \n", gzip.compress(b"", mtime=0), b"time,duration\n"])
 def test_empty_file_beside_a_full_one_is_left_out(tmp_path, content):
     (empty := tmp_path / "new.log").write_bytes(content)

@@ -7,7 +7,6 @@ from foundation_lab.errors import InvalidFile
 from tests.formats.samples import shop_trace, write_lines
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "reason"),
     [

@@ -79,7 +79,6 @@ FILES = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::foundation_lab.formats.NotAllRead")
 @pytest.mark.parametrize("kind", FILES)
 def test_no_format_passes_a_secret_on(tmp_path, kind):

@@ -66,7 +66,6 @@ def test_lines_of_one_second_are_sampled_singly(tmp_path):
     assert by_second.to_list() == pytest.approx([100] * 4, abs=30)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", ["otlp", "jaeger", "zipkin", "table"])
 def test_a_period_has_the_whole_traces_that_begin_in_it(files, form):
     recording = formats.read(files[form], start="2026-03-02T12:00:30", end="2026-03-02T12:01:00")
@@ -118,7 +117,6 @@ def test_a_backtest_says_that_it_sees_a_sample(files):
     )
 
 
-@pytest.mark.slow
 def test_a_sample_of_a_log_does_not_depend_on_where_its_files_end(tmp_path):
     line = '::1 - - [02/Mar/2026:12:00:01 +0000] "GET /cart HTTP/1.1" 200 612 0.{:03}'
     lines = [line.format(n) for n in range(1, 200)]
@@ -128,7 +126,6 @@ def test_a_sample_of_a_log_does_not_depend_on_where_its_files_end(tmp_path):
     assert samples[0].digest == samples[1].digest
 
 
-@pytest.mark.slow
 def test_counts_and_rates_of_a_sample_are_marked(files):
     whole, sample = (formats.read(files["otlp"], sample_rate=rate) for rate in (1, 0.5))
     with pytest.warns(UserWarning, match="1 trace in 2; divide their counts and rates by 0.5"):
@@ -140,7 +137,6 @@ def test_counts_and_rates_of_a_sample_are_marked(files):
     assert "sample at the rate 0.5" in repr(analytics.what_changed(sample, sample))
 
 
-@pytest.mark.slow
 def test_analyses_that_count_the_calls_of_a_sample_say_so(files):
     whole, sample = (formats.read(files["otlp"], sample_rate=rate) for rate in (1, 0.5))
     for calls in sample, sample.calls, sample.to_pandas("calls"):
@@ -155,7 +151,6 @@ def test_analyses_that_count_the_calls_of_a_sample_say_so(files):
     assert "sample" not in analytics.service_map(whole.calls)._repr_html_()
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:the calls are a sample")
 @pytest.mark.parametrize(
     "shown",
@@ -175,7 +170,6 @@ def test_plots_and_views_say_that_they_show_a_sample(files, shown):
     assert "1 trace in" not in shown(whole, whole)
 
 
-@pytest.mark.slow
 def test_an_investigation_of_a_sample_gives_no_warning(files):
     sample = formats.read(files["otlp"], sample_rate=0.5)
     assert analytics.investigate(sample.calls).during == analytics.investigate(sample).during
@@ -186,7 +180,6 @@ def test_a_playback_says_that_it_was_scaled_up(files):
     assert "Estimated from one request in 4." in playback_of(whole, whole.calls, weight=4).body
 
 
-@pytest.mark.slow
 def test_a_chart_says_that_it_shows_a_sample(files):
     whole, sample = (formats.read(files["otlp"], sample_rate=rate) for rate in (1, 0.5))
     assert "1 trace in 2" in charts.throughput(sample).to_json()

@@ -19,7 +19,6 @@ def folder(tmp_path):
     return tmp_path / "monday"
 
 
-@pytest.mark.slow
 def test_a_folder_gives_its_name_and_the_files_below_it(folder):
     write_lines(folder / ".part8.json.swp", "of an editor")
     recording = formats.read(folder)
@@ -39,7 +38,6 @@ def test_a_name_with_brackets_is_not_a_pattern(tmp_path):
     assert len(formats.read(write_lines(tmp_path / "traces[1].json", *LINES)).calls) == len(SPANS)
 
 
-@pytest.mark.slow
 def test_a_file_in_a_folder_that_is_not_telemetry_is_listed(folder):
     write_lines(folder / "README", "These traces were collected on a Monday.")
     with pytest.warns(formats.NotAllRead, match="README: the whole file: not a known format"):

@@ -197,7 +197,6 @@ waits = st.tuples(
 )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("world", WORLDS.values(), ids=WORLDS)
 @examples(40)
 @given(plan=st.lists(waits, min_size=2, max_size=6))

@@ -93,7 +93,6 @@ class Scene:
             await coroutine
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("way", WAYS, ids=lambda way: way.__name__)
 @pytest.mark.parametrize("thing", THINGS, ids=lambda thing: thing.__name__)
 def test_resource_is_not_lost_if_the_wait_ends_at_the_instant_of_the_grant(thing, way):

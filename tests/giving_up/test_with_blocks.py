@@ -220,7 +220,6 @@ def test_awaited_slot_claim_can_time_out():
     assert slots.free == 1
 
 
-@pytest.mark.slow
 def test_program_with_waiting_processes_exits_without_output():
     program = """
 import simpy

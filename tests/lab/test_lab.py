@@ -69,7 +69,6 @@ def once_after(time: float) -> Callable[[Any], None]:
 # Run
 
 
-@pytest.mark.slow
 def test_run_is_complete_at_the_horizon(recording: Recording) -> None:
     facts = recording.facts
     assert (facts.name, facts.seed, facts.until, facts.status) == ("shop", 7, 60, "complete")
@@ -77,7 +76,6 @@ def test_run_is_complete_at_the_horizon(recording: Recording) -> None:
     assert facts.scenario is not None
 
 
-@pytest.mark.slow
 def test_example_scenario_uses_every_part_of_the_format(recording: Recording) -> None:
     families = {name.split(".")[1] for name in recording.counts}
     assert families == {
@@ -101,7 +99,6 @@ def test_seed_horizon_and_overrides_change_the_run(path: Path) -> None:
     assert changed.events.filter(pl.col("time") > 2).is_empty()
 
 
-@pytest.mark.slow
 def test_scenario_in_python_and_in_a_file_give_the_same_run(path: Path) -> None:
     scenario = load_scenario(path)
     assert lab.run(scenario, until=3).digest == lab.run(path, until=3).digest
@@ -114,7 +111,6 @@ def test_overrides_for_a_scenario_in_python_raise(path: Path) -> None:
         lab.run(load_scenario(path), overrides=["seed=1"])
 
 
-@pytest.mark.slow
 def test_invalid_seed_or_horizon_raises(path: Path) -> None:
     with pytest.raises(InvalidFile, match="greater than 0"):
         lab.run(path, until=0)
@@ -122,7 +118,6 @@ def test_invalid_seed_or_horizon_raises(path: Path) -> None:
         lab.run(load_scenario(path), until=0)
 
 
-@pytest.mark.slow
 def test_digest_depends_on_the_seed(path: Path) -> None:
     first = lab.run(path, until=5)
     assert lab.run(path, until=5).digest == first.digest
@@ -130,7 +125,6 @@ def test_digest_depends_on_the_seed(path: Path) -> None:
     assert lab.run(path, until=5, seed=8).digest != first.digest
 
 
-@pytest.mark.slow
 def test_digest_is_independent_of_the_hash_seed(path: Path) -> None:
     program = "import sys\nfrom foundation_lab import lab\nprint(lab.run(sys.argv[1]).digest)\n"
     digests = {
@@ -147,7 +141,6 @@ def test_digest_is_independent_of_the_hash_seed(path: Path) -> None:
     assert digests == {lab.run(path).digest + "\n"}
 
 
-@pytest.mark.slow
 def test_progress_function_receives_the_virtual_time(path: Path) -> None:
     times: list[float] = []
     lab.run(path, progress=times.append)
@@ -156,7 +149,6 @@ def test_progress_function_receives_the_virtual_time(path: Path) -> None:
     assert times[-1] <= 60
 
 
-@pytest.mark.slow
 def test_escalation_to_a_notifier_that_the_run_lacks_is_undelivered(tmp_path: Path) -> None:
     path = shop(
         tmp_path,
@@ -171,7 +163,6 @@ def test_escalation_to_a_notifier_that_the_run_lacks_is_undelivered(tmp_path: Pa
     assert set(notified.select("notifier", "delivered").rows()) == {("bob", True), ("boss", False)}
 
 
-@pytest.mark.slow
 def test_notifiers_receive_the_alerts_of_the_scenario(path: Path) -> None:
     memory = InMemoryNotifier("memory")
     recorded = lab.run(path, notifiers=[memory])
@@ -239,7 +230,6 @@ def test_run_outside_of_the_main_thread_handles_no_signals(path: Path) -> None:
     assert recorded[0].facts.status == "complete"
 
 
-@pytest.mark.slow
 def test_interrupted_run_can_be_saved_and_reproduced(path: Path, tmp_path: Path) -> None:
     recorded = lab.run(path, progress=once_after(20))
     loaded = Recording.load(recorded.save(tmp_path / "run"))
@@ -249,7 +239,6 @@ def test_interrupted_run_can_be_saved_and_reproduced(path: Path, tmp_path: Path)
     assert len(again.recording) >= len(loaded)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["request.started", "fault.injected", "service.restarted"])
 def test_run_interrupted_within_an_instant_can_be_reproduced(tmp_path: Path, name: str) -> None:
     scenario = load_scenario(shop(tmp_path)).model_copy(update={"alerts": []})
@@ -264,7 +253,6 @@ def test_run_interrupted_within_an_instant_can_be_reproduced(tmp_path: Path, nam
 # Reproduce
 
 
-@pytest.mark.slow
 def test_reproduced_run_has_the_same_events(recording: Recording, tmp_path: Path) -> None:
     again = lab.reproduce(recording)
     assert again.identical
@@ -274,12 +262,10 @@ def test_reproduced_run_has_the_same_events(recording: Recording, tmp_path: Path
     assert lab.reproduce(loaded).identical
 
 
-@pytest.mark.slow
 def test_run_with_another_horizon_is_reproduced_up_to_it(path: Path) -> None:
     assert lab.reproduce(lab.run(path, until=7.5, seed=4)).identical
 
 
-@pytest.mark.slow
 def test_explicit_nulls_are_reproduced(tmp_path: Path) -> None:
     path = shop(
         tmp_path,
@@ -292,7 +278,6 @@ def test_explicit_nulls_are_reproduced(tmp_path: Path) -> None:
     assert lab.reproduce(recorded).identical
 
 
-@pytest.mark.slow
 def test_failed_run_is_reproduced_with_its_failure(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -313,7 +298,6 @@ def test_failed_run_is_reproduced_with_its_failure(
     assert lab.reproduce(caught.value.recording).difference is not None
 
 
-@pytest.mark.slow
 def test_changed_scenario_shows_the_first_difference(recording: Recording, tmp_path: Path) -> None:
     manifest = recording.save(tmp_path / "run") / "manifest.json"
     content = json.loads(manifest.read_text())
@@ -329,7 +313,6 @@ def test_changed_scenario_shows_the_first_difference(recording: Recording, tmp_p
     assert "differs" in str(difference)
 
 
-@pytest.mark.slow
 def test_invalid_recorded_scenario_raises(recording: Recording, tmp_path: Path) -> None:
     manifest = recording.save(tmp_path / "run") / "manifest.json"
     content = json.loads(manifest.read_text())
@@ -374,7 +357,6 @@ def live(path: Path) -> tuple[Recording, list[Record]]:
     return recorded, seen
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("saved", [False, True], ids=["in memory", "saved"])
 def test_replayed_records_equal_the_live_ones(path: Path, tmp_path: Path, *, saved: bool) -> None:
     recorded, seen = live(path)
@@ -438,7 +420,6 @@ def test_alerts_in_replay_equal_the_live_ones(recording: Recording) -> None:
     )
 
 
-@pytest.mark.slow
 def test_run_with_custom_notifiers_can_be_reproduced(path: Path) -> None:
     recorded = lab.run(path, notifiers=[InMemoryNotifier("pager"), InMemoryNotifier("mail")])
     assert recorded.facts.notifiers == ("pager", "mail")
@@ -467,7 +448,6 @@ def test_finish_raises_without_running_if_no_events_are_kept() -> None:
     assert sim.now == 0
 
 
-@pytest.mark.slow
 def test_aggregate_equals_the_aggregates_of_the_recording(tmp_path: Path) -> None:
     path = shop(tmp_path)
     counted = lab.aggregate(path, until=25)
@@ -518,7 +498,6 @@ def test_completion_lists_only_the_names_of_the_module() -> None:
     assert not {"msgspec", "TYPE_CHECKING", "_chosen"} & set(dir(lab))
 
 
-@pytest.mark.slow
 def test_difference_comes_with_the_versions_that_changed_since_the_run(path: Path) -> None:
     recorded = lab.run(path, until=1)
     assert lab.reproduce(recorded).note is None

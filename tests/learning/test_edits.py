@@ -24,7 +24,6 @@ def edit(file, old, new):
     file.write_text(file.read_text().replace(old, new, 1))
 
 
-@pytest.mark.slow
 def test_changed_added_and_deleted_values_survive_and_the_others_are_learned_anew(file):
     edit(file, "workers: null", "workers: 12")
     edit(file, "db.get: db.get", "db.get: {call: [limit, db.get]}")
@@ -42,7 +41,6 @@ def test_changed_added_and_deleted_values_survive_and_the_others_are_learned_ane
     assert "workers: 12  # entered" in file.read_text()
 
 
-@pytest.mark.slow
 def test_file_without_edits_is_replaced_by_the_new_model(file, tmp_path):
     (tmp_path / "new").mkdir()
     model = learned(5, "cache")
@@ -50,7 +48,6 @@ def test_file_without_edits_is_replaced_by_the_new_model(file, tmp_path):
     assert model.save(file, force=True).read_text() == fresh.read_text()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("changes", [{"callee": "cache"}, {"pods": 2, "count": 8}])
 def test_edit_of_a_service_that_is_gone_or_has_become_a_replica_set_is_named(file, changes):
     edit(file, "  db:\n", "  db:\n    queue_limit: 4\n")
@@ -59,7 +56,6 @@ def test_edit_of_a_service_that_is_gone_or_has_become_a_replica_set_is_named(fil
     assert "queue_limit" not in file.read_text()
 
 
-@pytest.mark.slow
 def test_edit_that_makes_the_new_model_invalid_is_kept_with_a_warning(file):
     edit(file, "variants:", "faults: [{kind: outage, service: db, start: 1}]\nvariants:")
     with pytest.warns(UserWarning, match="do not fit the new model"):
@@ -67,7 +63,6 @@ def test_edit_that_makes_the_new_model_invalid_is_kept_with_a_warning(file):
     assert "outage" in file.read_text()
 
 
-@pytest.mark.slow
 def test_edited_file_that_cannot_be_read_is_not_replaced(file):
     edit(file, "workers: null", "workers: [12")
     with pytest.raises(InvalidFile):
@@ -75,7 +70,6 @@ def test_edited_file_that_cannot_be_read_is_not_replaced(file):
     assert "workers: [12" in file.read_text()
 
 
-@pytest.mark.slow
 def test_command_names_the_edits_that_it_kept(tmp_path):
     traces, file = tmp_path / "calls.csv", tmp_path / "shop.yaml"
     traces.write_text("service,start,time\napi,0,0.5\napi,1.2,1.4\n")

@@ -56,7 +56,6 @@ def endpoints(path):
     ]
 
 
-@pytest.mark.slow
 def test_spans_of_clients_give_the_network_and_services_without_spans(traces):
     spans = [
         ("web", "GET /cart/{}?page=1", SERVER, 0, 0, 50),
@@ -76,7 +75,6 @@ def test_call_with_a_wrong_clock_is_moved_into_its_caller(traces):
     assert endpoints(path) == {"home": ["cart.get", {"work": "20ms"}]}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", ["true", "work", "5s", "007", "0x1F", "a.b", "ö\nseed: 2 \x1b", "x" * 200]
 )
@@ -103,7 +101,6 @@ def test_span_of_a_sidecar_holds_no_second_worker(traces):
     assert endpoints(path) == {"home": [{"work": "10ms"}, "cart.get", {"work": "10ms"}]}
 
 
-@pytest.mark.slow
 def test_access_log_with_whole_seconds_shows_no_queue(tmp_path):
     line = '::1 - - [10/Oct/2024:13:00:{:02} +0000] "GET / HTTP/1.1" 200 9 "-" "curl" rt=0.{:03}\n'
     path = tmp_path / "access.log"
@@ -114,7 +111,6 @@ def test_access_log_with_whole_seconds_shows_no_queue(tmp_path):
     assert lab.run(model).frame("request.started")["time"].diff().max() < 0.5
 
 
-@pytest.mark.slow
 def test_limits_of_size_are_reported(traces, monkeypatch):
     monkeypatch.setattr("foundation_lab.recording.traces.requests.MAX_SPANS", 50)
     monkeypatch.setattr(models, "_MAX_WORDS", 10)
@@ -133,7 +129,6 @@ def test_wrong_arguments_are_refused():
         lab.learn(empty, sample_rate=10)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["shop.yaml", "shop.requests.parquet"])
 def test_save_replaces_only_a_learned_model_and_only_by_force(traces, tmp_path, name):
     model, path = lab.learn(traces(PLAIN)), tmp_path / "shop.yaml"
@@ -147,7 +142,6 @@ def test_save_replaces_only_a_learned_model_and_only_by_force(traces, tmp_path, 
     assert (tmp_path / name).read_text() == "mine"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("column", "value", "message"),
     [
@@ -166,7 +160,6 @@ def test_damaged_table_is_refused(traces, tmp_path, column, value, message):
         load_scenario(path)
 
 
-@pytest.mark.slow
 def test_command_saves_a_scenario_and_prints_its_fit(traces, tmp_path):
     command, path = ["learn", str(traces(PLAIN))], tmp_path / "shop.yaml"
     invoke = CliRunner().invoke
@@ -186,7 +179,6 @@ def test_names_lose_their_accents_and_stay_legible_in_comments(traces):
     assert "  unnamed:  # 订单\n" in text
 
 
-@pytest.mark.slow
 def test_replicas_of_an_entry_take_turns_in_the_recorded_requests_and_are_slowed_together():
     world = World(lambda visit: visit.serve("api", working(0.1), pod=visit.number % 2), count=8)
     model = world.learned()

@@ -6,8 +6,6 @@ from foundation_lab import lab
 from foundation_lab.scenario.documents.document import read_yaml
 from tests.learning.traced import CONSUMER, PRODUCER, World, entry, working
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture(autouse=True)
 def shorter_fits(monkeypatch):
@@ -221,7 +219,6 @@ def publishes(web):
         yield web.sleep(0.001)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("workers", "verdict"), [(3, "holds"), ("null", "too good")])
 def test_check_judges_the_jobs_of_a_consumer(workers, verdict):
     model = World(publishes, rate=14, count=400, mailer=3).learned()

@@ -38,7 +38,6 @@ def steps(recording):
     return readable(recording)["services"]["api"]["endpoints"]["get"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", ["exact", "readable"])
 def test_model_of_a_random_system_has_its_workers_and_latencies(form):
     truth = random_system(4, requests=15_000, most=8)
@@ -51,14 +50,12 @@ def test_model_of_a_random_system_has_its_workers_and_latencies(form):
     assert fit["p95_model"].to_list() == pytest.approx(fit["p95"].to_list(), rel=0.2)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("work", "workers"), [(WORK, 2), (0.3, 4), (4.6, 50)])
 def test_workers_are_found_for_random_and_constant_times(work, workers):
     found = lab.learn(run(api=server(work, workers=workers))).services
     assert found["workers", "basis"].rows() == [(workers, "observed")]
 
 
-@pytest.mark.slow
 def test_service_without_a_queue_gets_a_lower_bound_and_no_limit():
     model = lab.learn(run(api=server(WORK)))
     assert f"# at least {model.services['at_least'].item()}:" in model.text
@@ -66,7 +63,6 @@ def test_service_without_a_queue_gets_a_lower_bound_and_no_limit():
     assert lab.run(model).frame("server.finished")["wait"].max() == 0
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("limit", [0, 3])
 def test_queue_limit_is_learned_from_rejections(limit):
     model = lab.learn(run(api=server(WORK, WORK, workers=2, queue_limit=limit)))
@@ -83,7 +79,6 @@ def test_workers_are_found_if_spans_begin_after_the_queue():
     assert lab.learn(imported(spans)).services["workers", "basis"].rows() == [(2, "estimated")]
 
 
-@pytest.mark.slow
 def test_readable_form_has_order_loops_fan_out_and_chances():
     known = [
         {"work": "5ms"},
@@ -102,7 +97,6 @@ def test_readable_form_has_order_loops_fan_out_and_chances():
     assert errors == {"error_rate": pytest.approx(0.1, abs=0.03)}
 
 
-@pytest.mark.slow
 def test_calls_that_depend_on_each_other_become_kinds_of_requests():
     ways = [["a.get", "b.get", "c.get"], "b.get", {"error_rate": 1}]
     api = server({"choose": [{"weight": 3 - n, "steps": each} for n, each in enumerate(ways)]})
@@ -111,7 +105,6 @@ def test_calls_that_depend_on_each_other_become_kinds_of_requests():
     assert [*(each["steps"] for each in good["choose"]), bad] == ways
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", ["exact", "readable"])
 def test_retries_and_time_limits_are_learned_from_exported_traces(form, tmp_path):
     recording = run(
@@ -129,13 +122,11 @@ def test_retries_and_time_limits_are_learned_from_exported_traces(form, tmp_path
     assert fit["error_rate_model"].to_list() == pytest.approx(fit["error_rate"].to_list(), abs=0.02)
 
 
-@pytest.mark.slow
 def test_ignored_errors_and_background_calls_are_learned():
     known = [{"call": ["a.get"], "ignore_errors": True}, {"call": ["b.get"], "background": True}]
     assert steps(run(api=server(*known), a=server(WORK, error_rate=0.2), b=server(0.01))) == known
 
 
-@pytest.mark.slow
 def test_requests_that_a_failure_cut_short_keep_their_later_calls():
     model = lab.learn(run(api=server("a", "b"), a=server(WORK, error_rate=0.5), b=server(WORK)))
     sites = call_sites(model.scenario().services["api"].endpoints["get"])
@@ -143,14 +134,12 @@ def test_requests_that_a_failure_cut_short_keep_their_later_calls():
     assert model.fit["error_rate_model"][0] == model.fit["error_rate"][0]
 
 
-@pytest.mark.slow
 def test_exact_form_keeps_each_call_with_its_caller():
     api = server({"parallel": ["a", "b"]})
     fit = lab.learn(run(api=api, a=server("db"), b=server("db"), db=server(WORK))).fit
     assert fit["p95_model"].to_list() == pytest.approx(fit["p95"].to_list(), rel=0.01)
 
 
-@pytest.mark.slow
 def test_clock_that_is_ahead_is_not_mistaken_for_the_background_or_the_reverse():
     later = {"call": ["mail.get"], "background": True}
     calls = run(api=server(0.1, "db", later), db=server(WORK), mail=server(0.01)).calls
@@ -158,7 +147,6 @@ def test_clock_that_is_ahead_is_not_mistaken_for_the_background_or_the_reverse()
     assert steps(imported(calls.with_columns(ahead))) == [{"work": "100ms"}, "db.get", later]
 
 
-@pytest.mark.slow
 def test_endpoint_in_a_table_without_kinds_is_called_from_inside_and_from_outside():
     calls = run(horizon=20, api=server(0.01, "db", 0.01), db=server(0.1)).calls.filter(
         kind="server"
@@ -168,7 +156,6 @@ def test_endpoint_in_a_table_without_kinds_is_called_from_inside_and_from_outsid
     assert [each.call for each in learned.workloads.values()] == [["api.get"], ["db.get"]]
 
 
-@pytest.mark.slow
 def test_retries_of_a_client_are_not_taken_for_arrivals():
     learned = lab.learn(lab.run("first_run", until=20)).scenario()
     (workload,) = learned.workloads.values()
@@ -176,7 +163,6 @@ def test_retries_of_a_client_are_not_taken_for_arrivals():
     assert learned.services["db_retry"].max_attempts > 1
 
 
-@pytest.mark.slow
 def test_workers_are_found_with_a_clock_of_milliseconds():
     quick = {"work": {"kind": "exponential", "mean": 0.003}}
     calls = run({"kind": "poisson", "rate": 500}, 4, api=server(quick, workers=2)).calls
@@ -188,14 +174,12 @@ def test_workers_are_found_with_a_clock_of_milliseconds():
     )
 
 
-@pytest.mark.slow
 def test_readable_form_keeps_the_tail_that_decides_a_fan_out():
     recording = run(horizon=50, api=server({"call": "db", "fan_out": 20}), db=server(WORK))
     fit = lab.learn(recording, form="readable").fit
     assert fit["p95_model"][0] == pytest.approx(fit["p95"][0], rel=0.07)
 
 
-@pytest.mark.slow
 def test_rate_that_changes_becomes_a_table_if_counts_would_be_noisy():
     arrivals = {"kind": "piecewise", "table": [[0, 5], [50, 25]]}
     (web,) = readable(run(arrivals, api=server("db", 0.1), db=server(0.1)))["workloads"].values()
@@ -203,7 +187,6 @@ def test_rate_that_changes_becomes_a_table_if_counts_would_be_noisy():
     assert table == pytest.approx([0, 5, 50, 25, 100, 15], rel=0.1)
 
 
-@pytest.mark.slow
 def test_rate_that_changes_becomes_counts_that_repeat():
     recording = run({"kind": "piecewise", "table": [[0, 10], [50, 40]]}, api=server(0.1))
     model = lab.learn(recording, form="readable")
@@ -215,7 +198,6 @@ def test_rate_that_changes_becomes_counts_that_repeat():
     assert "replace `counts` by rates" in model.remarks()[-1]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("form", "work", "remedy"),
     [
@@ -232,7 +214,6 @@ def test_model_warns_if_its_seeds_differ_less_than_days_do(form, work, remedy):
     assert ("too narrow" in model.text) == bool(remedy)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kinds", [20_000, 30])
 def test_readable_form_keeps_the_load_of_rare_kinds_of_requests(kinds, monkeypatch):
     monkeypatch.setattr("foundation_lab.learning.model._ALL_KINDS", kinds)
@@ -245,7 +226,6 @@ def test_readable_form_keeps_the_load_of_rare_kinds_of_requests(kinds, monkeypat
         assert [step.call for step in found[1:]] == [each["call"] for each in calls]
 
 
-@pytest.mark.slow
 def test_waiting_is_taken_out_of_sampled_traces():
     ramp = {"kind": "ramp", "start_rate": 5, "end_rate": 26, "duration": 1500}
     recording = run(ramp, 1500, api=server(WORK, workers=3))
@@ -254,7 +234,6 @@ def test_waiting_is_taken_out_of_sampled_traces():
     assert (api.workers, own_seconds(api.endpoints["get"])) == (3, pytest.approx(0.1, rel=0.1))
 
 
-@pytest.mark.slow
 def test_sampled_calls_that_wait_for_each_other_show_the_workers_under_a_constant_load():
     api = server({"call": "db", "fan_out": 2})
     recording = run({"kind": "poisson", "rate": 2}, 600, api=api, db=server(WORK, workers=1))
@@ -262,7 +241,6 @@ def test_sampled_calls_that_wait_for_each_other_show_the_workers_under_a_constan
     assert (db.workers, own_seconds(db.endpoints["get"])) == (1, pytest.approx(0.1, rel=0.15))
 
 
-@pytest.mark.slow
 def test_slow_cases_in_sampled_traces_are_not_taken_for_waiting():
     api = server(WORK, {"work": 1, "chance": 0.1})
     model = lab.learn(one_in_ten(run(horizon=400, api=api)), sample_rate=0.1)
@@ -273,13 +251,11 @@ def test_slow_cases_in_sampled_traces_are_not_taken_for_waiting():
     )
 
 
-@pytest.mark.slow
 def test_sampled_traces_give_the_full_load():
     model = lab.learn(one_in_ten(run(horizon=300, api=server(WORK))), sample_rate=0.1)
     assert len(lab.run(model).frame("request.finished")) == pytest.approx(3000, rel=0.15)
 
 
-@pytest.mark.slow
 def test_readable_form_keeps_that_slow_requests_are_slow_throughout():
     times = {"kind": "quantiles", "p50": 0.01, "p99": 0.2}
     alike = {"work": times, "correlation": 0.95}
@@ -290,7 +266,6 @@ def test_readable_form_keeps_that_slow_requests_are_slow_throughout():
     assert entry["p95_model"] == pytest.approx(entry["p95"], rel=0.08)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kinds", [20_000, 3, 1])
 def test_correlation_across_services_survives_a_limit_on_kinds_of_requests(kinds):
     alike = {"work": {"kind": "quantiles", "p50": 0.01, "p99": 0.2}, "correlation": 0.9}
@@ -300,7 +275,6 @@ def test_correlation_across_services_survives_a_limit_on_kinds_of_requests(kinds
     assert correlations(own, np.ones(2)) == pytest.approx([0.9] * 3, abs=0.15)
 
 
-@pytest.mark.slow
 def test_exact_form_has_variants_and_repeats_its_arrivals():
     model = lab.learn(run(api=server(0.1)))
     same, more, slow = (lab.run(model, variant=each) for each in (None, "more_load", "slow_api"))

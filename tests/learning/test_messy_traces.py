@@ -133,7 +133,6 @@ def slow(service, factor):
     return f"faults=[{{kind: slow_down, service: {service}, factor: {factor}, start: 0}}]"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("extra", "service"), [(publish, "mail"), (answer_early, "audit"), (forget, "audit")]
 )
@@ -142,13 +141,11 @@ def test_slow_service_that_nobody_waits_for_does_not_slow_its_caller(zipkin, ext
     assert median(model, slow(service, 9)) == pytest.approx(model.fit["p50"][0], rel=0.03)
 
 
-@pytest.mark.slow
 def test_queue_before_a_consumer_shows_its_workers(zipkin):
     model = lab.learn(zipkin(Shop(publish).spans, mail=-0.2))
     assert workers(model) == {"cart": 2, "pay": 2, "mail": 1}
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::foundation_lab.formats.DoesNotFit")  # hours apart, rightly
 @pytest.mark.parametrize(
     "ahead", [{"cart": 0.3, "pay": -0.04}, {"pay": -0.02}, {"cart": -3600, "pay": 7200}]
@@ -163,7 +160,6 @@ def test_wrong_clocks_do_not_make_consecutive_calls_parallel(zipkin, ahead):
     assert workers(model) == {"cart": 2, "pay": 2}
 
 
-@pytest.mark.slow
 def test_refused_connections_are_failed_attempts_at_the_usual_endpoint(zipkin):
     model = lab.learn(zipkin(Shop(refused=0.2).spans))
     assert model.fit["endpoint"].sort().to_list() == ["cart.get", "pay.get", "web.get"]
@@ -171,7 +167,6 @@ def test_refused_connections_are_failed_attempts_at_the_usual_endpoint(zipkin):
     assert workers(model) == {"cart": 2, "pay": 2}
 
 
-@pytest.mark.slow
 def test_traces_that_lost_spans_keep_their_calls(zipkin, tmp_path):
     draw = random.Random(2)
     path = zipkin([each for each in Shop().spans if draw.random() > 0.08])
@@ -187,7 +182,6 @@ def test_traces_that_lost_spans_keep_their_calls(zipkin, tmp_path):
     )
 
 
-@pytest.mark.slow
 def test_days_between_traces_are_not_taken_for_low_load(zipkin):
     spans = Shop().spans
     whole = lab.learn(zipkin(spans)).scenario().horizon
@@ -199,7 +193,6 @@ def test_days_between_traces_are_not_taken_for_low_load(zipkin):
     assert "without requests, in 2 gaps" in repr(model)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", ["exact", "readable"])
 def test_one_trace_gives_a_model_and_a_warning(zipkin, form):
     model = lab.learn(zipkin(Shop(traces=1).spans), form=form)
@@ -215,7 +208,6 @@ def test_stream_that_outlasts_the_traffic_does_not_lower_the_load(zipkin):
     assert "longer than all other traffic: web.events." in model.remarks()[-1]
 
 
-@pytest.mark.slow
 def test_messages_that_are_delivered_late_show_no_queue(zipkin):
     spans, draw = Shop(publish, traces=150).spans, random.Random(3)
     for span in (each for each in spans if each["kind"] == "CONSUMER"):

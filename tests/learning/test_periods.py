@@ -59,7 +59,6 @@ def test_all_is_used_if_it_is_not_too_much_or_if_traces_outlast_the_periods():
     assert sample_of(rows(traces(*steady(600, length=200))), 1000).periods == 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("time", [7_000, 7_600])
 def test_short_burst_shows_the_workers_and_is_not_repeated_elsewhere(learn, time, tmp_path):
     queue = first_come_first_served(time + 2.5 + np.arange(14) / 100, [1] * 14, 2)
@@ -70,7 +69,6 @@ def test_short_burst_shows_the_workers_and_is_not_repeated_elsewhere(learn, time
     assert arrivals(model, tmp_path)["steps"].to_list().count("[0.1]") == 1
 
 
-@pytest.mark.slow
 def test_endpoint_outside_the_periods_keeps_all_its_arrivals(learn, tmp_path):
     rare = [request(each + 5, each + 6, "api.export") for each in (3_000, 11_000, 20_000)]
     sample = sample_of(rows(traces(*steady(), *rare)), 1000)
@@ -79,7 +77,6 @@ def test_endpoint_outside_the_periods_keeps_all_its_arrivals(learn, tmp_path):
     assert found["arrival"].to_list() == [3.005, 11.005, 20.005]
 
 
-@pytest.mark.slow
 def test_every_request_arrives_at_its_time_and_fails_if_it_did(learn, tmp_path):
     model = learn(*steady(outcome=lambda n: "error" if n % 7 == 0 else "ok"))
     found = arrivals(model, tmp_path)
@@ -96,7 +93,6 @@ def test_every_request_arrives_at_its_time_and_fails_if_it_did(learn, tmp_path):
     assert "not typical" not in repr(model)
 
 
-@pytest.mark.slow
 def test_requests_repeat_those_of_their_own_time_and_utilisation_is_that_of_all(learn, tmp_path):
     requests = [request(10 * n, 10 * n + (2 if n < 4000 else 8)) for n in range(5000)]
     model = learn(*requests)
@@ -105,7 +101,6 @@ def test_requests_repeat_those_of_their_own_time_and_utilisation_is_that_of_all(
     assert model.services["utilisation"].item() == pytest.approx(0.8, abs=0.01)
 
 
-@pytest.mark.slow
 def test_readable_form_has_the_rates_of_all_requests(learn, monkeypatch):
     monkeypatch.setattr(models, "_LEAST_REQUESTS", 0)
     faster = [request(25_000 + 5 * n, 25_001 + 5 * n) for n in range(2000)]
@@ -114,7 +109,6 @@ def test_readable_form_has_the_rates_of_all_requests(learn, monkeypatch):
     assert (sum(counts), counts[0], counts[-2]) == pytest.approx((4500, 35, 70), abs=1)
 
 
-@pytest.mark.slow
 def test_sample_that_is_not_typical_gets_a_caution(learn, monkeypatch):
     monkeypatch.setattr("foundation_lab.learning.cautions._FEWEST_COMPARED", 100)
     sampled = set(sample_of(rows(traces(*steady())), 1000).rows["trace"])
@@ -123,7 +117,6 @@ def test_sample_that_is_not_typical_gets_a_caution(learn, monkeypatch):
     assert "0 % fail, but 4 ms and 79" in caution
 
 
-@pytest.mark.slow
 def test_arrivals_behind_a_queue_at_the_entry_are_rates(learn):
     served = [request(begin, end) for _, begin, end in random_queue(2, 0.7, 4000)]
     model = learn(*served, most=2000)
@@ -140,7 +133,6 @@ def test_too_small_a_sample_is_refused_and_the_collector_runs_again(learn):
     assert gc.isenabled() == was_enabled
 
 
-@pytest.mark.slow
 def test_sample_forecasts_more_load_as_all_requests_do(learn):
     spans = [request(arrival, end) for arrival, _, end in random_queue(4, 0.55, 10_000)]
     found = []
@@ -152,7 +144,6 @@ def test_sample_forecasts_more_load_as_all_requests_do(learn):
     assert found[1][0] == 4
 
 
-@pytest.mark.slow
 def test_wait_for_requests_before_a_period_is_not_repeated_as_work(learn, tmp_path):
     usual = np.random.default_rng(1).exponential(100, 4000).cumsum()
     burst = 200_000 + 5 * np.arange(150)

@@ -15,8 +15,6 @@ from foundation_lab.cli import app
 from tests.cli.test_examples import FILES
 from tests.manual.blocks import BLOCKS, run_command, shell_lines
 
-pytestmark = pytest.mark.slow
-
 GROUP = get_command(app)
 TESTED_ELSEWHERE = {
     "cluster": "tests/manual/test_servers.py",

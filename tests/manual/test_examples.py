@@ -9,8 +9,6 @@ from foundation_lab.scenario.build import build
 from foundation_lab.scenario.load import load_scenario
 from tests.manual.blocks import BLOCKS, RECIPES, run_command, run_python
 
-pytestmark = pytest.mark.slow
-
 TESTED_ELSEWHERE = {
     "agents": "tests/agents/recipes/test_recipes.py",
     "start/find_a_race": "tests/manual/test_recipes.py",

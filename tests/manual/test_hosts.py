@@ -12,7 +12,6 @@ from tests.testing.inner import run_pytest
 pytest_plugins = ["pytester"]
 
 
-@pytest.mark.slow
 @pytest.mark.download
 @pytest.mark.skipif(sys.platform != "linux", reason="sockets in memory")
 def test_search_finds_the_double_charge_but_not_after_the_remedy(pytester, tmp_path):

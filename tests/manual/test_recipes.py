@@ -4,8 +4,6 @@ import pytest
 
 from tests.manual.blocks import RECIPES, ROOT, blocks_of, run_command, run_page
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.mark.parametrize("page", RECIPES)
 def test_recipe_prints_what_its_page_shows(page, tmp_path, monkeypatch):

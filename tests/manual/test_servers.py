@@ -20,8 +20,6 @@ from tests.cli.test_examples import SERVER_EXAMPLES
 from tests.formats.servers.programs import free_addresses, jaeger, prometheus
 from tests.manual.blocks import blocks_of, run_command, shell_lines
 
-pytestmark = pytest.mark.slow
-
 PROMETHEUS, JAEGER = "http://localhost:9090", "http://localhost:16686"
 """The addresses in the examples. The tests replace them with those of their own servers."""
 

@@ -165,7 +165,6 @@ CHECKS = {
 
 
 # One test for each notebook, so that parallel workers do not run the same one.
-@pytest.mark.slow
 @pytest.mark.timeout(300)
 @pytest.mark.filterwarnings("ignore::DeprecationWarning", "ignore::ResourceWarning")
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)

@@ -40,7 +40,6 @@ def test_stamp_changes_with_a_cell_and_not_with_its_outputs():
     assert stamp(notebook) != before
 
 
-@pytest.mark.slow
 def test_page_shows_the_summary_of_a_recording_without_styles():
     recording = lab.run("first_run", until=10)
     data = {"text/plain": repr(recording), "text/html": recording._repr_html_()}

@@ -16,7 +16,6 @@ FILES = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs a device that is always full")
 @pytest.mark.parametrize("form", FILES)
 def test_error_of_each_writer_names_the_disk(tmp_path: Path, form: str) -> None:

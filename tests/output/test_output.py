@@ -68,7 +68,6 @@ def names(folder: Path) -> list[str]:
 # Interrupted writes
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="processes cannot be forked here")
 @pytest.mark.parametrize(
     ("how", "left"), [("kill", ["next", "run"]), ("interrupt", ["run"]), ("full", ["run"])]
@@ -90,7 +89,6 @@ def test_interrupted_save_loses_nothing_at_any_step(
     assert {state["seed"] for state in states} == {SEED, SEED + 1}
 
 
-@pytest.mark.slow
 def test_only_scratch_folders_of_ended_processes_are_removed(
     tmp_path: Path, temporary: Path, other_process: Callable[[str], "subprocess.Popen[str]"]
 ) -> None:
@@ -122,7 +120,6 @@ def test_only_scratch_folders_of_ended_processes_are_removed(
     assert names(temporary) == []
 
 
-@pytest.mark.slow
 def test_recording_can_be_loaded_after_its_replacement_was_killed(
     saved: Path, other_process: Callable[[str], "subprocess.Popen[str]"]
 ) -> None:
@@ -158,7 +155,6 @@ def test_forked_process_keeps_the_scratch_folder_of_its_parent(tmp_path: Path) -
 # Files of users
 
 
-@pytest.mark.slow
 def test_replacing_a_recording_removes_its_exports_and_keeps_other_files(saved: Path) -> None:
     recording = Recording.load(saved)
     write_report(recording, saved / "report.html")
@@ -243,7 +239,6 @@ def test_file_created_during_the_run_is_not_replaced(tmp_path: Path) -> None:
 # Home folder and full disks
 
 
-@pytest.mark.slow
 def test_tilde_expands_to_the_home_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     home = tmp_path / "home"
     home.mkdir()

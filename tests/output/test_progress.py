@@ -61,14 +61,12 @@ def test_run_shows_a_bar_unless_it_is_turned_off(notebook, at_once):
     assert "of 60 virtual seconds" in notebook[0]
 
 
-@pytest.mark.slow
 def test_sweep_shows_its_bar_and_none_of_its_runs(notebook, at_once):
     lab.sweep(lambda seed: len(lab.run("first_run", until=40, seed=seed)), seeds=2, workers=0)
     assert "2 of 2 runs, 0 s left" in notebook[-2]
     assert "virtual" not in "".join(notebook)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("run", [lab.run, lab.aggregate])
 def test_live_figure_grows_remains_and_changes_no_digest(notebook, at_once, run):
     times = []

@@ -33,7 +33,6 @@ async def with_limits(work):
     return await work()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["Lock", "RLock", "Semaphore", "Condition"])
 def test_a_lock_admits_one_thread_at_a_time(kind):
     lock, counts = getattr(threading, kind)(), [0]

@@ -218,7 +218,6 @@ print(json.dumps({
 """
 
 
-@pytest.mark.slow
 def test_service_of_a_user_is_analysed_in_a_process_that_lacks_its_classes(saved):
     done = subprocess.run(
         [sys.executable, "-c", ANALYSES, saved], capture_output=True, text=True, check=True

@@ -17,7 +17,6 @@ def record(*rows: tuple[str, dict[str, Any]]) -> Recording:
     return sim.recording
 
 
-@pytest.mark.slow
 def test_equal_recordings_have_no_difference() -> None:
     assert first_difference(busy(steps=4).recording, busy(steps=4, row_limit=7).recording) is None
 

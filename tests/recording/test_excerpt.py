@@ -23,7 +23,6 @@ def saved(file):
     return Recording.load(formats.read(file).save(file.parent / "saved"))
 
 
-@pytest.mark.slow
 def test_a_period_has_the_calls_of_an_import_of_that_period(file, saved):
     period = saved.between("12:00:20", "12:00:50")
     imported = formats.read(file, start="2026-03-02T12:00:20", end="2026-03-02T12:00:50")

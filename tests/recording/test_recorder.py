@@ -140,7 +140,6 @@ def test_rows_in_memory_stay_below_the_limit() -> None:
     assert most == 9  # the tenth row triggers the write to disk
 
 
-@pytest.mark.slow
 def test_rows_on_disk_are_removed_with_the_simulation_and_its_recordings(
     tmp_path: Path,
 ) -> None:
@@ -156,7 +155,6 @@ def test_rows_on_disk_are_removed_with_the_simulation_and_its_recordings(
     assert [path.name for path in tmp_path.iterdir()] == ["mine.txt"]
 
 
-@pytest.mark.slow
 def test_two_simulations_can_share_a_spill_folder(tmp_path: Path) -> None:
     first = busy(row_limit=50, spill_folder=tmp_path)
     second = busy(row_limit=50, spill_folder=tmp_path)
@@ -195,7 +193,6 @@ def test_event_name_keeps_one_table_when_it_gets_a_class() -> None:
     assert frame.select("jam", "grams").rows() == [("plum", 10.0), ("cherry", 20.0)]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("error", [MemoryError, KeyboardInterrupt])
 def test_packing_that_fails_midway_can_be_repeated(
     error: type[BaseException], monkeypatch: pytest.MonkeyPatch

@@ -64,7 +64,6 @@ def test_frame_has_stamps_and_typed_fields() -> None:
     assert metrics[0] == '{"step":0}'
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("row_limit", [None, 100])
 @pytest.mark.parametrize("event", ["foundation.retry.backoff", "shop.order.placed"])
 def test_some_columns_of_a_frame_equal_those_of_the_whole(

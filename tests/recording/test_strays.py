@@ -34,7 +34,6 @@ def test_a_pause_or_a_second_period_is_not_a_fault(others):
     assert strays_of(read(*others)) is None
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::foundation_lab.formats.DoesNotFit")
 @pytest.mark.parametrize("large", [1_000, survey.LARGE])
 def test_an_incident_is_found_beside_a_stray(monkeypatch, large):

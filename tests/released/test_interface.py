@@ -15,7 +15,6 @@ def today() -> Facts:
     return described()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 def test_released_interface_is_still_available(release: Path, today: Facts) -> None:
     released = json.loads(gzip.decompress((release / "interface.json.gz").read_bytes()))

@@ -28,7 +28,6 @@ def folder(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.M
     return tmp_path
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("path", parts("programs/*.py"), ids=name)
 @pytest.mark.usefixtures("folder")
 def test_released_program_runs(path: Path) -> None:
@@ -43,7 +42,6 @@ def test_released_plugin_tests_pass(path: Path, folder: Path) -> None:
     assert run.returncode == 0, run.stdout + run.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("path", parts("notebooks/*.ipynb"), ids=name)
 def test_released_notebook_runs(
     path: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -64,7 +62,6 @@ def test_released_notebook_runs(
             value.cleanup()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("path", parts("commands/*.txt"), ids=name)
 @pytest.mark.usefixtures("folder")
 def test_released_commands_succeed(path: Path) -> None:

@@ -23,7 +23,6 @@ def saved(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
     return folder
 
 
-@pytest.mark.slow
 def test_released_recordings_load_with_unchanged_columns(saved: Path) -> None:
     released: dict[str, Fingerprints] = json.loads((saved / "columns.json").read_bytes())
     assert released
@@ -48,7 +47,6 @@ def test_released_recording_can_be_reproduced_and_summarised(saved: Path) -> Non
     assert summarise(again.recording).run.end == summarise(recording).run.end == 30.0
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("saved", WITHOUT_TIMEOUT_STARTED, ids=lambda path: path.name, indirect=True)
 def test_reproduction_leaves_out_what_later_versions_added_and_says_so(saved: Path) -> None:
     (folder,) = (saved / name for name in ("keys", "keys_78e21d7") if (saved / name).is_dir())
@@ -62,7 +60,6 @@ def test_reproduction_leaves_out_what_later_versions_added_and_says_so(saved: Pa
         assert "events (timeout.started) and fields that were added since" in again.note
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("saved", LATER, ids=lambda path: path.name, indirect=True)
 def test_recordings_of_scenarios_with_all_keys_reproduce(saved: Path) -> None:
     folders = sorted(saved.glob("keys_*"))

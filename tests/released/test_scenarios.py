@@ -18,7 +18,6 @@ def test_released_scenario_runs_and_its_variants_load(path: Path) -> None:
         load_scenario(path, variant=variant)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("path", parts("keys/*.yaml"), ids=name)
 def test_scenario_with_every_released_key_runs(path: Path) -> None:
     assert lab.run(path).facts.status == "complete"

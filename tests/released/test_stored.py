@@ -38,7 +38,6 @@ def test_aggregates_have_the_figures_that_they_had(stored: Path) -> None:
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["sweep_finished", "sweep_half"])
 def test_sweep_folder_keeps_its_lines_and_resumes_to_its_figures(
     stored: Path, name: str, tmp_path: Path

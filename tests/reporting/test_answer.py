@@ -24,18 +24,15 @@ def sentence(recording):
     return answer(Evidence(recording), summarise(recording)).sentence
 
 
-@pytest.mark.slow
 def test_answer_says_when_what_and_which_service():
     assert re.fullmatch(OUTAGE, sentence(incident()))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("until", [240, 400])  # before and after the new replicas had usual times
 def test_replicas_that_are_all_slow_are_named_by_their_set(until):
     assert sentence(lab.run("slow_start", until=until)).endswith("the cause is probably app.")
 
 
-@pytest.mark.slow
 def test_one_slow_replica_is_named_itself():
     sim, time = Simulation(seed=7), exponential(0.1)
     app = ReplicaSet(sim, "app", lambda name: Backend(sim, name, service_time=time), replicas=4)
@@ -45,7 +42,6 @@ def test_one_slow_replica_is_named_itself():
     assert sentence(sim.recording).endswith("the cause is probably app-2.")
 
 
-@pytest.mark.slow
 def test_evidence_names_the_errors_and_says_if_there_was_no_recovery():
     stuck = lab.run("supervisor_gives_up", until=90)
     over, lasting = (dict(reasons(Evidence(r), summarise(r))) for r in (incident(), stuck))
@@ -54,7 +50,6 @@ def test_evidence_names_the_errors_and_says_if_there_was_no_recovery():
     assert lasting["Recovery"] == "None before the end of the recording."
 
 
-@pytest.mark.slow
 def test_route_of_the_only_service_ends_the_answer_with_its_figures():
     known, summary = Evidence(incident()), summarise(incident())
     only, affected = known.found.services.head(1), ("only route = a: latency ×3",)
@@ -62,7 +57,6 @@ def test_route_of_the_only_service_ends_the_answer_with_its_figures():
     assert answer(known, summary).sentence.endswith("; only route = a: latency ×3.")
 
 
-@pytest.mark.slow
 def test_only_service_has_no_runner_up():
     known, summary = Evidence(incident()), summarise(incident())
     assert "Runner-up" in dict(reasons(known, summary))
@@ -70,7 +64,6 @@ def test_only_service_has_no_runner_up():
     assert "Runner-up" not in dict(reasons(known, summary))
 
 
-@pytest.mark.slow
 def test_weak_evidence_names_no_service():
     known, summary = Evidence(incident()), summarise(incident())
     known.found = replace(known.found, evidence="weak")
@@ -78,7 +71,6 @@ def test_weak_evidence_names_no_service():
     assert dict(reasons(known, summary))["Evidence"] == "No service stands out enough to be named."
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("evidence", "ending", "clue"),
     [
@@ -94,7 +86,6 @@ def test_figures_of_a_route_stand_once(evidence, ending, clue):
     assert ("latency ×3" in dict(reasons(known, summary)).get("Clues", "")) == clue
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("until", "start"), [(10, "Nothing unusual: 100 %"), (1, "Too few requests")]
 )
@@ -132,7 +123,6 @@ def test_excerpt_has_the_same_calls_and_parents_as_the_recording():
     assert described(excerpt(incident(), ids).calls).equals(described(expected))
 
 
-@pytest.mark.slow
 def test_long_run_is_explained_without_computing_all_its_calls(monkeypatch):
     slowest = Evidence(incident()).examples[0].spent
     for name, value in {"MOST_EVENTS": 0, "SAMPLED_EVENTS": 1, "LEAST_SAMPLE": 500}.items():

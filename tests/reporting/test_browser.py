@@ -32,7 +32,6 @@ FLAGS = [
 ]
 pytestmark = [
     pytest.mark.browser,
-    pytest.mark.slow,
     pytest.mark.skipif(CHROMIUM is None, reason="chromium is not installed: apt install chromium"),
 ]
 

@@ -4,7 +4,6 @@ import html
 import re
 
 import polars as pl
-import pytest
 from rich.console import Console
 
 from foundation_lab import Simulation, formats, lab
@@ -35,7 +34,6 @@ def test_an_import_shows_its_answer_figures_and_routes():
     assert re.search(r"/users/\{id\} \S+ 100 0 % 250 ms 250 ms", text)
 
 
-@pytest.mark.slow
 def test_an_import_shows_nothing_that_only_a_simulation_has():
     recording, console = log(), Console(width=120, record=True)
     summary = summarise(recording)
@@ -48,7 +46,6 @@ def test_an_import_shows_nothing_that_only_a_simulation_has():
     assert re.search(r"400 +300 +100 +0 +0 +75 %", terminal)
 
 
-@pytest.mark.slow
 def test_a_run_names_the_cause():
     text = text_of(lab.run("breaker_flapping", until=120))
     assert "the cause is probably search" in text

@@ -62,7 +62,6 @@ def page(shop: Recording) -> Page:
     return Page(render(shop))
 
 
-@pytest.mark.slow
 def test_saved_recording_gives_the_same_page(shop: Recording, tmp_path: Path) -> None:
     shop.save(tmp_path / "run")
     one = write_report(shop, tmp_path / "one.html")
@@ -76,7 +75,6 @@ def test_saved_recording_gives_the_same_page(shop: Recording, tmp_path: Path) ->
     ]
 
 
-@pytest.mark.slow
 def test_page_shows_the_run_and_its_key_figures(shop: Recording, page: Page) -> None:
     for expected in (
         "checkout-under-outage",
@@ -92,7 +90,6 @@ def test_page_shows_the_run_and_its_key_figures(shop: Recording, page: Page) -> 
     assert "80.76 %" in page.text
 
 
-@pytest.mark.slow
 def test_page_shows_the_answer_latency_and_throughput_before_the_views(page: Page) -> None:
     sections = [a["id"] for tag, a in page.elements if tag == "section"]
     without_data = ("replicas", "queue_depth", "hit_ratio")
@@ -102,7 +99,6 @@ def test_page_shows_the_answer_latency_and_throughput_before_the_views(page: Pag
     assert sections[: 4 + len(charts)] == [*first, *views, *charts[2:]]
 
 
-@pytest.mark.slow
 def test_charts_and_tables_show_the_wall_clock_unless_it_is_turned_off(shop, page) -> None:
     began = shop.clock.text(summarise(shop).faults[0].start)
     assert began in page.text.partition("Requests by client")[2]
@@ -138,7 +134,6 @@ def test_page_embeds_the_summary_as_json(shop: Recording, page: Page) -> None:
     assert embedded == {**expected, "cut": {}}
 
 
-@pytest.mark.slow
 def test_names_from_a_recording_are_escaped(page: Page) -> None:
     odd = Page(render(checkout_under_outage(odd=ATTACK), title=f"Title {ATTACK}"))
     assert {tag for tag, _ in odd.elements} == {tag for tag, _ in page.elements}
@@ -164,7 +159,6 @@ def test_empty_recording_has_a_page() -> None:
     assert "Not shown, because there is no data: latency of requests" in page.text
 
 
-@pytest.mark.slow
 def test_page_of_a_partial_recording_shows_its_end_and_error(shop: Recording) -> None:
     facts = msgspec.structs.replace(shop.facts, status="failed", error="DeadlockError: <stuck>")
     page = Page(render(Recording(shop._parts, facts)))
@@ -199,7 +193,6 @@ def test_page_of_a_python_model_explains_how_to_reproduce_it() -> None:
     assert "RECORDING" not in page.text
 
 
-@pytest.mark.slow
 def test_size_of_the_page_is_limited() -> None:
     script: Script = []
     for n in range(1_200):
@@ -220,7 +213,6 @@ def test_size_of_the_page_is_limited() -> None:
     assert len(summary["faults"]) == MAX_EMBEDDED
 
 
-@pytest.mark.slow
 def test_report_overwrites_only_earlier_reports(tmp_path: Path) -> None:
     recording = play([], until=1.0)
     target = write_report(recording, tmp_path / "report.html", title="old")
@@ -247,7 +239,6 @@ def test_failed_report_keeps_the_earlier_one(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == [target]
 
 
-@pytest.mark.slow
 def test_importing_the_package_does_not_import_heavy_dependencies() -> None:
     heavy = {"plotly", "jinja2", "xlsxwriter", "pandas", "simpy", "scipy"}
     program = f"import sys, foundation_lab.reporting; print(sorted({heavy} & {{*sys.modules}}))"
@@ -257,7 +248,6 @@ def test_importing_the_package_does_not_import_heavy_dependencies() -> None:
     assert done.stdout.strip() == "[]"
 
 
-@pytest.mark.slow
 def test_report_with_charts_does_not_import_plotly() -> None:
     program = (
         "import sys; from foundation_lab import lab; "
@@ -270,7 +260,6 @@ def test_report_with_charts_does_not_import_plotly() -> None:
     assert done.stdout.split() == ["True", "False"]
 
 
-@pytest.mark.slow
 def test_page_shows_objectives_first() -> None:
     recording = play([(1.0, e.request.Finished("web", "ok", None, 0.25))], until=2.0)
     objectives = [

@@ -30,7 +30,6 @@ def text_of(page):
     return html.unescape(re.sub(r"\s+", " ", re.sub(r"<[^>]+>", " ", page)))
 
 
-@pytest.mark.slow
 def test_routes_have_their_figures_and_stand_above_the_views(tmp_path):
     carts = [(f"/cart/{n}", 404 if n else 200, 0.1) for n in range(30)]
     recording = log(tmp_path, [*carts, ("/pay", 200, 0.2), ("/pay", 500, 0.8)])
@@ -42,7 +41,6 @@ def test_routes_have_their_figures_and_stand_above_the_views(tmp_path):
     assert "800 ms in GET /pay" in top
 
 
-@pytest.mark.slow
 def test_client_errors_that_count_as_ok_are_not_errors(tmp_path):
     statuses = [500 if 200 <= n < 260 and n % 2 else 404 for n in range(400)]
     recording = log(tmp_path, [("/", status, 0.1) for status in statuses])

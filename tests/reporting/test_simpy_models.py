@@ -58,7 +58,6 @@ def test_bottleneck_is_the_longest_queue_and_not_the_busiest_resource():
     assert lines["Busiest"] == "porter (capacity 1, 100 % busy)."
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("model", "text", "is_trouble"),
     [
@@ -80,7 +79,6 @@ def test_part_of_a_run_gets_no_figures():
     assert answer_of(recorded(CLINIC).between(10, 50)).sentence.startswith("A part of a run")
 
 
-@pytest.mark.slow
 def test_lifetimes_leave_out_processes_of_the_warm_up():
     def rows(**options):
         return {each.name: each.rows for each in tables(summarise(recorded(CLINIC, **options)))}
@@ -102,7 +100,6 @@ def test_picture_draws_level_and_queue_and_shades_the_warm_up():
     assert "<b>&lt;b&gt;</b>" in body
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("shown", [render, lambda each: each._repr_html_()], ids=["report", "cell"])
 def test_page_opens_with_the_bottleneck_and_names_no_seconds(shown):
     recording = recorded(CLINIC)

@@ -81,7 +81,6 @@ def test_unused_balancer_has_no_shares() -> None:
     assert balancers["balancers"].rows == (("front", 0, 1, 0, 0, None),)
 
 
-@pytest.mark.slow
 def test_several_clients_have_a_total_row() -> None:
     clients = tables(summarise(checkout_under_outage()))[0]
     assert [row[0] for row in clients.rows] == ["batch", "app", "web", "all"]

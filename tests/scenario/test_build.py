@@ -283,7 +283,6 @@ def scenario(**parts: Any) -> Scenario:
     return Scenario.model_validate_json(json.dumps(data))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("spec", SERVICES, ids=str)
 def test_every_service_spec_builds_and_handles_requests(
     spec: dict[str, Any],
@@ -470,7 +469,6 @@ def test_request_passes_through_the_services_of_its_call_in_order(tmp_path: Path
     ]
 
 
-@pytest.mark.slow
 def test_faults_start_and_end_at_the_times_in_the_file(tmp_path: Path) -> None:
     sim = build(load_scenario(shop(tmp_path)))
     sim.run(until=60)

@@ -60,7 +60,6 @@ def busiest(recording: Recording, event: type, width: float) -> int:
     return int((times.searchsorted(times + width, side="left") - range(len(times))).max())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("name", "variant"), VARIANTS)
 def test_every_variant_of_a_shipped_scenario_starts(name: str, variant: str) -> None:
     assert run(name, variant, until=1).facts.status == "complete"
@@ -89,7 +88,6 @@ def opened(recording: Recording) -> list[float]:
     return changes.filter(pl.col("to") == "open", pl.col("from") == "closed")["time"].to_list()
 
 
-@pytest.mark.slow
 def test_breaker_with_consecutive_failure_threshold_flaps() -> None:
     flaps = opened(run("breaker_flapping"))
     assert len(flaps) > 30
@@ -97,14 +95,12 @@ def test_breaker_with_consecutive_failure_threshold_flaps() -> None:
     assert max(flaps) < 361
 
 
-@pytest.mark.slow
 def test_breaker_with_failure_rate_threshold_does_not_flap() -> None:
     assert opened(run("breaker_flapping", "tolerant")) == []
     assert len(opened(run("breaker_flapping", "strict"))) == 1
     assert success(run("breaker_flapping", "strict"), 415, 420) == 1
 
 
-@pytest.mark.slow
 def test_nested_checkouts_deadlock_after_a_burst() -> None:
     stuck = run("nested_checkout")
     assert success(stuck, 0, 60) == 1
@@ -112,14 +108,12 @@ def test_nested_checkouts_deadlock_after_a_burst() -> None:
     assert set(finished(stuck)["error"].drop_nulls()) == {"CheckoutTimeout"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("cure", ["nine_at_a_time", "one_connection"])
 def test_nested_checkout_deadlock_is_prevented(cure: str) -> None:
     assert success(run("nested_checkout", cure)) == 1
     assert latency(run("nested_checkout", cure), 0.99) < 1
 
 
-@pytest.mark.slow
 def test_larger_pool_does_not_prevent_the_nested_checkout_deadlock() -> None:
     assert success(run("nested_checkout", "twice_the_pool"), 75, 300) < 0.25
 
@@ -127,7 +121,6 @@ def test_larger_pool_does_not_prevent_the_nested_checkout_deadlock() -> None:
 # -- pool exhaustion: from 200 s to 260 s each request holds its connection four times as long ----
 
 
-@pytest.mark.slow
 def test_pool_throughput_depends_on_its_size_and_not_on_the_checkout_timeout() -> None:
     for variant in (None, "shorter_wait", "longer_wait", "bulkhead_in_front"):
         slow = run("pool_exhaustion", variant)
@@ -145,7 +138,6 @@ def test_pool_throughput_depends_on_its_size_and_not_on_the_checkout_timeout() -
         ("bulkhead_in_front", "BulkheadFull", 0),
     ],
 )
-@pytest.mark.slow
 def test_requests_without_a_connection_fail_after_the_maximum_wait(
     variant: str | None, error: str, seconds: float
 ) -> None:
@@ -156,7 +148,6 @@ def test_requests_without_a_connection_fail_after_the_maximum_wait(
     assert turned_away["duration"].to_numpy() == pytest.approx(seconds)
 
 
-@pytest.mark.slow
 def test_expired_hot_key_causes_a_stampede_without_single_flight() -> None:
     stampede, single = run("cache_stampede"), run("cache_stampede", "single_flight")
     loads = [each.counts["foundation.cache.put"] for each in (stampede, single)]
@@ -167,7 +158,6 @@ def test_expired_hot_key_causes_a_stampede_without_single_flight() -> None:
     assert latency(single, 0.9, "search") < 2
 
 
-@pytest.mark.slow
 def test_hedging_cuts_p99_latency_by_30_percent_for_5_percent_more_requests() -> None:
     plain, hedged = run("hedging_at_the_tail"), run("hedging_at_the_tail", "hedged")
     at_once = run("hedging_at_the_tail", "at_once")
@@ -196,7 +186,6 @@ def share_of(recording: Recording, host: str) -> float:
     return float((during["host"] == host).to_numpy().mean())
 
 
-@pytest.mark.slow
 def test_slow_host_that_passes_health_checks_dominates_tail_latency() -> None:
     gray = run("gray_failure")
     assert share_of(gray, "c") == pytest.approx(0.2, abs=0.001)
@@ -205,7 +194,6 @@ def test_slow_host_that_passes_health_checks_dominates_tail_latency() -> None:
     assert latency(gray, 0.99) > 3
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("algorithm", "share", "p99"),
     [("power_of_two", 0.08, 0.5), ("least_loaded", 0.08, 0.5), ("peak_ewma", 0.02, 0.15)],
@@ -220,7 +208,6 @@ def test_load_aware_algorithms_avoid_the_slow_host(
 # -- metastable failure: a run of 300 s; the database serves nothing from 30 s to 40 s -------------
 
 
-@pytest.mark.slow
 def test_metastable_failure_persists_after_its_trigger() -> None:
     failure = run("metastable_failure")
     assert success(failure, 0, 30) > 0.999
@@ -230,13 +217,12 @@ def test_metastable_failure_persists_after_its_trigger() -> None:
     assert served.height == pytest.approx(60 * 100, rel=0.01)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("cure", "seconds"),
     [
-        pytest.param("no_retries", 150, marks=pytest.mark.slow),
-        pytest.param("budget_of_successes", 160, marks=pytest.mark.slow),
-        pytest.param("newest_first", 25, marks=pytest.mark.slow),
+        pytest.param("no_retries", 150, marks=pytest.mark.trials),
+        pytest.param("budget_of_successes", 160, marks=pytest.mark.trials),
+        pytest.param("newest_first", 25, marks=pytest.mark.trials),
         ("short_line", 5),
         ("drop_the_expired", 20),
     ],
@@ -246,7 +232,6 @@ def test_metastable_failure_ends_within_the_expected_time(cure: str, seconds: fl
     assert success(run("metastable_failure", cure), 40 + seconds, 300) > 0.985
 
 
-@pytest.mark.slow
 def test_dropping_expired_requests_does_not_help_with_too_long_deadlines() -> None:
     late = lab.run(
         FOLDER / "metastable_failure.yaml",
@@ -256,7 +241,6 @@ def test_dropping_expired_requests_does_not_help_with_too_long_deadlines() -> No
     assert success(late, 60, 300) < 0.25
 
 
-@pytest.mark.slow
 def test_ratio_retry_budget_does_not_end_the_metastable_failure() -> None:
     assert success(run("metastable_failure", "budget_of_a_ratio"), 200, 300) < 0.01
 
@@ -264,7 +248,6 @@ def test_ratio_retry_budget_does_not_end_the_metastable_failure() -> None:
 # -- head-of-line blocking, slow start, restart limit of a supervisor ------------------------------
 
 
-@pytest.mark.slow
 def test_large_request_blocks_the_small_requests_behind_it() -> None:
     blocked = run("head_of_line")
     loop = blocked.frame(events.event_loop.Served)
@@ -276,13 +259,11 @@ def test_large_request_blocks_the_small_requests_behind_it() -> None:
     assert (small["lag"] > 0.1).to_numpy().mean() > 0.1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("cure", ["four_loops", "shared_processor", "computed_elsewhere"])
 def test_small_requests_are_fast_without_head_of_line_blocking(cure: str) -> None:
     assert latency(run("head_of_line", cure), 0.95) < 0.005
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("variant", "least", "most"),
     [
@@ -302,7 +283,6 @@ def test_deploy_of_cold_replicas_succeeds_with_the_expected_p99_latency(
     assert deploy.frame(events.replica.DeployFinished)["reason"].to_list() == ["complete"]
 
 
-@pytest.mark.slow
 def test_supervisor_gives_up_before_the_dependency_recovers() -> None:
     recording = run("supervisor_gives_up")
     assert recording.frame(events.supervisor.GaveUp)["time"].to_list() == [61.5]
@@ -328,7 +308,6 @@ def test_gallery_page_shows_every_scenario_with_variants() -> None:
             assert (FOLDER.parent / "docs" / "gallery" / f"{path.stem}.svg").is_file()
 
 
-@pytest.mark.slow
 def test_slow_payments_reach_visitors_unless_the_gateway_keeps_workers_free() -> None:
     for variant in (None, "more_workers"):
         assert latency(run("slow_payments", variant), 0.99, "visitors") > 3
@@ -338,7 +317,6 @@ def test_slow_payments_reach_visitors_unless_the_gateway_keeps_workers_free() ->
     assert (buyers.filter(pl.col("time").is_between(22, 60))["outcome"] == "ok").mean() < 0.02
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("variant", "requests"), [(None, 27), ("one_tier", 3)])
 def test_retries_of_tiers_multiply(variant: str | None, requests: int) -> None:
     calls = run("retries_in_every_tier", variant).calls
@@ -347,7 +325,6 @@ def test_retries_of_tiers_multiply(variant: str | None, requests: int) -> None:
     assert set(at_db.group_by("correlation_id").len()["len"]) == {requests}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("variant", "fast"), [(None, 0.99**100), ("ten_leaves", 0.99**10), ("hedged", 0.9999**100)]
 )

@@ -34,7 +34,6 @@ def test_text_gives_the_same_scenario_as_seconds(change: str, text: str, seconds
     assert small(change % text).model_dump_json() == small(change % seconds).model_dump_json()
 
 
-@pytest.mark.slow
 def test_every_key_that_is_described_in_seconds_takes_text() -> None:
     plain = {
         key
@@ -71,7 +70,6 @@ def test_no_health_report_falls_on_the_horizon(every: float, horizon: float) -> 
     assert reports == round(horizon / every) - 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("every", "horizon"), [(0.1, 700), (0.7, 4900), (0.3, 2100)])
 def test_checks_of_a_monitor_do_not_drift(every: float, horizon: float) -> None:
     monitor = f"services.eye={{kind: health_monitor, watch: [{{service: db, interval: {every}}}]}}"

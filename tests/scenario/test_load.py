@@ -69,7 +69,6 @@ def test_traffic_file_path_is_relative_to_the_scenario_file(
     assert counted(load_scenario("scenarios/shop.yaml")) == [1, 2, 3]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "override",
     [

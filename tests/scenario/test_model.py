@@ -27,7 +27,6 @@ def test_loaded_scenario_is_immutable(tmp_path: Path) -> None:
         scenario.seed = 8  # type: ignore[misc]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "path", "value", "says"),
     [
@@ -219,13 +218,11 @@ def test_counts_with_invalid_starts_are_rejected(tmp_path: Path) -> None:
 # JSON Schema for editors
 
 
-@pytest.mark.slow
 def test_schema_file_is_up_to_date() -> None:
     kept = (ROOT / "scenarios" / "scenario.schema.json").read_text(encoding="utf-8")
     assert json.loads(kept) == schema(Scenario), "make schema"
 
 
-@pytest.mark.slow
 def test_every_key_in_the_schema_has_a_description() -> None:
     undescribed = [
         f"{name}.{key}"
@@ -236,7 +233,6 @@ def test_every_key_in_the_schema_has_a_description() -> None:
     assert undescribed == []
 
 
-@pytest.mark.slow
 def test_shipped_scenarios_conform_to_the_schema() -> None:
     jsonschema = pytest.importorskip("jsonschema")
     validator = jsonschema.Draft202012Validator(schema(Scenario))

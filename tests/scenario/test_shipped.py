@@ -43,7 +43,6 @@ def test_scenario_has_the_name_of_its_file_and_a_description(path: Path) -> None
     assert len(str(data["description"])) > 100
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("path", SHIPPED, ids=lambda path: path.stem)
 def test_scenario_completes_and_is_reproducible(path: Path) -> None:
     horizon = {"load_balancer_day": 3600.0, "agents_vote": 300.0}.get(path.stem, 20.0)
@@ -53,7 +52,6 @@ def test_scenario_completes_and_is_reproducible(path: Path) -> None:
     assert lab.reproduce(recording).identical
 
 
-@pytest.mark.slow
 def test_first_run_has_only_backend_errors() -> None:
     recording = recorded("first_run", until=120.0)
     assert recording.frame(events.circuit_breaker.StateChange).is_empty()
@@ -65,7 +63,6 @@ def test_first_run_has_only_backend_errors() -> None:
     assert db.mean_busy == pytest.approx(1.0, abs=0.05)
 
 
-@pytest.mark.slow
 def test_breaker_opens_during_the_outage_and_closes_after_recovery() -> None:
     changes = recorded("failing_database").frame(events.circuit_breaker.StateChange)
     opened = changes.filter(to="open")["time"]
@@ -76,7 +73,6 @@ def test_breaker_opens_during_the_outage_and_closes_after_recovery() -> None:
     assert changes["to"][-1] == "closed"
 
 
-@pytest.mark.slow
 def test_open_breaker_rejects_requests_without_delay() -> None:
     recording = recorded("failing_database")
     rejected = finished(recording, 320, 420).filter(error="CircuitOpen")
@@ -86,7 +82,6 @@ def test_open_breaker_rejects_requests_without_delay() -> None:
     assert success(recording, 480, 900) > 0.999
 
 
-@pytest.mark.slow
 def test_failing_database_alerts_fire_and_resolve() -> None:
     recording = recorded("failing_database")
     fired = dict(recording.frame(events.alert.Firing).select("rule", "time").iter_rows())
@@ -97,14 +92,12 @@ def test_failing_database_alerts_fire_and_resolve() -> None:
     assert recording.frame(events.alert.Escalated)["rule"].to_list() == ["errors_high"]
 
 
-@pytest.mark.slow
 def test_failing_database_objectives_are_met() -> None:
     verdicts = summarise(recorded("failing_database")).objectives
     assert [verdict.metric for verdict in verdicts] == ["success", "p99"]
     assert all(verdict.met for verdict in verdicts)
 
 
-@pytest.mark.slow
 def test_checkouts_time_out_only_while_the_database_is_slow() -> None:
     recording = recorded("pool_exhaustion")
     failed = recording.frame(events.connection.ConnectionFailed)
@@ -116,7 +109,6 @@ def test_checkouts_time_out_only_while_the_database_is_slow() -> None:
     assert success(recording, 270, 400) == 1
 
 
-@pytest.mark.slow
 def test_supervisor_restarts_the_crashed_pool() -> None:
     recording = recorded("pool_exhaustion")
     restarted = recording.frame(events.service.Restarted)
@@ -128,13 +120,11 @@ def test_supervisor_restarts_the_crashed_pool() -> None:
     assert success(recording, 403, 600) == 1
 
 
-@pytest.mark.slow
 def test_pool_has_six_active_connections_on_average() -> None:
     (pool,) = summarise(recorded("pool_exhaustion", until=200.0)).pools
     assert pool.mean_active == pytest.approx(6.0, rel=0.05)
 
 
-@pytest.mark.slow
 def test_resending_lets_nearly_all_votes_reach_a_majority() -> None:
     recording = recorded("agents_vote")
     sessions = recording.frame(events.coordination.Started).height
@@ -147,7 +137,6 @@ def test_resending_lets_nearly_all_votes_reach_a_majority() -> None:
     assert failed.height > 0.1 * sessions
 
 
-@pytest.mark.slow
 def test_message_loss_increases_the_duration_of_votes() -> None:
     usual, lossy = (
         recorded("agents_vote", f"agents.network.loss={loss}").frame(events.coordination.Completed)
@@ -156,7 +145,6 @@ def test_message_loss_increases_the_duration_of_votes() -> None:
     assert lossy["duration"].to_numpy().mean() > 1.2 * usual["duration"].to_numpy().mean()
 
 
-@pytest.mark.slow
 def test_retry_storm_persists_after_its_trigger() -> None:
     storm = recorded("retry_storm")
     assert success(storm, 0, 60) == 1
@@ -165,7 +153,6 @@ def test_retry_storm_persists_after_its_trigger() -> None:
     assert abandoned["stage"].unique().to_list() == ["serving"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("override", "recovers"),
     [
@@ -185,7 +172,6 @@ def test_retry_storm_ends_only_with_effective_overrides(override: str, recovers:
     assert recovers or success(recording, 90, 120) < 0.1
 
 
-@pytest.mark.slow
 def test_arrivals_per_interval_match_the_traffic_file() -> None:
     counted = pl.read_csv(FOLDER / "traffic" / "load_balancer_day.csv")["value"].to_list()
     started = recorded("load_balancer_day").frame(events.request.Started)
@@ -195,7 +181,6 @@ def test_arrivals_per_interval_match_the_traffic_file() -> None:
     assert [arrived.get(number, 0) for number in range(288)] == counted
 
 
-@pytest.mark.slow
 def test_load_balancer_day_has_an_outage_at_noon() -> None:
     recording = recorded("load_balancer_day")
     assert success(recording, 0, 43200) > 0.999

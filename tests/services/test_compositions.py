@@ -186,7 +186,7 @@ def requests_are_told_of(course: Course) -> None:
 
 
 @pytest.mark.parametrize(
-    "part", [0, *(pytest.param(part, marks=pytest.mark.slow) for part in range(1, 8))]
+    "part", [0, *(pytest.param(part, marks=pytest.mark.trials) for part in range(1, 8))]
 )
 def test_random_worlds_violate_no_invariant_and_lose_nothing(part: int) -> None:
     @seed(part)

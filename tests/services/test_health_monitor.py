@@ -68,7 +68,6 @@ def test_status_changes_after_the_threshold_of_consecutive_results(
         assert standing.observe(letters[result]) is letters[status.lower()], course
 
 
-@pytest.mark.slow
 @given(st.integers(1, 4), st.integers(1, 4), st.lists(st.sampled_from(list(Health)), max_size=40))
 def test_status_never_changes_before_the_threshold_is_reached(
     failures: int, successes: int, course: list[Health]

@@ -169,7 +169,6 @@ def cancel(process: Process) -> None:
         process.interrupt()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("end", ENDS)
 @pytest.mark.parametrize("wrapper", WRAPPERS)
 def test_wrapper_preserves_the_outcome_and_releases_its_resources(wrapper: str, end: str) -> None:
@@ -194,7 +193,6 @@ def test_wrapper_preserves_the_outcome_and_releases_its_resources(wrapper: str, 
     assert_nothing_is_kept(sim)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("when", [0.0, 0.25, 0.5, 1.0, 1.5, 2.0])
 @pytest.mark.parametrize("wrapper", WRAPPERS)
 def test_wrapper_respects_its_limit_and_releases_resources_of_interrupted_calls(

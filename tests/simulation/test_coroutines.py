@@ -469,7 +469,6 @@ def test_interrupt_at_the_instant_of_the_result_loses_nothing(sim: Simulation, w
     assert victim.value in {simpy.Interrupt, BackendError}
 
 
-@pytest.mark.slow
 def test_failed_task_without_references_fails_the_run(
     sim: Simulation,
 ) -> None:
@@ -537,7 +536,6 @@ def nested(sim: Simulation, ways: list[str], work: Callable[[], Any]) -> Any:
     return retry.call(lambda: sim.do(inside))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("waits", ["around a service", "directly"])
 def test_calls_in_flight_at_the_end_of_a_run_are_not_reported(
     waits: str, caplog: pytest.LogCaptureFixture
@@ -555,7 +553,6 @@ def test_calls_in_flight_at_the_end_of_a_run_are_not_reported(
     assert caplog.messages == []
 
 
-@pytest.mark.slow
 @settings(max_examples=200, deadline=None)
 @given(
     calls=st.lists(

@@ -20,7 +20,6 @@ sim.run(until=3.0)
 """
 
 
-@pytest.mark.slow
 def test_program_with_requests_in_flight_exits_without_output() -> None:
     run = subprocess.run(
         [sys.executable, "-c", ENDS_WITH_REQUESTS_IN_FLIGHT],

@@ -107,7 +107,6 @@ def events(seed: int, error: type[Exception]) -> pl.DataFrame:
     return sim.recording.wide().with_columns(pl.col(pl.String).replace(names))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("ours", "theirs"),
     [(BackendError, Declined), (BackendError, ConnectionResetError), (TimedOut, TimeoutError)],

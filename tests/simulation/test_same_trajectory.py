@@ -32,7 +32,6 @@ WAYS = {
 """Ways to create the objects of a model on a simulation."""
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(0 if FURTHER else 120)
 @settings(max_examples=int(FURTHER or 300), derandomize=not FURTHER)
 @given(models)

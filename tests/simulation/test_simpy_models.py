@@ -227,7 +227,6 @@ def test_a_failure_that_nobody_handles_is_part_of_the_course() -> None:
     assert (KeyError, (1,)) in course(Simulation(seed=SEED), random_model(UNHANDLED_FAILURE))
 
 
-@pytest.mark.slow
 @example(UNHANDLED_FAILURE)
 @settings(max_examples=150, deadline=None, derandomize=True)
 @given(st.lists(ACTIONS, min_size=1, max_size=4))

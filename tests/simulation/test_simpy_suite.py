@@ -16,7 +16,7 @@ import pytest
 
 from tests import downloads
 
-pytestmark = [pytest.mark.slow, pytest.mark.download]
+pytestmark = pytest.mark.download
 
 HERE = Path(__file__).parent
 PATIENCE = 60.0

@@ -56,7 +56,6 @@ def test_seed_and_name_are_separated_before_hashing() -> None:
     assert stream_seed(-1, "x") != stream_seed(1, "x")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("distribution", "variance"),
     [

@@ -123,7 +123,6 @@ def test_sums_by_purpose_file_and_test_equal_the_total(tmp_path: Path) -> None:
     ]
 
 
-@pytest.mark.slow
 def test_audit_does_not_depend_on_the_hash_seed(tmp_path: Path) -> None:
     suite(
         tmp_path,

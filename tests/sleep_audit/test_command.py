@@ -101,7 +101,6 @@ def test_invalid_options_are_refused(
     assert refused(command_line("audit-sleeps", *arguments, folder=folder)).startswith(message)
 
 
-@pytest.mark.slow
 def test_fix_shows_a_diff_and_writes_only_with_write(folder: Path) -> None:
     pytest.importorskip("libcst")
     suite(folder, test_y="import time\n\ndef test_y():\n    one()\n    time.sleep(0)\n")
@@ -127,7 +126,6 @@ def here(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PYTHONPATH", ":".join(sys.path))
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("here")
 def test_measure_runs_the_tests_and_sums_their_sleeps(tmp_path: Path) -> None:
     suite(
@@ -155,14 +153,12 @@ def test_measure_runs_the_tests_and_sums_their_sleeps(tmp_path: Path) -> None:
     assert found.note is None
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("here")
 def test_suite_that_cannot_run_raises_suite_failed(tmp_path: Path) -> None:
     with pytest.raises(SuiteFailed, match="pytest ended with 4"):
         measure(["gone.py"], tmp_path)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("here")
 def test_measurement_is_printed_as_table_or_json(folder: Path) -> None:
     suite(folder, test_it="import time\n\ndef test_it():\n    time.sleep(0.001)\n")
@@ -173,7 +169,6 @@ def test_measurement_is_printed_as_table_or_json(folder: Path) -> None:
     assert json.loads(document.stdout)["tests"] == 1
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("here")
 def test_suite_runs_again_in_virtual_time(tmp_path: Path) -> None:
     suite(

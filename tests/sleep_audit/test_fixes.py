@@ -22,7 +22,6 @@ def fixed(folder: Path, code: str) -> str:
     return (folder / "test_it.py").read_text(encoding="utf-8")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "after"),
     [

@@ -19,7 +19,7 @@ from tests import downloads
 if TYPE_CHECKING:
     from foundation_lab.sleep_audit import Finding
 
-pytestmark = [pytest.mark.slow, pytest.mark.download]
+pytestmark = pytest.mark.download
 
 with (Path(__file__).parent / "data" / "sleep_labels.csv").open(encoding="utf-8") as file:
     LABELS = list(csv.DictReader(file))

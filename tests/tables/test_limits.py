@@ -29,7 +29,6 @@ def packed(content: bytes, compression: str) -> bytes:
     return bytes(buffer.getvalue())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("compression", ["gzip", "bz2", "zstd"])
 def test_compressed_text_with_too_many_rows_is_refused(tmp_path: Path, compression: str) -> None:
     path = written(tmp_path, packed(b"0\n" * 50_000, compression) * 1000)
@@ -51,7 +50,6 @@ def test_limit_grows_with_the_file(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     assert "bytes, the limit" in refusal(read_table, path, ["time"])
 
 
-@pytest.mark.slow
 def test_five_million_lines_are_read_however_well_they_compress(tmp_path: Path) -> None:
     path = written(tmp_path, packed(b"time,n\n" + b"0,1\n" * 5_000_000, "zstd"))
     assert read_table(path, ["time"]).frame.height == 5_000_000
@@ -65,7 +63,6 @@ def test_short_lines_below_many_headings_are_refused(
     assert f"{says}, the limit" in refusal(read_table, path, ["time"])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("length", "rows", "says"), [(0, 10**7 + 1, "rows"), (10**5, 7000, "bytes")]
 )
@@ -134,7 +131,6 @@ def test_formatted_empty_cells_do_not_count(tmp_path: Path) -> None:
     assert read_table(path, ["time"]).frame.height == 1
 
 
-@pytest.mark.slow
 def test_reader_of_parts_gets_the_refusal_before_it_has_parsed_much(tmp_path: Path) -> None:
     path = tmp_path / "access.log.gz"
     path.write_bytes(gzip.compress(b"GET /\n" * 10**6) * 11)

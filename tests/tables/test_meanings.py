@@ -78,7 +78,6 @@ def test_value_that_is_a_sum_by_chance_is_read_with_a_note(
     assert "is the sum of the rows above, and was read as a value" in table.notes[0]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("heading", "rows", "step"),
     [
@@ -108,7 +107,6 @@ def test_heading_that_contradicts_the_size_is_refused(tmp_path: Path) -> None:
     assert "two meanings: us, or s since 1970" in refusal(times, tmp_path, "time_us", "1772442000")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [

@@ -57,7 +57,6 @@ def read_back(columns: dict[str, list[str]], separator: str, **remedies: Any) ->
                 options[asked[0]] = remedies.pop(asked[0])
 
 
-@pytest.mark.slow
 @seeded
 @given(
     values=st.lists(st.just(0) | st.integers(-2000, 20_000) | st.integers(0, 10**8), min_size=1),
@@ -78,7 +77,6 @@ def test_numbers_are_read_back(
     assert read_back(columns, separator, decimal="point" if marks[0] == "." else "comma") == wanted
 
 
-@pytest.mark.slow
 @seeded
 @given(
     first=instants,
@@ -96,7 +94,6 @@ def test_day_numbers_are_read_back(
     assert found == pytest.approx(wanted, abs=0.5, rel=0)
 
 
-@pytest.mark.slow
 @seeded
 @given(
     first=st.sampled_from([0, 2025, 46_083, 200_105, 20_260_302, 250_000_000]),
@@ -112,7 +109,6 @@ def test_unit_in_the_heading_holds_for_any_size(
     assert found == [each / unit[1] for each in values]
 
 
-@pytest.mark.slow
 @seeded
 @given(
     first=st.integers(1_300_000_000, 2_000_000_000),
@@ -137,7 +133,6 @@ def test_times_with_zones_are_read_back(first: int, gaps: list[int], zone: str, 
     assert read_back({"time": texts}, ",", time_zone=zone, date_order="dmy") == wanted
 
 
-@pytest.mark.slow
 @seeded
 @given(
     zone=st.sampled_from([*ZONES, "America/Havana"]),

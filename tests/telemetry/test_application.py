@@ -95,7 +95,6 @@ def test_log_records_become_events(sim, assert_event):
     assert sim.recording.frame("log.record")["message"].to_list() == ["order 7 is missing"]
 
 
-@pytest.mark.slow
 def test_opentelemetry_spans_become_events(virtual_time, assert_event):
     from opentelemetry.sdk import trace
 

@@ -44,7 +44,6 @@ def world(way: Any, row_limit: int | None = None) -> Simulation:
     return sim
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("row_limit", [None, 1, 7, 64])
 def test_emitting_by_fields_records_the_same_as_emitting_objects(
     row_limit: int | None,
@@ -180,7 +179,6 @@ def listened(way: Any, *listeners: dict[str, Any]) -> Any:
     return world(attached).recording.digest, told
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("listener", LISTENERS, ids=NUMBERS)
 def test_fast_path_and_object_path_give_the_same_records(listener: dict[str, Any]) -> None:
     quick = listened(by_fields, listener)
@@ -189,7 +187,6 @@ def test_fast_path_and_object_path_give_the_same_records(listener: dict[str, Any
     assert quick[0] == world(by_fields).recording.digest
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("second", LISTENERS, ids=NUMBERS)
 def test_two_handlers_receive_what_each_alone_would(second: dict[str, Any]) -> None:
     first = LISTENERS[1]

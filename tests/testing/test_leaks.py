@@ -59,7 +59,6 @@ def test_a_slot_of_the_main_program_is_held_but_not_lost() -> None:
     assert lost(sim) == []
 
 
-@pytest.mark.slow
 def test_an_unreferenced_resource_is_freed() -> None:
     sim = Simulation()
     for _ in range(5):
@@ -70,7 +69,6 @@ def test_an_unreferenced_resource_is_freed() -> None:
     assert held(sim) == []
 
 
-@pytest.mark.slow
 def test_simpy_resources_are_checked_for_leaks() -> None:
     sim = Simulation()
     desk: Any = simpy.PriorityResource(sim, 1)
@@ -254,7 +252,6 @@ def test_lost_but_not_held_resources_fail_a_test_by_default(
     run(pytester, leaking(until="until=0.5")).assert_outcomes(passed=1)
 
 
-@pytest.mark.slow
 def test_garbage_collection_does_not_hide_leaks(pytester: Pytester) -> None:
     result = run(
         pytester,

@@ -216,7 +216,6 @@ def test_it_ended():
     run(pytester, code, limit=0.3).assert_outcomes(passed=3, failed=1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("body", "fixture"), [("pass", ""), ("with lock: pass", "virtual_time")])
 def test_an_endlessly_computing_thread_fails_its_test(
     pytester: Pytester, body: str, fixture: str
@@ -240,7 +239,6 @@ def test_it({fixture}):
     )
 
 
-@pytest.mark.slow
 def test_an_endlessly_polling_thread_fails_the_teardown(pytester: Pytester) -> None:
     code = """
 def test_it():
@@ -261,7 +259,6 @@ def test_it():
     )
 
 
-@pytest.mark.slow
 def test_an_endlessly_polling_test_is_ended_between_steps(pytester: Pytester) -> None:
     code = """
 def test_it():
@@ -302,7 +299,6 @@ HANGS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("place", "code", "line"), HANGS.values(), ids=HANGS)
 def test_a_hanging_test_with_only_sim_is_ended(
     pytester: Pytester, place: str, code: str, line: str

@@ -23,7 +23,9 @@ def slow_but_first(names: str, cases: Mapping[str, Any] | Sequence[Any]) -> pyte
     named = cases if isinstance(cases, Mapping) else {str(case): case for case in cases}
     marked = [
         pytest.param(
-            *(case if "," in names else [case]), id=name, marks=[pytest.mark.slow] if number else []
+            *(case if "," in names else [case]),
+            id=name,
+            marks=[pytest.mark.trials] if number else [],
         )
         for number, (name, case) in enumerate(named.items())
     ]

@@ -70,13 +70,11 @@ def supermarket(k: int, choices: int = 2) -> float:
     return float(RHO**exponent)
 
 
-@pytest.mark.slow
 def test_short_run_with_two_choices_agrees_with_the_supermarket_model() -> None:
     _, tails = lengths("power_of_two", 1, warm_up=80, until=330)
     assert all(agrees(tails[k], supermarket(k), 0.8, 10) for k in (1, 2, 3))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("k", range(1, 6))
 @pytest.mark.parametrize(
     ("algorithm", "choices", "seed"), [("random", 1, 2), ("power_of_two", 2, 1)], ids=["one", "two"]
@@ -88,7 +86,6 @@ def test_queue_length_distribution_agrees_with_the_supermarket_model(
     assert agrees(tails[k], supermarket(k, choices), 0.8, 20)
 
 
-@pytest.mark.slow
 def test_mean_queue_length_agrees_with_the_supermarket_model() -> None:
     two = sum(supermarket(k) for k in range(1, 60))
     assert two == pytest.approx(2.353, abs=0.001)
@@ -96,7 +93,6 @@ def test_mean_queue_length_agrees_with_the_supermarket_model() -> None:
     assert agrees(lengths("random", 2)[0], RHO / (1 - RHO), 0.8, 20)
 
 
-@pytest.mark.slow
 def test_more_choices_give_shorter_queues() -> None:
     best, two, one = (
         confidence_interval(batch_means(lengths(algorithm, seed)[0]), confidence=0.999)
@@ -124,7 +120,6 @@ def gray(algorithm: str, factor: float = 10) -> tuple[float, float]:
     return float(done["duration"].quantile(0.99) or 0.0), slow
 
 
-@pytest.mark.slow
 def test_only_load_aware_algorithms_tolerate_a_slow_host() -> None:
     """One of five hosts is ten times slower: it can serve 40 requests per second, not its 50."""
     healthy, _ = gray("round_robin", factor=1)

@@ -87,7 +87,6 @@ def settled(recording: Recording) -> pl.DataFrame:
 # -- first in, first out -------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @shapes
 def test_mean_wait_agrees_with_the_pollaczek_khinchine_formula(shape: str) -> None:
     waits = settled(run(301, 0.6, shape))["wait"]
@@ -99,7 +98,6 @@ def test_constant_service_time_halves_the_mean_wait() -> None:
     assert agrees(settled(run(301, 0.6, "constant"))["wait"], md1(0.6, 1.0).mean_wait)
 
 
-@pytest.mark.slow
 def test_bounded_queue_agrees_with_the_mmck_formulas() -> None:
     theory = mmck(2.5, 1.0, servers=2, room=5)
     recording = run(302, 2.5, "exponential", concurrency=2, queue_limit=3, until=SHORT)
@@ -115,7 +113,6 @@ def test_bounded_queue_agrees_with_the_mmck_formulas() -> None:
 # -- last in, first out --------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @slow_but_first("shape", ["constant", "exponential"])
 def test_lifo_has_the_mean_wait_of_fifo_and_a_larger_second_moment(shape: str) -> None:
     """The second moment of the LIFO wait is 1 / (1 - rho) times that of the FIFO wait."""
@@ -135,7 +132,6 @@ def test_lifo_has_the_mean_wait_of_fifo_and_a_larger_second_moment(shape: str) -
 # -- priorities ----------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 def test_wait_per_priority_agrees_with_cobhams_formula() -> None:
     rates = [0.2, 0.3, 0.2]
     sim = Simulation(seed=304)
@@ -155,7 +151,6 @@ def test_wait_per_priority_agrees_with_cobhams_formula() -> None:
 # -- processor sharing ---------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @shapes
 def test_mean_time_of_processor_sharing_is_independent_of_the_distribution(shape: str) -> None:
     served = settled(run(305, 0.6, shape, kind=ProcessorSharing))
@@ -163,7 +158,6 @@ def test_mean_time_of_processor_sharing_is_independent_of_the_distribution(shape
     assert served["wait"].sum() == 0
 
 
-@pytest.mark.slow
 def test_processor_sharing_on_two_cores_has_the_mean_time_of_mm2() -> None:
     """With exponential service times, the number in the system is that of M/M/c."""
     served = settled(run(306, 1.5, "exponential", kind=ProcessorSharing, cores=2, until=SHORT))

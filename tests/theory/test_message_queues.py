@@ -6,7 +6,6 @@ from functools import cache
 from typing import TYPE_CHECKING, Any
 
 import polars as pl
-import pytest
 
 from foundation_lab.analytics.queues.queueing import mmc
 from foundation_lab.services import Consumer, Queue
@@ -50,21 +49,18 @@ def settled(recording: Recording, event: Any, column: str) -> pl.Series:
     return frame.filter(pl.col("time") - pl.col(column) >= WARM_UP)[column]
 
 
-@pytest.mark.slow
 @queues
 def test_mean_wait_for_a_consumer_agrees_with_mmc(rate: float, servers: int, seed: int) -> None:
     waits = settled(run(rate, servers, seed), Queue.Delivered, "wait")
     assert agrees(waits, mmc(rate, 1.0, servers).mean_wait, width=0.6)
 
 
-@pytest.mark.slow
 @queues
 def test_mean_age_at_acknowledgement_agrees_with_mmc(rate: float, servers: int, seed: int) -> None:
     ages = settled(run(rate, servers, seed), Queue.Acknowledged, "age")
     assert agrees(ages, mmc(rate, 1.0, servers).mean_time, width=0.6)
 
 
-@pytest.mark.slow
 @queues
 def test_fraction_of_delayed_messages_agrees_with_mmc(rate: float, servers: int, seed: int) -> None:
     waits = settled(run(rate, servers, seed), Queue.Delivered, "wait")

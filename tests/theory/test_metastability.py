@@ -11,7 +11,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 import polars as pl
-import pytest
 
 from foundation_lab.faults import SlowDown, inject
 from foundation_lab.services import Backend, Retry, Timeout, fixed_backoff
@@ -60,30 +59,25 @@ def share_served(
     return finished.filter(outcome="ok").height / finished.height
 
 
-@pytest.mark.slow
 def test_all_requests_succeed_without_an_outage() -> None:
     assert share_served({}, standstill=0, until=30) == 1
 
 
-@pytest.mark.slow
 @slow_but_first("standstill, until", {"short": (2.0, 24.0), "long": (10.0, 40.0)})
 def test_fifo_queue_does_not_recover_from_the_outage(standstill: float, until: float) -> None:
     assert share_served({}, standstill=standstill, until=until) == 0
 
 
-@pytest.mark.slow
 @slow_but_first("remedy", list(DISCIPLINES))
 def test_lifo_and_load_shedding_queues_recover_from_the_outage(remedy: str) -> None:
     assert share_served(DISCIPLINES[remedy]()) > 0.95
 
 
-@pytest.mark.slow
 def test_codel_recovers_from_the_outage_within_a_minute() -> None:
     """CoDel drops requests at an increasing rate, but the rate starts low."""
     assert share_served({"discipline": CoDel()}, until=60) > 0.95
 
 
-@pytest.mark.slow
 def test_dropping_only_expired_requests_does_not_end_the_failure() -> None:
     """Requests are served so shortly before their deadline that they finish after it."""
     assert share_served({"discipline": DeadlineAware(needs=0.0)}) < 0.1

@@ -59,7 +59,6 @@ def checkouts(rate: float, size: int, patience: float, seed: int) -> pl.DataFram
     return arrived.filter(pl.col("arrived") >= WARM_UP)
 
 
-@pytest.mark.slow
 @pools
 def test_fraction_of_checkout_timeouts_agrees_with_theory(
     rate: float, size: int, patience: float, seed: int
@@ -68,7 +67,6 @@ def test_fraction_of_checkout_timeouts_agrees_with_theory(
     assert agrees(gave_up, mmc_d(rate, 1.0, size, patience).abandon_probability)
 
 
-@pytest.mark.slow
 @pools
 def test_mean_wait_of_all_checkouts_agrees_with_theory(
     rate: float, size: int, patience: float, seed: int

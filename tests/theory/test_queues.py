@@ -77,7 +77,6 @@ def busy(recording: Recording, *columns: str) -> pl.Series:
     return every.sort("span")["seconds"].fill_null(0.0) / length
 
 
-@pytest.mark.slow
 @queues
 def test_mean_wait_agrees_with_mmc(rate: float, servers: int, seed: int) -> None:
     waits = settled(run(rate, servers, seed))["wait"]
@@ -130,7 +129,6 @@ def test_positive_waits_in_mm1_are_exponential() -> None:
     assert agrees(long, 0.36788)
 
 
-@pytest.mark.slow
 @slow_but_first("stages, seed", {"Erlang-3": (3, 202), "exponential": (1, 201)})
 def test_loss_without_a_queue_agrees_with_erlang_b(stages: int, seed: int) -> None:
     recording = run(1.5, 3, seed, stages, 0)

@@ -67,7 +67,6 @@ def test_retry_attempts_follow_a_truncated_geometric_distribution(
     assert succeeded / CALLS == pytest.approx(good, abs=3.3 * error)
 
 
-@pytest.mark.slow
 @slow_but_first("delay", [0.5, 0.0, 2.0])
 def test_mean_hedged_latency_agrees_with_the_closed_form(delay: float) -> None:
     """Mean of up to three attempts: m (1 - a + a (1 - a^2) / 2 + a^3 / 3), a = exp(-delay / m).
@@ -96,7 +95,6 @@ def test_mean_hedged_latency_agrees_with_the_closed_form(delay: float) -> None:
         assert (sent == attempt).sum() / CALLS == pytest.approx(share, abs=bound)
 
 
-@pytest.mark.slow
 @slow_but_first("delay", [0.5, 0.0, 2.0])
 def test_hedged_latency_distribution_agrees_with_the_closed_form(
     delay: float,

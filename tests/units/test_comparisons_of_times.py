@@ -49,7 +49,6 @@ ALLOWED = {
 }
 
 
-@pytest.mark.slow
 def test_components_compare_times_only_with_the_instants_module() -> None:
     found = {
         f"{path.relative_to(PACKAGE).as_posix()}: {comparison}"

@@ -44,7 +44,6 @@ def course(name: str, unit: float) -> tuple[list[Any], Simulation]:
     return events.rows(), sim
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", MODELS)
 def test_model_emits_the_same_events_in_every_unit_of_time(name: str) -> None:
     expected, _ = course(name, 1.0)
@@ -57,7 +56,6 @@ def test_model_emits_the_same_events_in_every_unit_of_time(name: str) -> None:
 PLACES = ("foundation_lab.faults", "foundation_lab.services", "foundation_lab.workloads")
 
 
-@pytest.mark.slow
 def test_models_cover_every_service_fault_and_workload():
     found = set()
     for name in MODELS:

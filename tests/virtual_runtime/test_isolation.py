@@ -56,7 +56,6 @@ def test_the_loop_of_an_ended_thread_is_closed(has_begun):
         loop.call_soon_threadsafe(print)
 
 
-@pytest.mark.slow
 def test_a_block_keeps_no_reference_to_its_simulation():
     with virtual_time(Simulation()) as sim:
         asyncio.run(asyncio.to_thread(time.sleep, 1))
@@ -91,7 +90,6 @@ def test_lazy_proxies_in_modules_are_not_touched(monkeypatch):
     assert touched == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", [Simulation, Exploration])
 def test_garbage_that_starts_a_task_changes_no_run(kind):
     class Client:
@@ -234,7 +232,6 @@ def test_a_suite_keeps_idle_daemons_and_lets_polling_threads_yield(pytester):
     result.stdout.fnmatch_lines(["*limits of virtual time*", "*with an earlier test:*ticker*"])
 
 
-@pytest.mark.slow
 def test_pytest_timeout_fails_the_test_even_if_a_thread_is_running(pytester):
     pytester.makepyfile("""
         import signal, threading
@@ -264,7 +261,6 @@ def test_the_loop_class_of_a_policy_runs_in_virtual_time(monkeypatch):
         assert (asyncio.run(main()), sim.now) == (Loop, 3600)
 
 
-@pytest.mark.slow
 def test_anyio_runs_tests_on_trio_if_a_fixture_chooses_it(pytester):
     pytest.importorskip("trio")
     pytester.makepyfile("""

@@ -109,7 +109,6 @@ def test_module_at_the_address_of_an_unloaded_one_is_searched(monkeypatch):
         assert search.results() == [name]
 
 
-@pytest.mark.slow
 def test_original_clock_is_found_behind_a_mock(monkeypatch):
     monkeypatch.setattr(time, "ctime", time.asctime)
     assert originals._function_of_time("ctime").__name__ == "ctime"

@@ -19,7 +19,7 @@ import pytest
 from tests import downloads
 from tests.testing.inner import PLUGIN
 
-pytestmark = [pytest.mark.slow, pytest.mark.download]
+pytestmark = pytest.mark.download
 
 LOG = logging.getLogger(__name__)
 """Logs how long the suites took; shown by ``pytest --log-cli-level=info``."""

@@ -763,7 +763,6 @@ AT_IMPORT = """
 """
 
 
-@pytest.mark.slow
 def test_locks_queues_and_pools_created_at_import_serve_virtual_threads(
     pytester: Pytester,
 ) -> None:
@@ -832,7 +831,6 @@ def test_trio_runs_in_real_time(pytester: Pytester) -> None:
     run(pytester, code, "--lab-virtual").assert_outcomes(passed=1)
 
 
-@pytest.mark.slow
 def test_trio_imported_first_by_a_test_has_real_locks(pytester: Pytester) -> None:
     pytest.importorskip("trio")
     pytester.makepyfile("import trio\n\ndef test_it():\n    trio.run(trio.sleep, 0.01)\n")

@@ -246,7 +246,6 @@ def test_a_suite_may_rely_on_the_usual_timing_of_real_threads_and_tasks(pytester
     run_pytest(pytester, "--lab-virtual", "--lab-wall-limit=30").assert_outcomes(passed=6)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("handler", "action", "passed"),
     [
@@ -278,7 +277,6 @@ def test_only_a_signal_in_a_thread_interrupts_the_run(pytester, handler, action,
     assert result.ret == (pytest.ExitCode.OK if passed else pytest.ExitCode.INTERRUPTED)
 
 
-@pytest.mark.slow
 def test_threads_run_while_the_main_program_spins(pytester):
     pytester.makepyfile("""
         import threading

@@ -34,7 +34,6 @@ def run(kind, **more):
     return sim.recording
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_requests_draw_attributes_by_weight_and_behave_as_without(kind):
     recording = run(kind, attributes=LABELS)

@@ -16,7 +16,6 @@ def replayed(times=DAY, seed=1, **options):
     return np.array(sent).reshape(-1, 2).T
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("bootstrap", [None, 1e-9, "1s"])
 @pytest.mark.parametrize("scale", [0.5, 2.5])
 def test_rate_of_each_period_is_scaled_without_simultaneous_copies(scale, bootstrap):

@@ -100,7 +100,6 @@ def test_interrupt_during_think_time_cancels_the_session() -> None:
     assert rows(ended, "time", "outcome", "steps") == [(1, "cancelled", 1)]
 
 
-@pytest.mark.slow
 def test_page_visits_match_the_markov_chain() -> None:
     """Users repeat `search` with probability 0.5: 2 visits on average, and a cart for 3 in 10."""
     sim = Simulation(seed=SEED)

@@ -90,13 +90,11 @@ def test_change_right_after_an_arrival_affects_the_next_gap() -> None:
     assert started(sim) == [1, 1.5, 2]
 
 
-@pytest.mark.slow
 def test_simultaneous_arrivals_stay_simultaneous_at_any_load() -> None:
     sim = loaded([(1, to(3)), (1, to(0.3)), (2, to(2))], timestamps([1, 1, 1, 2, 2]))
     assert started(sim) == pytest.approx([1, 1, 1, 2.35, 2.35])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(20))
 def test_load_changes_keep_order_and_number_of_arrivals(seed: int) -> None:
     sim = Simulation(seed=seed)
@@ -153,7 +151,6 @@ def test_stopped_workload_resumes_with_its_gap_and_load() -> None:
     assert factors == [2, 0, 2]
 
 
-@pytest.mark.slow
 def test_changed_poisson_process_has_the_new_rate_and_the_same_draws() -> None:
     sim = loaded([(1000, to(3))], poisson(2), until=3000)
     times = started(sim)

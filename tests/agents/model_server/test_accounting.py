@@ -20,7 +20,6 @@ def with_tools(tools):
     return 1 + math.ceil(len(json.dumps(tools)) / 4)  # "Hi" is one token
 
 
-@pytest.mark.slow
 @in_simulation
 async def test_tools_count_as_input_of_openai(sim):
     client = client_of(sim)
@@ -46,7 +45,6 @@ async def test_tools_count_as_input_of_anthropic_and_against_the_quota(sim):
         await client.messages.create(**request, max_tokens=9)
 
 
-@pytest.mark.slow
 @in_simulation
 async def test_tool_call_that_is_cut_off_keeps_its_beginning_and_uses_up_the_limit(sim):
     client = client_of(sim, lambda _: WRITE)

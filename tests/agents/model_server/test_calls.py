@@ -92,7 +92,6 @@ async def test_caller_is_named_by_its_client_or_by_a_block(sim):
     ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("package", ["openai", "anthropic"])
 def test_synchronous_client_ignores_proxies_and_certificates(virtual_time, monkeypatch, package):
     monkeypatch.setenv("HTTP_PROXY", ModelServer(virtual_time, [], name="proxy").base_url)
@@ -120,7 +119,6 @@ def test_wrong_argument_is_refused(sim, options, text):
         ModelServer(sim, [], **options)
 
 
-@pytest.mark.slow
 def test_shared_client_reaches_the_model_of_each_simulation():
     models = [ModelServer(Simulation(seed=1), [text]) for text in ("first", "second")]
     client, loops = models[0].client(max_retries=0), []

@@ -55,7 +55,6 @@ async def test_script_gets_the_history_of_a_response_as_chat_messages(sim, way):
     ]
 
 
-@pytest.mark.slow
 @in_simulation
 async def test_streamed_response_equals_the_stored_one(sim):
     client = client_of(sim, [PAY], first_token=1, token_time=1)
@@ -135,7 +134,6 @@ async def test_only_listed_models_exist(sim, package):
         await api.create(model="huge", messages=HI, max_tokens=9)
 
 
-@pytest.mark.slow
 @in_simulation
 async def test_clients_of_azure_and_of_the_environment_reach_the_model(sim, monkeypatch):
     model = ModelServer(sim, lambda _: "Yes")

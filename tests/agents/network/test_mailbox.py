@@ -280,7 +280,6 @@ def test_receive_gives_up_after_its_timeout() -> None:
     assert sim.run_async(wait(network.mailbox("a"))) == "in time"
 
 
-@pytest.mark.slow
 def test_crash_ends_waiting_tasks_that_only_the_mailbox_refers_to() -> None:
     sim, network = make_network(10)
     sim.telemetry.attach("memory", "**.state_change", lambda _r: gc.collect(), on_error="raise")

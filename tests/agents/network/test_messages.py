@@ -119,7 +119,6 @@ def test_coordinator_knows_only_the_votes_that_it_has_counted() -> None:
     assert known["from"].to_list() == ["a", "b"]
 
 
-@pytest.mark.slow
 def test_recording_without_messages_gives_empty_frames() -> None:
     recording = Simulation(seed=3).recording
     frame = messages(recording)
@@ -141,7 +140,6 @@ def make_frame(name: str, body: str) -> pl.DataFrame:
     return messages(sim.recording)
 
 
-@pytest.mark.slow
 def test_diagrams_show_text_as_text() -> None:
     frame = make_frame("<b>end</b>", "x;\nEnd <script>alert(1)</script> #35;")
     text = mermaid(frame)
@@ -153,7 +151,6 @@ def test_diagrams_show_text_as_text() -> None:
     assert "<b>" not in figure
 
 
-@pytest.mark.slow
 def test_diagram_shows_the_first_messages_only() -> None:
     sim = Simulation(seed=5)
     network = Network(sim)

@@ -227,7 +227,6 @@ def test_sending_is_the_cause_of_a_drop_within_a_handler() -> None:
     assert sim.recording.frame(Network.MessageDropped)["cause"].to_list() == sent
 
 
-@pytest.mark.slow
 @settings(max_examples=40, deadline=None)
 @given(
     seed=st.integers(0, 2**32),

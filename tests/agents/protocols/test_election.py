@@ -83,7 +83,6 @@ def seeds_with_two_leaders(election: type[Election]) -> list[int]:
     return found
 
 
-@pytest.mark.slow
 def test_a_forgotten_vote_elects_two_leaders() -> None:
     assert seeds_with_two_leaders(Election) == []
     assert seeds_with_two_leaders(Forgetful)

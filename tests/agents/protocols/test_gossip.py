@@ -27,7 +27,6 @@ def test_flooding_follows_the_shortest_paths(sim):
     assert not judge(sim.recording, INFORMED_ONCE).violated
 
 
-@pytest.mark.slow
 def test_rumour_reaches_all_in_logarithmic_time(sim):
     informed = spread(sim, Gossip(rounds=15), 128)
     assert len(informed) == 128

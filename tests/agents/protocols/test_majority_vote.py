@@ -41,7 +41,6 @@ def winner(votes: list[str], quorum: int) -> str | None:
     return next((c for c, n in Counter(votes).items() if n >= quorum), None)
 
 
-@pytest.mark.slow
 @given(open_votes())
 def test_vote_is_decided_when_no_further_votes_can_change_it(
     case: tuple[dict[str, str], int, int, int],
@@ -60,7 +59,6 @@ def test_vote_is_decided_when_no_further_votes_can_change_it(
         assert decision.votes == max(Counter(votes.values()).values(), default=0)
 
 
-@pytest.mark.slow
 @given(open_votes(), st.sampled_from(CHOICES))
 def test_later_votes_do_not_change_a_decision(
     case: tuple[dict[str, str], int, int, int], late: str
@@ -322,7 +320,6 @@ def test_random_votes_follow_their_weights() -> None:
     assert 270 <= counts["yes"] <= 330  # 300, give or take 3.5 standard deviations
 
 
-@pytest.mark.slow
 @settings(max_examples=30, deadline=None)
 @given(seed=st.integers(0, 2**32), loss=st.floats(0, 0.9), agents=st.integers(1, 7))
 def test_every_vote_ends_in_time_without_violations(seed: int, loss: float, agents: int) -> None:
@@ -347,7 +344,6 @@ def test_every_vote_ends_in_time_without_violations(seed: int, loss: float, agen
         assert counts[session.result] == majority(agents)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("no_garbage_collection")
 def test_work_of_a_vote_is_proportional_to_its_messages() -> None:
     class Choice(str):

@@ -143,7 +143,6 @@ async def test_run_cannot_continue_a_response_that_ended_with_a_tool_call(sim):
         await agents.Runner.run(agent, "Thanks", previous_response_id=last, **options)
 
 
-@pytest.mark.slow
 @in_simulation
 async def test_user_cannot_interrupt_a_tool_call(sim):
     """livekit/agents#5092, with the client alone."""
@@ -154,7 +153,6 @@ async def test_user_cannot_interrupt_a_tool_call(sim):
         await client.responses.create(model="m", input="Wait!", previous_response_id=last.id)
 
 
-@pytest.mark.slow
 @in_simulation
 async def test_retry_of_a_whole_run_repeats_its_tools(sim):
     """pydantic/pydantic-ai#928."""

@@ -32,7 +32,6 @@ def load(name: str, monkeypatch: pytest.MonkeyPatch) -> Callable[[Simulation], N
     return found  # type: ignore[no-any-return]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", RECIPES)
 def test_recipe_passes_with_the_same_events_each_time(
     name: str, monkeypatch: pytest.MonkeyPatch

@@ -258,7 +258,6 @@ def differences(interval: float, folder: Path) -> dict[str, Counter[Seen]]:
     return {"Alertmanager": found - sent, "Router": sent - found}
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(PROGRAM is None, reason="needs Debian's prometheus-alertmanager")
 def test_router_notifies_as_alertmanager_does(tmp_path: Path) -> None:
     for interval in INTERVALS:
@@ -270,7 +269,6 @@ def test_router_notifies_as_alertmanager_does(tmp_path: Path) -> None:
     assert only == {"Alertmanager": Counter(), "Router": Counter()}
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(PROGRAM is None, reason="needs Debian's prometheus-alertmanager")
 def test_same_file_gives_the_same_webhook(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("NO_PROXY", "127.0.0.1")

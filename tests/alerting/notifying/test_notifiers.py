@@ -382,7 +382,6 @@ def test_repr_of_in_memory_notifier_has_the_number_of_notifications() -> None:
     assert repr(mail) == "<InMemoryNotifier 'mail': 1 notifications>"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "headers", "patience", "waited"),
     [

@@ -13,7 +13,6 @@ NUMBERS = st.lists(st.floats(allow_nan=False, allow_infinity=False), min_size=1,
 MODEST = st.lists(st.floats(min_value=-1e9, max_value=1e9), min_size=1, max_size=30)
 
 
-@pytest.mark.slow
 @given(numbers=NUMBERS, dropped=st.integers(min_value=0, max_value=29))
 def test_mean_of_a_sliding_window_is_correctly_rounded(numbers: list[float], dropped: int) -> None:
     mean = Mean()
@@ -26,7 +25,6 @@ def test_mean_of_a_sliding_window_is_correctly_rounded(numbers: list[float], dro
     assert mean.value == float(statistics.mean(left))
 
 
-@pytest.mark.slow
 @given(
     numbers=MODEST,
     dropped=st.integers(min_value=0, max_value=29),
@@ -66,7 +64,6 @@ def judged(rule: ThresholdRule, events: list[tuple[float, bool]]) -> tuple[list[
     return changes, deadlines
 
 
-@pytest.mark.slow
 @given(
     events=st.lists(st.tuples(st.sampled_from([0.0, 0.25, 1.0, 4.0]), st.booleans()), max_size=40),
     metric=st.sampled_from(["count", "rate", "ratio"]),

@@ -67,7 +67,6 @@ def table(times, values):
     return formats.read_series(pl.DataFrame({"time": times, "cpu": values}))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "expr",
     [
@@ -153,7 +152,6 @@ def burst(begin):
         yield Series("down", {"host": host}, times, down)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "expr",
     [
@@ -178,7 +176,6 @@ def test_burst_at_the_beginning_does_not_count_for_a_whole_window(tmp_path, expr
     assert "held only in a partly filled window, before 2026-03-02 12:05:" in note
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("expr", "hosts"),
     [
@@ -250,7 +247,6 @@ def test_series_with_a_long_step_ends(times, values, ends):
     assert [change.time for change in evaluator.evaluate(HOUR)] == [0, ends]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("times", "expr", "note"),
     [
@@ -283,7 +279,6 @@ def test_suggestion_is_found_among_many_metrics_with_few_comparisons(monkeypatch
     assert len(compared) < 30
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("times", "notes"), [((1200, 1800), 1), ((0, 600), 1), ((0, 1800), 0)])
 def test_alert_outside_the_period_of_the_metrics_gets_a_note(tmp_path, times, notes):
     calls = "".join(f"{NOON + time},200,5\n" for time in range(0, 1801, 30))

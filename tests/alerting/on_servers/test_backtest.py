@@ -13,8 +13,6 @@ from foundation_lab.cli.app import app
 from foundation_lab.errors import InvalidFile
 from tests.formats.servers.programs import CLIENT, front, passed_on, prometheus, wait_for
 
-pytestmark = pytest.mark.slow
-
 START = int(time.time()) // 3600 * 3600 - 3 * 3600
 PERIOD = {"last": "1h", "end": datetime.fromtimestamp(START + 3600, UTC)}
 SECONDS = range(-1800, 3600, 15)

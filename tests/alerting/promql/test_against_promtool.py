@@ -79,7 +79,6 @@ def history(name: str, begin: int) -> tuple[str, list[float]]:
     return query, [float(begin * STEP + span)]
 
 
-@pytest.mark.slow
 @needs_promtool
 def test_states_of_random_rules_equal_those_of_prometheus(tmp_path: Path) -> None:
     series = [drawn_series(Random(seed), TICKS) for seed in range(3)]
@@ -204,7 +203,6 @@ def with_open_windows(query: str) -> str:
     return shorter.replace("ms:]", "ms:15s]")
 
 
-@pytest.mark.slow
 @needs_promtool
 @pytest.mark.parametrize("version", [2, 3])
 def test_values_equal_those_of_prometheus(tmp_path: Path, version: int) -> None:

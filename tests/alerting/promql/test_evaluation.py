@@ -156,7 +156,6 @@ def test_unsorted_or_incomplete_samples_are_refused() -> None:
         query(DEPTH, [Series("depth", {}, [0.0, 15.0, 30.0], [1.0, 2.0])], until=30)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [

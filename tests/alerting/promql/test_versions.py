@@ -64,7 +64,6 @@ def test_query_reads_samples_outside_its_period() -> None:
         assert query(f"depth {text}", GIVEN, until=15)["value"].to_list() == wanted
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("version", "time", "bound"), [(2, 75, "1"), (3, 120, "1.0")])
 @pytest.mark.parametrize("until", [120, 130])
 def test_interval_and_bounds_follow_the_version(

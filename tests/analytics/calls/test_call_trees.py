@@ -59,7 +59,6 @@ def calls():
     return lab.run("failing_database", until=90, overrides=["faults.0.start=60"]).calls
 
 
-@pytest.mark.slow
 def test_critical_path_steps_add_up_to_the_request_duration(calls):
     requests = calls.filter(kind="client").sort("duration", descending=True).head(20)
     for each in requests.iter_rows(named=True):
@@ -68,7 +67,6 @@ def test_critical_path_steps_add_up_to_the_request_duration(calls):
         assert steps["start"].to_list()[1:] == steps["time"].to_list()[:-1]
 
 
-@pytest.mark.slow
 def test_self_times_add_up_to_the_request_durations(calls):
     whole = calls.join(calls.filter(kind="client"), on="correlation_id", how="semi")
     own = self_times(whole)

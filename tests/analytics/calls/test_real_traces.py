@@ -53,7 +53,6 @@ def two_faults():
     return shop({range(300, 360): {"stock": 0.1}, range(360, 480): {"db": 0.4}})
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "service", "evidence", "reason"),
     [
@@ -76,7 +75,6 @@ def test_cause_and_period_are_found(fault, service, evidence, reason):
     assert (service in found.sentences[1]) == (evidence == "strong")
 
 
-@pytest.mark.slow
 def test_services_behind_the_last_callee_are_further_suspects():
     found = analytics.investigate(faulty({"web calls": ["cart"]}))
     suspects = dict(found.services.filter(pl.col("blame") > 0)[["service", "reason"]].rows())
@@ -85,7 +83,6 @@ def test_services_behind_the_last_callee_are_further_suspects():
     assert suspects.keys() == {"web", "cart", "stock", "db", "tax"}
 
 
-@pytest.mark.slow
 def test_two_equal_causes_are_weak_evidence_with_a_runner_up():
     found = analytics.investigate(faulty({"stock": 0.1, "tax": 0.09}))
     assert (found.service, found.runner_up, found.evidence) == ("stock", "tax", "weak")
@@ -93,7 +90,6 @@ def test_two_equal_causes_are_weak_evidence_with_a_runner_up():
     assert charts.plot(found).layout.title.text == "Changed at 12:05:00, cause unclear"
 
 
-@pytest.mark.slow
 def test_slower_service_comes_before_a_change_of_shape():
     slow, short = {"stock": 0.03, "tax": 0.03}, {"cart calls": ["db"]}
     found = analytics.investigate(shop({range(200, 280): slow, range(420, 480): short}))
@@ -112,7 +108,6 @@ def test_finding_returns_if_the_one_that_displaced_it_is_displaced():
     assert [each.period.start for each in findings_of([], periods, explain)] == [20, 0]
 
 
-@pytest.mark.slow
 def test_period_begins_with_the_first_requests_that_its_cause_affected():
     found = analytics.investigate(
         shop(
@@ -125,13 +120,11 @@ def test_period_begins_with_the_first_requests_that_its_cause_affected():
     assert (found.service, round(found.start)) == ("pay", 210)
 
 
-@pytest.mark.slow
 def test_system_that_never_recovers_is_compared_with_its_short_beginning():
     found = analytics.investigate(shop({range(100, 600): {"db": 1.0}}))
     assert (found.service, round(found.start)) == ("db", 101)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("operation", "expected"), [("GET {}", ("stock", "strong")), ("GET", ("web", "weak"))]
 )
@@ -152,7 +145,6 @@ def test_service_that_is_down_is_named_if_the_operation_identifies_it(operation,
     assert charts.plot(found).data
 
 
-@pytest.mark.slow
 def test_stray_client_span_hides_no_request():
     recording = faulty({"db": 0.1}, more=[(-1, "x", None, "cron", "client", "", NOON, NOON + 0.01)])
     assert len(analytics.requests(recording.calls)) == 601
@@ -160,13 +152,11 @@ def test_stray_client_span_hides_no_request():
     assert "/db" in analytics.critical_path(recording.calls)["operation"]
 
 
-@pytest.mark.slow
 def test_few_requests_show_a_large_change_but_cannot_rule_one_out():
     assert analytics.investigate(faulty({"db": 0.2}, count=60)).service == "db"
     assert "too few requests to judge: 60" in repr(analytics.investigate(shop(count=60)))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "service", "text"),
     [
@@ -205,7 +195,6 @@ def test_service_blame_compares_any_two_parts(two_faults):
     assert services["service"][0] == "stock"
 
 
-@pytest.mark.slow
 def test_errors_are_found_in_a_log_without_durations(tmp_path):
     line = '::1 - - [02/Mar/2026:12:{:02}:{:02} +0000] "GET / HTTP/1.1" {} 1\n'
     log = tmp_path / "web.log"
@@ -252,7 +241,6 @@ def test_waterfall_names_operations_and_the_clock_time():
     assert "began at 12:01:00 UTC" in figure.to_json()
 
 
-@pytest.mark.slow
 def test_imported_recording_shows_wall_clock_time(two_faults):
     assert repr(two_faults).endswith("from 2026-03-02 12:00:00 to 12:09:59 UTC>")
     assert "seed" not in two_faults._repr_html_()

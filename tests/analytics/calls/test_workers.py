@@ -78,7 +78,6 @@ def test_critical_path_follows_the_slowest_branch_and_no_background_call():
     assert analytics.critical_path(sim.recording.calls)["service"].to_list() == ["b", "c"]
 
 
-@pytest.mark.slow
 def test_report_says_where_workers_wait():
     page = render(lab.run("slow_payments", until=40))
     assert "All 32 workers of orders were busy for" in page

@@ -57,7 +57,6 @@ def test_a_change_that_begins_halfway_is_found():
     assert named(what_changed(BEFORE, after)) == [("latency", "route = /pay")]
 
 
-@pytest.mark.slow
 def test_slow_spells_are_not_changes():
     pairs = ((requests(n, spells=0.6), requests(n + 50, 600, spells=0.6)) for n in range(10))
     assert [named(each) for pair in pairs if (each := what_changed(*pair)).findings] == []
@@ -180,7 +179,6 @@ def test_recordings_named_after_their_files_are_compared_by_route(tmp_path):
     assert named(what_changed(*recordings)) == [("latency", "route = /pay/{id}")]
 
 
-@pytest.mark.slow
 def test_frames_of_pandas_with_dates_and_timedeltas_give_the_same_result():
     sides = BEFORE, slower(AFTER, 2, pod="b")
     dated = (

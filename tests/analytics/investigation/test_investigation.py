@@ -36,7 +36,6 @@ def benchmark():
     return module
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("family", ["retry storm", "breaker flapping", "slow dependency"])
 def test_investigation_names_the_service_with_the_fault(benchmark, family):
     recording, culprit = benchmark.run(family, 3000)
@@ -69,7 +68,6 @@ def test_service_of_an_imported_access_log_is_named(tmp_path):
     assert found.start == pytest.approx(90, abs=5)
 
 
-@pytest.mark.slow
 def test_each_period_of_an_access_log_has_its_service(tmp_path):
     faults = {"shop": range(300, 400), "stock": range(900, 1100)}
     rows = [
@@ -85,7 +83,6 @@ def test_each_period_of_an_access_log_has_its_service(tmp_path):
     assert "explained by shop" in repr(found)
 
 
-@pytest.mark.slow
 def test_further_period_of_a_log_is_not_blamed_on_its_only_service(tmp_path):
     slow = [*range(300, 400), *range(900, 1100)]
     rows = [f"{n / 10},{50 + n % 7 + (400 if n in slow else 0)}" for n in range(1200)]
@@ -147,7 +144,6 @@ def pooled(cause):
     return sim.recording
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("cause", ["db", "pool"])
 def test_pool_has_its_own_row_and_is_named_only_if_nothing_behind_it_is_worse(cause):
     recording = pooled(cause)

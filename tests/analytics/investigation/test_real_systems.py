@@ -66,7 +66,6 @@ def sentence(recording):
     return answer(Evidence(recording), summarise(recording)).sentence
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("slow", ["postgresql", "shop"])
 def test_database_without_spans_is_blamed_for_its_own_time_alone(tmp_path, slow):
     def serve(system, now, is_late):
@@ -82,7 +81,6 @@ def test_database_without_spans_is_blamed_for_its_own_time_alone(tmp_path, slow)
     assert (found.service, found.evidence) == (slow, "strong")
 
 
-@pytest.mark.slow
 def test_consumer_that_falls_behind_is_named(tmp_path):
     def serve(system, now, is_late):
         root = system.span("shop", SERVER, now, now + 0.02)
@@ -97,7 +95,6 @@ def test_consumer_that_falls_behind_is_named(tmp_path):
     assert found.services["self_time"][0] == pytest.approx(0.4, rel=0.1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("has_queue", "service"), [(True, "rates"), (False, "shop")])
 def test_callee_explains_a_much_slower_caller_only_if_that_has_a_queue(
     tmp_path, has_queue, service
@@ -120,7 +117,6 @@ def behind_accept_queue(system, now, _):
     system.span("stock", SERVER, begin, begin + work, client)
 
 
-@pytest.mark.slow
 def test_rise_of_traffic_is_the_cause_of_a_full_accept_queue(tmp_path):
     system = System(tmp_path, behind_accept_queue, lambda now: 18 if 60 < now < 80 else 6)
     found = investigate(system.recording)
@@ -131,7 +127,6 @@ def test_rise_of_traffic_is_the_cause_of_a_full_accept_queue(tmp_path):
     assert "the cause is probably the traffic: requests rose" in sentence(system.recording)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("slow", "service"), [({1, 2}, "app"), ({2}, "app-2")])
 def test_numbered_replicas_are_one_service_unless_one_stands_out(tmp_path, slow, service):
     def serve(system, now, is_late):
@@ -144,7 +139,6 @@ def test_numbered_replicas_are_one_service_unless_one_stands_out(tmp_path, slow,
     assert (found.service, found.evidence, found.traffic) == (service, "strong", None)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("period", "rate"), [(PERIOD, 60), ({}, 60), ({}, 25)])
 def test_rare_route_that_became_slower_is_found_with_its_service(tmp_path, period, rate):
     def serve(system, now, is_late):
@@ -159,7 +153,6 @@ def test_rare_route_that_became_slower_is_found_with_its_service(tmp_path, perio
     assert found.affected[0].startswith("only route = GET /orders/{id}: latency ×2.")
 
 
-@pytest.mark.slow
 def test_chart_of_a_slower_route_does_not_blame_the_only_service(tmp_path):
     def serve(system, now, is_late):
         name = "orders" if system.trace % 8 == 0 else "home"
@@ -170,7 +163,6 @@ def test_chart_of_a_slower_route_does_not_blame_the_only_service(tmp_path):
     assert charts.plot(found).layout.title.text.endswith(", for some of the requests")
 
 
-@pytest.mark.slow
 def test_few_slow_calls_of_one_of_many_services_are_not_strong_evidence(tmp_path):
     def serve(system, now, is_late):
         number = system.trace % 60
@@ -181,7 +173,6 @@ def test_few_slow_calls_of_one_of_many_services_are_not_strong_evidence(tmp_path
     assert (found.service, found.evidence) == ("rare7", "weak")
 
 
-@pytest.mark.slow
 def test_errors_within_chance_are_not_stated(tmp_path):
     def serve(system, now, is_late):
         failed = system.trace % (30 if is_late else 70) == 0
@@ -208,7 +199,6 @@ def test_calls_without_a_duration_do_not_count_as_fast(tmp_path):
     assert investigate(formats.read(tmp_path / "web.log"), start=100).service is None
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("key", "value"), [("http.url", "https://ann:pw@pay.test:8443/v1"), ("rpc.service", "pay.test")]
 )

@@ -65,7 +65,6 @@ def failing(second):
     return noise + [("cart", "ERROR", message)] * (second >= 450 and second % 3 == 0)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("period", [PERIOD, {}, {"at": 500}])
 def test_new_error_names_its_service_although_another_logs_more_errors(tmp_path, period):
     found = investigate(formats.read(log(tmp_path, failing)), **period)
@@ -75,7 +74,6 @@ def test_new_error_names_its_service_although_another_logs_more_errors(tmp_path,
     assert text.startswith('new error in cart: "cannot reach https://db.test/x for order *" (in 50')
 
 
-@pytest.mark.slow
 def test_usual_errors_are_not_a_change(tmp_path):
     recording = formats.read(log(tmp_path, lambda second: failing(second)[: second % 2]))
     assert repr(investigate(recording, **PERIOD)).splitlines() == [
@@ -107,7 +105,6 @@ def test_single_new_error_is_listed_without_a_period(tmp_path):
     assert 'new error in cart: "disk full" (first at 12:05:00, 1 in all)' in repr(found)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("period", [PERIOD, {}, {"start": 480}])
 def test_metric_far_outside_its_range_names_the_service_of_a_pod(tmp_path, period):
     pods = ("web-7d9f8b6c5-x2x4z", "cart-5b67c48447-mv5hb")
@@ -118,7 +115,6 @@ def test_metric_far_outside_its_range_names_the_service_of_a_pod(tmp_path, perio
     assert found.start == period.get("start", 450)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "level", "evidence"),
     [("cpu_percent", 1, None), ("success_ratio", 1, "weak"), ("widgets", 9000, "weak")],
@@ -179,7 +175,6 @@ def test_counters_become_rates_and_histograms_means():
     }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("slow_from", "service"), [(450, "cart"), (600, "stock")])
 def test_metrics_decide_only_if_the_traces_do_not(tmp_path, slow_from, service):
     path = metrics(tmp_path, "cpu_percent", {"stock": (450, 980)})
@@ -195,7 +190,6 @@ def test_errors_of_a_caller_count_half_and_equal_clues_are_not_conclusive():
     assert not is_conclusive("web", clues, {})
 
 
-@pytest.mark.slow
 def test_report_and_chart_show_the_clues(tmp_path):
     path = metrics(tmp_path, "cpu_percent", {"cart": (450, 98)})
     recording = formats.read(log(tmp_path, failing), path)
@@ -212,7 +206,6 @@ def test_report_and_chart_show_the_clues(tmp_path):
     assert investigation(evidence.found).bars == "overlay"  # so that labels stay beside the bars
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "text"),
     [
@@ -230,14 +223,12 @@ def test_too_little_data_is_not_called_unchanged(tmp_path, name, text):
     assert "have too little data in this period" in repr(investigate(recording, start=0))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("label", ["PodName", "Service Name", "kubernetes_pod_name", "component"])
 def test_label_of_a_service_has_many_spellings(tmp_path, label):
     path = metrics(tmp_path, "cpu_percent", {"cart": (450, 98)}, label)
     assert investigate(formats.read(path), **PERIOD).service == "cart"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("headings", "service"),
     [
@@ -271,7 +262,6 @@ def test_few_usual_samples_are_weak_evidence(tmp_path):
     assert (found.service, found.evidence) == ("cart", "weak")
 
 
-@pytest.mark.slow
 def test_slight_change_of_a_metric_gives_a_candidate_but_is_not_a_change(tmp_path):
     found = investigate(
         formats.read(metrics(tmp_path, "latency_p99", {"cart": (450, 12)})), **PERIOD
@@ -282,7 +272,6 @@ def test_slight_change_of_a_metric_gives_a_candidate_but_is_not_a_change(tmp_pat
     assert investigate(beside_calls, **PERIOD).service is None
 
 
-@pytest.mark.slow
 def test_burst_of_a_usual_error_gives_a_candidate(tmp_path):
     def errors(second):
         return [("cart", "ERROR", "no stock")] * (80 if second == 500 else second % 150 == 50)
@@ -292,7 +281,6 @@ def test_burst_of_a_usual_error_gives_a_candidate(tmp_path):
     assert "80 lines in 149 s instead of 3 in 450 s" in repr(found)
 
 
-@pytest.mark.slow
 def test_single_new_error_ranks_above_a_new_harmless_message(tmp_path):
     def more(second):
         harmless = [("web", "INFO", "rebuilding the index")] * (second >= 450)

@@ -13,8 +13,6 @@ from foundation_lab.learning import model
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import evidence, report
 
-pytestmark = pytest.mark.slow
-
 TRACES, PER_SECOND = 12_000, 2
 INCIDENT = (4_000, 4_200)
 

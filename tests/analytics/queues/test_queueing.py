@@ -40,7 +40,6 @@ def test_erlang_b_does_not_overflow_with_many_servers() -> None:
     assert 0.0 < erlang_b(5000.0, 5000) < 0.02
 
 
-@pytest.mark.slow
 @given(arrivals=st.floats(0.01, 0.99), servers=st.integers(1, 10), rate=st.floats(0.1, 10.0))
 def test_mmc_agrees_with_its_markov_chain(arrivals: float, servers: int, rate: float) -> None:
     queue = mmc(arrivals * servers * rate, rate, servers)
@@ -96,7 +95,6 @@ def test_invalid_rates_and_servers_are_rejected() -> None:
         erlang_c(math.nan, 2)
 
 
-@pytest.mark.slow
 @given(
     users=st.integers(1, 12),
     think=st.floats(0.1, 20.0),
@@ -132,7 +130,6 @@ def test_machine_repairman_needs_a_think_time_above_0() -> None:
         machine_repairman(3, 0, 1.0)
 
 
-@pytest.mark.slow
 @given(rate=st.floats(0.01, 0.95), servers=st.integers(1, 6))
 def test_mmck_with_large_capacity_equals_mmc(rate: float, servers: int) -> None:
     bounded, endless = mmck(rate * servers, 1.0, servers, 2000), mmc(rate * servers, 1.0, servers)
@@ -164,7 +161,6 @@ def test_mg1_with_exponential_service_equals_mm1(rate: float) -> None:
     assert processor_sharing(rate, 1.0) == pytest.approx(mm1(rate, 1.0).mean_time)
 
 
-@pytest.mark.slow
 @given(rates=st.lists(st.floats(0.0, 0.2), min_size=1, max_size=4), squared=st.floats(0.0, 9.0))
 def test_priorities_do_not_change_the_mean_wait_of_all(rates: list[float], squared: float) -> None:
     """Kleinrock's conservation law: the load-weighted sum of the waits equals that of FIFO."""
@@ -205,7 +201,6 @@ def test_mmc_d_without_patience_equals_erlang_b(load: float, servers: int) -> No
     assert hasty.mean_wait == 0
 
 
-@pytest.mark.slow
 @given(
     load=st.floats(0.05, 2.0),
     servers=st.integers(1, 8),

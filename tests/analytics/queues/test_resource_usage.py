@@ -32,7 +32,6 @@ def figures(usage):
     )
 
 
-@pytest.mark.slow
 def test_warm_up_cuts_levels_at_its_end_and_leaves_out_earlier_requests(tmp_path):
     expected = (1, 10 / 16, 4 / 16, 2, 0)
     assert figures(analytics.resource_usage(recorded()[0], start=2)) == expected

@@ -14,7 +14,6 @@ def stays(pairs: list[tuple[float, float]]) -> pl.DataFrame:
     return pl.DataFrame([(a, a + stay) for a, stay in pairs], schema=schema, orient="row")
 
 
-@pytest.mark.slow
 @given(STAYS, st.floats(0.0, 60.0), st.floats(1.0, 100.0))
 def test_littles_law_holds_as_an_identity_on_any_horizon(
     pairs: list[tuple[float, float]], begin: float, length: float
@@ -23,7 +22,6 @@ def test_littles_law_holds_as_an_identity_on_any_horizon(
     assert law.difference == pytest.approx(0.0, abs=1e-9)
 
 
-@pytest.mark.slow
 @given(STAYS)
 def test_mean_number_is_the_total_overlap_with_the_horizon(
     pairs: list[tuple[float, float]],

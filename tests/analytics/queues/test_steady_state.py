@@ -25,7 +25,6 @@ def process(likeness, rows, seed, start=0.0):
     return lfilter([1], [1, -likeness], noise) + start * likeness ** np.arange(rows)
 
 
-@pytest.mark.slow
 @given(st.lists(st.integers(-9, 9), min_size=10, max_size=60))
 def test_the_warm_up_is_the_one_with_the_smallest_error(values):
     means = np.array(values[: len(values) // 5 * 5], dtype=float).reshape(-1, 5).mean(1)
@@ -54,7 +53,6 @@ def test_a_run_of_the_wanted_length_has_the_wanted_precision():
     assert inside == pytest.approx(0.95, abs=0.03)
 
 
-@pytest.mark.slow
 def test_the_interval_of_the_steady_state_holds_the_true_mean():
     runs = [
         pl.DataFrame({"value": 10 + process(0.9, 1500, seed, start=30.0)}).with_columns(
@@ -107,7 +105,6 @@ def test_confidence_interval_agrees_with_scipy() -> None:
     assert confidence_interval(values, 0.9) == pytest.approx((values.mean(), low, high))
 
 
-@pytest.mark.slow
 def test_batch_intervals_cover_the_true_mean_at_the_confidence_level() -> None:
     rng = np.random.default_rng(SEED)
     hits, naive_hits = 0, 0

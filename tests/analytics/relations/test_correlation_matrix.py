@@ -17,7 +17,6 @@ def series(count, rows, likeness, seed):
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("has_gaps", [False, True])
 def test_each_pair_has_the_lag_and_correlation_that_it_has_alone(has_gaps):
     frame = series(4, 150, 0.6, seed=1)
@@ -32,7 +31,6 @@ def test_each_pair_has_the_lag_and_correlation_that_it_has_alone(has_gaps):
         assert row["correlation"] == pytest.approx(expected.correlation)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("likeness", [0.0, 0.9])
 def test_unrelated_series_rarely_move_together(likeness):
     smallest = [

@@ -18,7 +18,6 @@ def rows_with(ids: list[str | None], column: str) -> pl.DataFrame:
     return pl.DataFrame({"correlation_id": ids, column: range(len(ids))}, schema=schema)
 
 
-@pytest.mark.slow
 @given(left=IDS, right=IDS)
 def test_an_inner_join_agrees_with_pandas(left: list[str | None], right: list[str | None]) -> None:
     ours = correlate(rows_with(left, "x"), rows_with(right, "y"))
@@ -90,7 +89,6 @@ def test_journey_has_times_services_and_events() -> None:
     ]
 
 
-@pytest.mark.slow
 @given(IDS)
 def test_each_event_with_an_id_belongs_to_one_journey(ids: list[str | None]) -> None:
     events = rows_with(ids, "time").with_columns(service=pl.lit("db"), event=pl.lit("e"))

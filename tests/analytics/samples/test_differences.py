@@ -12,7 +12,6 @@ def frame(values):
     return pl.DataFrame({"duration": values})
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("q", [0.5, 0.9, 0.99])
 def test_interval_agrees_with_the_bootstrap(q):
     chance = np.random.default_rng(3)
@@ -27,7 +26,6 @@ def test_interval_agrees_with_the_bootstrap(q):
     assert error == pytest.approx(np.std(resampled), rel=0.15)
 
 
-@pytest.mark.slow
 def test_false_positive_rate_matches_the_confidence_level():
     chance = np.random.default_rng(4)
     wrong = sum(

@@ -11,7 +11,6 @@ from foundation_lab.analytics import percentiles
 FINITE = st.floats(min_value=-1e9, max_value=1e9)
 
 
-@pytest.mark.slow
 @given(
     values=st.lists(FINITE, min_size=1, max_size=50),
     q=st.lists(st.sampled_from([0.0, 0.1, 0.5, 0.9, 0.999, 1.0]), min_size=1, unique=True),

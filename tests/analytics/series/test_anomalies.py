@@ -17,7 +17,6 @@ def series(values: list[float]) -> pl.DataFrame:
     return pl.DataFrame({"time": [float(row) for row in range(len(values))], "value": values})
 
 
-@pytest.mark.slow
 def test_scores_agree_with_median_and_mad_of_the_preceding_window() -> None:
     rng = np.random.default_rng(SEED)
     time = np.cumsum(rng.exponential(1.0, 300))
@@ -102,7 +101,6 @@ def test_float_rounding_around_a_constant_is_no_anomaly() -> None:
     assert anomalies(series(steps), "value").is_empty()
 
 
-@pytest.mark.slow
 @given(st.floats(-1e6, 1e6), st.integers(2, 40))
 def test_a_constant_series_has_no_anomalies(value: float, rows: int) -> None:
     assert anomalies(series([value] * rows), "value", min_points=2).is_empty()
@@ -157,7 +155,6 @@ def by_hand(ticks, values, period):
         yield np.median(window), spread, len(window)
 
 
-@pytest.mark.slow
 @given(
     rows=st.lists(
         st.tuples(st.integers(0, 40), st.integers(-9, 9) | st.floats(-9, 9)), max_size=40
@@ -171,7 +168,6 @@ def test_it_is_the_median_and_the_spread_of_each_window(rows, period):
     assert found == [pytest.approx(row, nan_ok=True) for row in by_hand(ticks, values, period)]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["latencies", "counts"])
 def test_healthy_skewed_values_have_few_anomalies(kind: str) -> None:
     rng = np.random.default_rng(SEED)

@@ -32,7 +32,6 @@ def test_spike_and_level_shift_are_detected(chance):
     assert len([row for row in flagged if 1200 <= row < 2500]) <= 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("shape", ["normal", "exponential", "lognormal", "counts"])
 def test_healthy_series_has_few_false_positives(chance, shape):
     draw = {

@@ -25,7 +25,6 @@ def all_divisions(values, least, penalty):
     return cuts[count][:-1]
 
 
-@pytest.mark.slow
 def test_division_has_the_lowest_cost():
     chance = np.random.default_rng(2)
     for least in [2, 3, 5, 20] * 6:
@@ -34,14 +33,12 @@ def test_division_has_the_lowest_cost():
         assert best_division(values, least, 5.0) == all_divisions(values, least, 5.0)
 
 
-@pytest.mark.slow
 def test_constant_level_has_few_false_change_points():
     chance = np.random.default_rng(3)
     found = [len(change_points(series(chance.normal(5, 1, 100)))) for _ in range(200)]
     assert np.mean(np.array(found) > 0) < 0.05
 
 
-@pytest.mark.slow
 def test_interval_contains_the_change_at_its_confidence_level():
     chance = np.random.default_rng(4)
     held = found = 0

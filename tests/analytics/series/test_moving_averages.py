@@ -82,7 +82,6 @@ def test_ewma_equals_the_new_value_after_many_half_lives() -> None:
     assert ewma(load, "queue", half_life=1.0)["ewma"].to_list() == [1e6, 3.0]
 
 
-@pytest.mark.slow
 @given(
     values=st.lists(st.floats(-1e6, 1e6), min_size=1, max_size=30),
     gaps=st.lists(st.floats(0.0, 100.0), min_size=30, max_size=30),

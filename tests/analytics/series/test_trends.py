@@ -46,7 +46,6 @@ def test_p_value_of_a_long_series_agrees_with_the_mann_kendall_formula() -> None
     assert trend(series(values)).p_value == pytest.approx(expected, rel=1e-6)
 
 
-@pytest.mark.slow
 def test_false_positive_rate_matches_the_confidence_level() -> None:
     rng = np.random.default_rng(SEED)
     found = [trend(series(rng.normal(size=30).tolist())).direction for _ in range(400)]
@@ -77,7 +76,6 @@ def test_slope_tolerates_values_at_the_same_instant() -> None:
     assert found.direction == "increasing"
 
 
-@pytest.mark.slow
 @given(
     values=st.lists(st.integers(-50, 50), min_size=5, max_size=25),
     shift=st.integers(-1000, 1000),
@@ -103,7 +101,6 @@ def test_too_few_points_are_rejected_with_the_minimum() -> None:
         trend(series([1.0, 2.0, 3.0, 4.0]))
 
 
-@pytest.mark.slow
 def test_a_long_series_is_averaged_for_its_slope_only() -> None:
     rng = np.random.default_rng(SEED)
     values = 0.01 * np.arange(7001) + rng.normal(0.0, 5.0, 7001)
@@ -114,7 +111,6 @@ def test_a_long_series_is_averaged_for_its_slope_only() -> None:
     assert found.slope_per_second == pytest.approx(0.005, rel=0.02)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("likeness", [0.5, 0.9])
 def test_series_whose_neighbours_are_alike_rarely_seem_to_have_a_trend(likeness) -> None:
     rng = np.random.default_rng(SEED)

@@ -27,7 +27,6 @@ def test_counts_rates_and_summaries_agree_with_numpy() -> None:
     assert table["p90"].to_list() == pytest.approx([np.quantile(part, 0.9) for part in parts])
 
 
-@pytest.mark.slow
 @given(
     k=st.integers(0, 100_000),
     width=st.sampled_from([0.1, 0.3, 0.7, 1 / 3, 1.0, 2.5, 60.0]),
@@ -46,7 +45,6 @@ def test_window_boundaries_tolerate_float_rounding() -> None:
     assert set(table["count"].to_list()) == {1}
 
 
-@pytest.mark.slow
 @given(
     times=st.lists(st.floats(0.0, 1e4), max_size=60),
     width=st.floats(0.5, 500.0),

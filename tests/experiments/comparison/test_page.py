@@ -26,7 +26,6 @@ def text(view):
     return "".join(ET.fromstring(view.svg()).itertext())
 
 
-@pytest.mark.slow
 def test_view_names_the_settings_that_end_the_failure():
     shown = text(sweep_here(outage, {"ends": [60, 30, 70]}, seeds=[1, 4, 10]).view(client="web"))
     assert "success in the last 6 s: better with ends=30 (100 %)." in shown

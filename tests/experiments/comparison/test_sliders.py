@@ -181,7 +181,6 @@ def test_scale_has_round_labels_around_its_values(values, kind, expected):
     assert list(shown.values()) == pytest.approx(np.linspace(6, 94, len(expected)), abs=0.5)
 
 
-@pytest.mark.slow
 def test_sweep_from_its_folder_has_the_same_page(tmp_path):
     options = {"seeds": 2, "keep": "events", "out": tmp_path / "runs", "at_most": {"p99": 9}}
     first, again = (sweep_here(shop(tmp_path), {"horizon": [2, 1]}, **options) for _ in range(2))
@@ -197,7 +196,6 @@ def test_view_says_what_it_leaves_out(monkeypatch):
     assert (view.data, "Sliders need a grid of at most" in view.body) == ({}, True)
 
 
-@pytest.mark.slow
 def test_48_settings_take_less_than_100_kilobytes():
     view = requests(range(1, 7), range(20, 100, 10)).view()
     assert len(view.data["sliders"]["settings"]) == 48
@@ -237,7 +235,6 @@ def page_columns(page):
     }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seeds", [1, 4])
 @pytest.mark.parametrize(
     "command",
@@ -278,7 +275,6 @@ def test_terminal_and_page_agree_on_every_figure_and_mark(tmp_path, command, see
 
 
 @pytest.mark.browser
-@pytest.mark.slow
 @pytest.mark.skipif(CHROMIUM is None, reason="chromium is not installed: apt install chromium")
 def test_sliders_follow_the_keyboard_in_a_page_and_stay_apart_in_a_notebook():
     view, other = requests().view(), costs().view()
@@ -319,7 +315,6 @@ def test_sliders_follow_the_keyboard_in_a_page_and_stay_apart_in_a_notebook():
     assert problems == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("values", "expected"), [([2, 4], "4"), ([2, 3], "2")])
 def test_sliders_start_at_the_values_of_the_scenario_if_they_are_in_the_grid(values, expected):
     results = sweep_here("first_run", {SLOTS: values}, seeds=1, until=0.2)

@@ -39,7 +39,6 @@ def real_p95(recording):
     return recording.frame("request.finished")["duration"].quantile(0.95, "linear")
 
 
-@pytest.mark.slow
 def test_a_right_model_forecasts_the_rise_of_a_busier_period(model):
     checked = check(model, traces(16))
     row = p95_of(checked)
@@ -52,7 +51,6 @@ def test_a_right_model_forecasts_the_rise_of_a_busier_period(model):
     assert "The forecast holds for " in repr(checked)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "verdict"),
     [("services.db.workers=null", "too good"), ("services.db.workers=1", "too bad")],
@@ -116,7 +114,6 @@ def test_runs_that_fail_give_no_verdict():
     assert "ZeroDivisionError" in checked.headline
 
 
-@pytest.mark.slow
 def test_a_model_without_observations_gives_its_own_unchanged_latency(model):
     data = yaml.safe_load(model.read_text())
     del data["learned"]
@@ -132,7 +129,6 @@ def test_requests_that_the_model_lacks_get_a_caution(model):
     assert "of the requests were not played" in checked.cautions[0]
 
 
-@pytest.mark.slow
 def test_a_workload_that_the_other_period_lacks_is_not_played():
     checked = check(lab.learn(traces(8, names=("db", "cache"))), traces(16))
     assert checked.results.clients == checked.frame["workload"].unique().to_list()
@@ -143,7 +139,6 @@ def test_traces_of_another_system_are_refused(model):
         check(model, traces(8, names=("cache",)))
 
 
-@pytest.mark.slow
 def test_the_command_prints_the_table_and_fails_for_a_wrong_forecast(model, tmp_path):
     traces(16).save(tmp_path / "peak")
     arguments = ("check", model, "peak", "--seeds", "1", "--workers", "0")

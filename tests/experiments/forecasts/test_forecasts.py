@@ -44,7 +44,6 @@ def command(*arguments):
 # -- Ranges ----------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seeds", [1, 3])
 @pytest.mark.parametrize("api", [API, f"{{kind: replica_set, replicas: 2, backend: {API}}}"])
 def test_the_range_is_that_of_faster_and_slower_own_work(model, api, seeds):
@@ -135,7 +134,6 @@ def test_a_collapse_at_one_end_of_the_range_is_counted(model):
     assert swept(path, seeds=2).trust()["collapsed"].item() == pytest.approx(1 / 3)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("observed", "collapsed"), [(0.5, 0), (1, 1)])
 def test_failures_that_the_traces_had_are_not_a_collapse(model, observed, collapsed):
     path = model(
@@ -153,7 +151,6 @@ def test_requests_in_progress_at_the_end_of_a_short_run_are_not_a_collapse(model
 # -- Cautions --------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("caution", "vary", "applies"),
     [
@@ -206,7 +203,6 @@ def test_the_final_success_on_the_page_has_a_range(model):
     assert page.count("<small>0 to 100 %</small>") == 2  # at the end, and in the whole run
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seeds", [1, 2])
 def test_compare_prints_them_too(model, seeds, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
@@ -222,7 +218,6 @@ def test_compare_prints_them_too(model, seeds, tmp_path, monkeypatch):
 # -- Searches --------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("last", "value", "ends", "text"),
     [
@@ -246,7 +241,6 @@ def test_find_answers_with_a_range(model, last, value, ends, text):
     assert "the busiest resource is: workers of api" in repr(found)
 
 
-@pytest.mark.slow
 def test_the_command_find_prints_the_range(model, tmp_path):
     path = model(caution="when: always")
     arguments = ("find", path, "services.api.workers=1..4", "--at-most", "p50=1.2", "--until", "9")
@@ -267,7 +261,6 @@ def cautions_on_replicas(path, vary, *overrides):
     return " ".join(each for each in cautions if "replicas" in each)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("limit", ["workers=4", "cores=4", "serial=0.1"])
 def test_replicas_without_a_limit_get_a_caution_if_their_number_is_varied(model, limit):
     path, vary = model(UNLIMITED), {REPLICAS: [1, 2]}
@@ -281,7 +274,6 @@ def test_replicas_of_a_backend_get_no_caution(model):
     assert not cautions_on_replicas(path, {REPLICAS: [1, 2]})
 
 
-@pytest.mark.slow
 def test_pool_that_replicas_share_gets_a_caution_but_a_lock_does_not(model):
     api = API.replace("get: 1", "get: {hold: sql, steps: [1]}")
     path, vary = model(api, more="sql: {kind: connection_manager, size: 3}"), {REPLICAS: [1, 2]}

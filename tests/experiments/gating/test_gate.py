@@ -84,7 +84,6 @@ def test_gate_refuses_several_settings():
         gate(waiting, at_most={"wait": 5}, variants=True)
 
 
-@pytest.mark.slow
 def test_runs_have_the_verdicts_of_run_whatever_the_sweep_block_says(tmp_path):
     more = """objectives:
       - {client: web, metric: p99, at_most: 250ms}
@@ -141,7 +140,6 @@ def test_users_text_stays_text_in_both_summaries():
     assert completion[0].get("message").endswith(f"{MARKUP}\n```\n# \\x00\\x1b\\uffff")
 
 
-@pytest.mark.slow
 def test_command_can_be_repeated_and_replaces_its_summaries(run, tmp_path):
     (tmp_path / "gate.md").touch()  # as GitHub provides it
     files = "--markdown gate.md --junit reports/gate.xml"
@@ -194,7 +192,6 @@ def test_closed_pipe_does_not_hide_a_miss(run, monkeypatch):
     assert run("--variant failing").returncode == 1
 
 
-@pytest.mark.slow
 def test_recipes_of_the_manual_pass(tmp_path):
     names = {}
     exec(re.search("```python\n(.*?)```", MANUAL, re.DOTALL)[1], names)

@@ -97,7 +97,6 @@ EDITS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("text", EDITS.values(), ids=EDITS)
 def test_edit_changes_the_digest_and_a_new_import_does_not(module, text):
     def of(number, before=""):
@@ -110,7 +109,6 @@ def test_edit_changes_the_digest_and_a_new_import_does_not(module, text):
     assert first.digest == of(1, before="\n\nunused = 5\n").digest != of(2).digest
 
 
-@pytest.mark.slow
 def test_digest_is_the_same_in_every_process(tmp_path):
     program = """
 from tests.experiments.reuse.test_fingerprint import CELL, fingerprint
@@ -144,7 +142,6 @@ def test_modules_of_the_user_count_wherever_they_are_imported(module, body):
     assert before.imports == ({"prices"} if "import" in body else set())
 
 
-@pytest.mark.slow
 def test_relative_import_inside_a_function_is_followed():
     names = {"__name__": "tests.experiments.cell", "__package__": "tests.experiments"}
     exec("def model():\n    from . import models", names)

@@ -51,7 +51,6 @@ def in_a_thread(seed):
     return seed
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("model", "change", "subject"),
     [
@@ -93,7 +92,6 @@ def test_file_that_only_the_first_run_reads_counts_for_all():
         assert results.frame["value"].to_list() == [text, text]
 
 
-@pytest.mark.slow
 def test_scenario_that_a_function_runs_is_an_input(monkeypatch):
     def model(seed):
         return lab.run("shop.yaml", seed=seed, progress=False)
@@ -240,7 +238,6 @@ def test_content_does_not_count_if_a_run_only_checks_that_a_file_exists():
     assert resume(model) == (2,)
 
 
-@pytest.mark.slow
 def test_replayed_file_is_an_input_although_an_earlier_run_has_read_it():
     def model(seed):
         return lab.run("shop.yaml", seed=seed, progress=False)

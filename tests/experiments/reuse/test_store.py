@@ -35,7 +35,6 @@ def test_every_kind_of_result_survives_and_failed_runs_are_repeated_on_request(t
     assert sweep_here(model, seeds=3, out=tmp_path, retry_failed=True).resumed == 2
 
 
-@pytest.mark.slow
 def test_run_of_a_torn_line_is_repeated(tmp_path):
     whole, file = sweep_here(queue, seeds=3, out=tmp_path), tmp_path / "runs.jsonl"
     file.write_bytes(file.read_bytes()[:-50])
@@ -60,7 +59,6 @@ def test_folder_serves_one_experiment_at_a_time(tmp_path):
         sweep_here(queue, out=tmp_path, progress=lambda *_: sweep_here(queue, out=tmp_path))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "after", "resumed"),
     [
@@ -82,7 +80,6 @@ def test_damaged_line_costs_only_its_run(tmp_path, before, after, resumed):
     assert sweep_here(abs, seeds=2, out=tmp_path).notes == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("length", [0, 2, 300])
 def test_table_that_is_cut_short_is_written_again(tmp_path, length):
     first, table = sweep_here(abs, seeds=2, out=tmp_path), tmp_path / "results.parquet"

@@ -34,7 +34,6 @@ def repeated(folder):
     return {run: count for run, count in starts.items() if count > 1}
 
 
-@pytest.mark.slow
 def test_killed_worker_costs_only_its_run(serial, tmp_path):
     def in_a_cell(seed, slots):
         return troubled(tmp_path, "dies", seed, slots)
@@ -44,7 +43,6 @@ def test_killed_worker_costs_only_its_run(serial, tmp_path):
     assert not multiprocessing.active_children()
 
 
-@pytest.mark.slow
 def test_run_that_always_kills_its_worker_is_a_failed_row(serial, tmp_path):
     frame = lab.sweep(partial(troubled, tmp_path, "always dies"), **PLAN, workers=1).frame
     assert frame.filter(status="failed").select("seed", "slots", "error").rows() == [(1, 2, DIED)]
@@ -68,7 +66,7 @@ def test_order_in_which_runs_end_does_not_matter(serial):
 
 @pytest.mark.filterwarnings("ignore:.*fork")
 @pytest.mark.parametrize(
-    "kind", [pytest.param(ThreadPoolExecutor, marks=pytest.mark.slow), ProcessPoolExecutor]
+    "kind", [pytest.param(ThreadPoolExecutor, marks=pytest.mark.trials), ProcessPoolExecutor]
 )
 def test_executors_of_the_standard_library_work_and_stay_open(kind, serial):
     with kind(2) as executor:
@@ -76,7 +74,6 @@ def test_executors_of_the_standard_library_work_and_stay_open(kind, serial):
         assert executor.submit(abs, -1).result() == 1
 
 
-@pytest.mark.slow
 def test_local_workers_replace_a_broken_executor(serial):
     class Broken(Executor):
         def submit(self, *_):
@@ -105,7 +102,6 @@ def test_function_that_cannot_be_sent_names_a_remedy_that_works(tmp_path):
     assert len(sweep_here(lambda seed: lock.locked(), out=tmp_path)) == 20
 
 
-@pytest.mark.slow
 def test_dask_cluster_survives_crashing_runs_and_a_killed_worker(serial, tmp_path):
     pytest.importorskip("distributed")
     (crashes := tmp_path / "crashes").mkdir()
@@ -142,8 +138,7 @@ def started(program):
     )
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("end", ["killed", pytest.param("Ctrl-C", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("end", ["killed", pytest.param("Ctrl-C", marks=pytest.mark.trials)])
 def test_sweep_resumes_without_repeating_a_finished_run(end, serial, tmp_path):
     program = f"""
 from functools import partial
@@ -177,7 +172,6 @@ def test_partial_run_after_ctrl_c_is_no_result():
     assert (results.interrupted, results.frame["value"].to_list()) == (True, [4, 4])
 
 
-@pytest.mark.slow
 def test_earlier_runs_are_freed_during_a_sweep(monkeypatch):
     alive = weakref.WeakSet()
 
@@ -303,7 +297,6 @@ def test_cancelled_run_is_a_failed_row(error):
     assert sweep_here(model, seeds=3).frame["error"].to_list() == [None, error.__name__, None]
 
 
-@pytest.mark.slow
 def test_each_thread_and_experiment_gets_a_process_of_its_own():
     with ThreadPoolExecutor(1) as threads:
         sweeps = [sweep_here(lambda _: os.getpid(), seeds=2, executor=threads) for _ in range(2)]

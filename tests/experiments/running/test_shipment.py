@@ -158,7 +158,6 @@ def asserting(seed):
     return seed
 
 
-@pytest.mark.slow
 def test_real_worker_has_the_callers_values(module):
     shop = module(SHOP)
     shop.RATE = 2

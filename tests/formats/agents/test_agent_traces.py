@@ -130,7 +130,6 @@ def test_unknown_costs_retries_and_tokens_are_not_zero(read):
     assert "retries unknown" in str(recording)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("pair", [2, "12", (1,), (-1, 2), (1, float("nan"))], ids=str)
 def test_wrong_price_is_refused(read, pair):
     with pytest.raises(ValueError, match="per million"):
@@ -216,7 +215,6 @@ def test_export_gives_the_same_services(read, tmp_path):
     assert services(again) == services(recording)
 
 
-@pytest.mark.slow
 def test_import_in_parts_finds_the_same_agents(read, monkeypatch):
     runs = [
         agent("clerk", n, n + 9.5, tool("find", n, n + 1.5), chat(n + 2, n + 3, (n, 1)))
@@ -231,7 +229,6 @@ def test_import_in_parts_finds_the_same_agents(read, monkeypatch):
     assert parts.digest == whole.digest
 
 
-@pytest.mark.slow
 def test_slow_tool_is_named_as_the_cause_and_has_no_workers(read):
     def run(n):
         start, took = 20 * n, 0.3 + n % 7 / 100 + 6 * (n >= 40)
@@ -298,7 +295,6 @@ def as_export(rows):
     return "\n".join(lines).replace("02T", "02 ").replace(".000Z", ".000000")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [

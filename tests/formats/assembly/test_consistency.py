@@ -225,7 +225,6 @@ def test_children_far_outside_show_a_wrong_clock(traces, offset, kinds, text):
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("offsets", "options"),
     [

@@ -58,7 +58,6 @@ print((peak() - before) / count)
 """
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
 def test_sample_takes_at_most_100_bytes(tmp_path):
     def file(count):

@@ -63,16 +63,14 @@ def access_log(count=400):
     ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in range(1, 9))]
+    "seed", [0, *(pytest.param(n, marks=pytest.mark.trials) for n in range(1, 9))]
 )
 def test_long_traces_links_repetitions_and_faults_are_the_same(tmp_path, in_parts, seed):
     path = traces(tmp_path, seed)
     assert_same(in_parts(path), formats.read(path))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments",
     [{"sample_rate": 0.7}, {"start": "2026-03-02T12:00:04", "end": "2026-03-02T12:00:33"}],
@@ -82,7 +80,6 @@ def test_a_sample_and_a_period_are_the_same(tmp_path, in_parts, arguments):
     assert_same(in_parts(path, **arguments), formats.read(path, **arguments))
 
 
-@pytest.mark.slow
 def test_a_rate_that_traces_state_counts_each_trace_once(tmp_path, in_parts):
     made = random_traces.random_spans(4)
     lines = [
@@ -94,7 +91,6 @@ def test_a_rate_that_traces_state_counts_each_trace_once(tmp_path, in_parts):
     assert_same(in_parts(path), formats.read(path))
 
 
-@pytest.mark.slow
 def test_files_of_several_formats_are_joined(tmp_path, in_parts):
     write_lines(tmp_path / "a.json", random_traces.jaeger_answer(random_traces.random_spans(1)))
     write_lines(tmp_path / "b.json", random_traces.zipkin_list(random_traces.random_spans(2)))
@@ -103,7 +99,6 @@ def test_files_of_several_formats_are_joined(tmp_path, in_parts):
     assert_same(in_parts(tmp_path), formats.read(tmp_path))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_compressed", [False, True])
 @pytest.mark.parametrize("form", ["log", "table"])
 def test_a_large_log_or_table_is_divided_at_lines(tmp_path, in_parts, form, is_compressed):
@@ -121,7 +116,6 @@ def test_a_large_log_or_table_is_divided_at_lines(tmp_path, in_parts, form, is_c
     assert "copy" not in parts.describe()
 
 
-@pytest.mark.slow
 def test_a_refusal_names_the_line_of_the_whole_file(tmp_path, in_parts, monkeypatch):
     monkeypatch.setattr(chunks, "HEAD", 4000)
     rows = [f"2026-03-02T12:{n // 60:02}:{n % 60:02}.5,{n},200" for n in range(900)]
@@ -131,7 +125,6 @@ def test_a_refusal_names_the_line_of_the_whole_file(tmp_path, in_parts, monkeypa
         in_parts(path, memory=36_000, unknown_outcome="refuse")
 
 
-@pytest.mark.slow
 def test_each_executor_gives_the_same_recording(tmp_path, in_parts):
     path = traces(tmp_path, 2)
     whole = formats.read(path)
@@ -150,7 +143,6 @@ def test_each_executor_gives_the_same_recording(tmp_path, in_parts):
         assert_same(in_parts(path, executor=client), whole)
 
 
-@pytest.mark.slow
 def test_the_parts_last_as_long_as_the_recording_and_can_be_saved(tmp_path, in_parts):
     (scratch := tmp_path / "scratch").mkdir()
     path = traces(tmp_path, 0)
@@ -173,7 +165,6 @@ def test_the_estimate_counts_spans_and_lines(tmp_path):
     assert [size[:2] for size in sizes] == [(len(lines), len(made)), (log.stat().st_size, 400)]
 
 
-@pytest.mark.slow
 def test_an_import_that_cannot_fit_is_refused_before_it_is_read(tmp_path, monkeypatch):
     events = [{"name": "work", "ph": "X", "ts": number, "dur": 1} for number in range(500)]
     path = write_lines(

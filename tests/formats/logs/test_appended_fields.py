@@ -29,7 +29,6 @@ def small_blocks(monkeypatch):
     monkeypatch.setattr(text_logs, "_AT_ONCE", 1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("usual", "retried"),
     [
@@ -59,13 +58,11 @@ def test_list_may_first_occur_after_the_lines_that_were_examined(read_lines, sma
     assert durations(read_lines(log)) == [0.101] * 20 + [0.805]
 
 
-@pytest.mark.slow
 def test_lists_are_recognised_if_all_examined_requests_were_retried(read_lines, small_blocks):
     log = lines(*["0.401, 0.404 502, 200 0.812"] * 20, "0.100 200 0.101")
     assert durations(read_lines(log)) == [0.812] * 20 + [0.101]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("attempts", ["0.401, 0.404", "0.705, 0.100"])
 def test_only_field_may_be_a_list_in_every_line(read_lines, attempts):
     log = lines(attempts, attempts)
@@ -74,7 +71,6 @@ def test_only_field_may_be_a_list_in_every_line(read_lines, attempts):
     assert durations(read_lines(log, duration="field_10")) == [float(attempts[:5])] * 2
 
 
-@pytest.mark.slow
 def test_duration_may_first_occur_in_a_later_block(read_lines, small_blocks):
     assert durations(read_lines(lines(*["-"] * 20, *["0.101"] * 20)))[-3:] == [0.101] * 3
 
@@ -84,7 +80,6 @@ def test_unclear_fields_are_listed_once(read_lines, small_blocks):
         read_lines(lines(*["7 8"] * 20))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "rest",
     [
@@ -113,7 +108,6 @@ def test_each_value_may_have_its_own_unit(read_lines):
     assert durations(read_lines(lines("500µs", "20ms", "1.5s"))) == [0.0005, 0.02, 1.5]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("rests", [["0.812", "300.123"], ["1.234"] * 10, ["52.520 0.020"] * 10])
 def test_seconds_are_doubted_if_no_request_is_fast(read_lines, rests):
     with pytest.warns(formats.DoesNotFit, match="field_10 was read as seconds.*set unit=ms"):
@@ -123,7 +117,6 @@ def test_seconds_are_doubted_if_no_request_is_fast(read_lines, rests):
     read_lines(lines(*rests), unit="s")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "log",
     [
@@ -139,7 +132,6 @@ def test_milliseconds_of_morgan_are_doubted(read_lines, log):
         read_lines(log)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "log",
     [
@@ -177,7 +169,6 @@ def largest_error(recording):
     return max(abs(start - origin - int(name.removeprefix("GET /"))) for name, start in calls)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("logs_end", "word"), [(False, "start"), (True, "end")])
 def test_order_of_lines_shows_whether_the_time_is_the_start(read_lines, logs_end, word):
     recording = read_lines(overlapping(logs_end), unit="us")
@@ -185,7 +176,6 @@ def test_order_of_lines_shows_whether_the_time_is_the_start(read_lines, logs_end
     assert f"shows that the logged time is the {word}" in recording.describe()
 
 
-@pytest.mark.slow
 def test_order_is_examined_until_a_part_shows_the_meaning(read_lines, small_blocks):
     assert largest_error(read_lines(overlapping(logs_end=True), unit="us")) <= 1
 
@@ -204,7 +194,6 @@ def test_user_may_say_that_sorted_times_are_starts(read_lines):
     assert "order of the lines" not in recording.describe()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "key",
     [lambda text: text.split()[3], lambda text: text.split()[3:], str],

@@ -40,7 +40,6 @@ def test_entries_are_calls_of_their_hosts(read):
     ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("response", "outcome", "error"),
     [

@@ -89,7 +89,6 @@ COMBINED = '::1 - - [02/Mar/2026:12:00:00 +0000] "GET {} HTTP/1.1" 200 1'
 W3C = "#Fields: date time cs-uri-stem cs-uri-query sc-status time-taken"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "log",
     [
@@ -123,7 +122,6 @@ def test_few_lines_of_another_format_do_not_decide(read_lines):
 AWS = '::1:5 ::2:80 0.001 0.020 0.300 {} - 1 2 "{}" "-" - -'
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
@@ -155,7 +153,6 @@ def test_rows_below_headings_are_a_table_even_if_they_look_like_a_load_test(read
     assert read_lines(log).calls["outcome"].to_list() == ["ok"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("separator", ["\n\n", "\r\r", "\r\n\r\n"])
 def test_lines_are_numbered_from_one_with_the_empty_ones(read_lines, separator):
     with pytest.warns(formats.NotAllRead, match="line 3: "):

@@ -337,13 +337,11 @@ def assert_both_requests(recording):
     assert recording.facts.start == NOON
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", LOGS)
 def test_every_format_gives_the_same_requests(read, name):
     assert_both_requests(read(LOGS[name]))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("requests", ["", LOGS["Serilog"]], ids=["alone", "with requests"])
 def test_other_events_of_serilog_are_log_records(read, requests):
     others = ({"StatusCode": 200, "ElapsedMilliseconds": 3}, {"Elapsed": "00:00:01"}, {})
@@ -356,14 +354,12 @@ def test_other_events_of_serilog_are_log_records(read, requests):
         assert_both_requests(recording)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["nginx", "IIS", "Caddy", "JMeter"])
 def test_logs_may_be_compressed_and_come_from_windows(read, name):
     text = LOGS[name].strip().replace("\n", "\r\n")
     assert_both_requests(read(gzip.compress(text.encode("utf-16"))))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["nginx", "IIS", "Caddy", "logfmt"])
 def test_damaged_line_is_listed_with_its_number_in_any_block(read, name, monkeypatch):
     monkeypatch.setattr(files, "PART", 333)
@@ -373,7 +369,6 @@ def test_damaged_line_is_listed_with_its_number_in_any_block(read, name, monkeyp
         assert len(read(text.encode() + b"\ncut \xff\n" + text.encode()).calls) == 36
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::foundation_lab.formats.NotAllRead")
 @pytest.mark.parametrize(
     "late",
@@ -429,7 +424,6 @@ def test_logfmt_without_times_is_refused_with_its_keys(read):
         read("at=1 path=/ took=5\n")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("path", "flags", "outcome"),
     [("/", "DC", "cancelled"), ("/", "UT", "timeout"), ("/", "UF", "error"), (None, "-", "ok")],
@@ -486,7 +480,6 @@ def test_log_without_durations_keeps_its_requests(read):
     assert "latency is unknown" not in read(log(NGINX), duration="none").describe()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "rest", ["0.250", '0.250 512 "-" "curl"', "0.250 0.249 512", "250.000 ms 512"]
 )
@@ -501,7 +494,6 @@ def test_numbers_after_the_user_agent_are_not_taken_for_status_and_duration(read
     assert "duration=field_11 (s)" in read(line).describe()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "is_access_log"),
     [
@@ -536,7 +528,6 @@ def test_user_chooses_among_several_whole_numbers(read):
         read(text, duration="x")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("sent", ["-", "", r"\x16\x03\x01", 'GET /a?b="c" HTTP/1.1', "GET /a b"])
 def test_malformed_request_counts(read, sent):
     line = f'::1 - - [02/Mar/2026:12:00:09 +0000] "{sent}" 400 0 "-" "-" 0.001'
@@ -544,7 +535,6 @@ def test_malformed_request_counts(read, sent):
     assert calls.select("time", "duration", "error").row(2) == (9, 0.001, "HTTP 400")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "outcome"),
     [

@@ -21,7 +21,6 @@ def read(tmp_path):
     return read
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "line",
     [
@@ -64,7 +63,6 @@ def test_answer_at_the_default_limit_gets_a_note(read):
     assert "100 lines, a default limit of Loki" in str(read(stream(*["a"] * 100)).facts.notes)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("wrong", [["noon", "a"], [str(NOON), 5], [f"{NOON}0", "a"]])
 def test_wrong_entry_is_reported(read, wrong):
     with pytest.warns(formats.NotAllRead, match="entry 2: .* is not a pair of a time"):

@@ -14,8 +14,6 @@ import pytest
 from foundation_lab import formats
 from tests.formats.logs import servers
 
-pytestmark = pytest.mark.slow
-
 OUTCOMES = {"/first": "ok", "/slow": "ok", "/next": "ok", "/fail": "error", "/last": "ok"}
 SLACK = 0.01
 """Seconds; servers round to milliseconds, and some read a coarse clock."""

@@ -59,7 +59,6 @@ def test_empty_value_is_no_sign_of_a_call(read):
     assert (len(recording.calls), records(recording, "message")) == (1, [("open",)])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "line",
     [
@@ -164,7 +163,6 @@ def test_request_without_a_line_with_its_duration_still_counts(read):
 # -- Messages that are lines of another log --------------------------------------------------------
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("headings", [("timestamp", "message"), ("@timestamp", "@message")])
 def test_each_kind_of_message_in_a_table_is_read(export, headings):
     recording = export(
@@ -193,7 +191,6 @@ def test_each_kind_of_message_in_a_table_is_read(export, headings):
     ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("message", "event"),
     [
@@ -215,7 +212,6 @@ def test_access_log_may_be_wrapped_twice(export):
     assert export({"log": ACCESS, "stream": "stdout"}).calls["operation"].to_list() == ["GET /old"]
 
 
-@pytest.mark.slow
 def test_keys_in_messages_can_be_named(export):
     assert export({"took": 2}, duration="took", unit="s").calls["duration"].to_list() == [2]
     assert "have no key 'taken'" in export({"took": 2}, duration="taken").describe()
@@ -231,7 +227,6 @@ def test_pairs_in_a_message_do_not_repeat_a_call(read):
     assert len(read(call, {"time": NOON, "msg": "path=/a status=200 duration=5ms"}).calls) == 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("columns", "event"),
     [

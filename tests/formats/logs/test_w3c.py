@@ -28,7 +28,6 @@ def test_time_may_have_its_own_date(read_lines):
     assert read_lines(log).facts.start.startswith("2026-03-02T12:00:05")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("software", "suffix", "value", "expected"),
     [

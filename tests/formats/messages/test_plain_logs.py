@@ -85,7 +85,6 @@ def test_headers_of_different_programs_are_split_in_one_column():
     assert found.select("level", "logger", "message").rows() == expected
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("header", "level", "logger"), HEADERS)
 def test_header_gives_time_level_and_logger(read, header, level, logger):
     recording = read(f"{header}error in order 17")
@@ -94,7 +93,6 @@ def test_header_gives_time_level_and_logger(read, header, level, logger):
     assert found == [("shop", level, logger, "error in order 17")]
 
 
-@pytest.mark.slow
 def test_log_of_pythons_logging_is_read_back(tmp_path):
     handler = logging.FileHandler(tmp_path / "shop.log")
     handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(name)s: %(message)s"))
@@ -115,7 +113,6 @@ def docker(line):
     return json.dumps({"log": f"{line}\n", "stream": "stderr", "time": STAMP})
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("wrap", "service"),
     [
@@ -148,13 +145,11 @@ def test_traceback_is_part_of_its_record_behind_each_collector(read, wrap, servi
     assert messages[0].endswith("no funds")
 
 
-@pytest.mark.slow
 def test_uncaught_exception_is_not_hidden_in_the_line_before(read):
     recording = read(*(f"{STAMP} {line}" for line in ["INFO: started", *PYTHON, "bye"]))
     assert records(recording, "error") == [(None,), ("shop.errors.Declined",), (None,)]
 
 
-@pytest.mark.slow
 def test_services_of_compose_may_alternate_and_have_different_formats(read):
     recording = read(
         "Attaching to api-1, db-1",
@@ -173,7 +168,6 @@ def test_services_of_compose_may_alternate_and_have_different_formats(read):
     assert recording.calls.select("service", "outcome").rows() == [("web", "error")]
 
 
-@pytest.mark.slow
 def test_own_time_with_nine_decimals_is_not_taken_for_that_of_a_collector(read):
     recording = read(
         f"api-1 | {STAMP} INFO started", "db-1  | 2026-03-02 12:00:07 UTC [7] LOG:  ready"
@@ -192,7 +186,6 @@ def test_long_line_of_a_container_is_put_together_and_the_path_names_the_service
     ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("tail", ["order=1 user=ann status=paid", '{"order": 1}'], ids=str)
 def test_sentences_that_end_with_fields_are_records(read, tail):
     recording = read(
@@ -201,7 +194,6 @@ def test_sentences_that_end_with_fields_are_records(read, tail):
     assert records(recording, "message") == [(f"saved {tail}",)] * 2 + [("no",)]
 
 
-@pytest.mark.slow
 def test_line_among_sentences_is_a_request_only_if_it_has_a_duration(read):
     texts = [
         "ERROR failed url=/pay status=503 duration=7",
@@ -218,7 +210,6 @@ def test_spring_boot_names_the_service(read):
     assert records(recording, "service", "message") == [("cart", "started")]
 
 
-@pytest.mark.slow
 def test_missing_year_is_guessed_across_new_year_and_stated(read):
     lines = ("Dec 31 23:59:59 web-1 cron[7]: one", "Jan  1 00:00:01 web-1 cron[7]: two")
     recording = read(*lines)
@@ -244,7 +235,6 @@ def test_log_without_times_is_refused_with_a_remedy(read):
         read("INFO:     Started server process [7]", "WARNING:shop:low stock")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "lines",
     [
@@ -267,7 +257,6 @@ def test_word_of_a_level_in_a_sentence_is_not_a_level():
     assert headers_of(pl.Series(lines))["level"].to_list() == [None, None]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fields", "services"),
     [
@@ -288,7 +277,6 @@ def test_fields_of_kubernetes_name_the_service(read, fields, services):
     assert records(recording, "service", "level") == [(name, "WARN") for name in services.split()]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "headings",
     [
@@ -310,7 +298,6 @@ def test_dataframe_with_nested_fields_of_kubernetes_is_a_log():
     assert records(formats.read(rows), "service", "message") == [("cart", "done")]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "text"),
     [

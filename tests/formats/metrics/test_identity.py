@@ -16,7 +16,6 @@ def values_by_metric(recording):
     return {(name, value) for _, name, _, value in samples(recording)}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("delay", [0, 2])
 def test_two_expressions_are_named_after_their_files(tmp_path, delay):
     requests = save(tmp_path / "all-requests.json", constant(7, 0, 60))
@@ -34,7 +33,6 @@ def test_two_expressions_in_one_file_are_numbered(tmp_path):
     assert values_by_metric(formats.read(path)) == {("answer_5xx_1", 7), ("answer_5xx_2", 2)}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("begin", [45, 60])
 def test_downloads_of_one_expression_stay_one_series(tmp_path, begin):
     files = save(tmp_path / "2", constant(7, begin, 120)), save(tmp_path / "1", constant(7, 0, 60))

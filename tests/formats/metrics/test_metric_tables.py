@@ -35,7 +35,6 @@ def read(tmp_path):
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "expression"),
     [
@@ -126,7 +125,6 @@ def test_incomplete_answer_of_cloudwatch_is_noted(tmp_path):
     assert "CPU may lack values (PartialData)" in str(recording)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("cell", "value"),
     [
@@ -148,7 +146,6 @@ def test_column_is_a_label_unless_most_cells_are_numbers(read):
     assert [each.labels["zone"] for each in source.select("load", 0, 60)] == ["1", "b"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("heading", "name", "labels"),
     [

@@ -43,7 +43,6 @@ def read(tmp_path):
     return lambda *lines: formats.read(write_lines(tmp_path / "saved", *lines))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("tool", OUTPUTS)
 def test_output_has_the_same_samples(read, tool):
     recording = read(*OUTPUTS[tool])

@@ -22,7 +22,6 @@ def read(tmp_path):
     return lambda *result, **more: formats.read(save(tmp_path / "a.json", *result, **more))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("times", "ends"),
     [
@@ -72,7 +71,6 @@ def test_late_scrape_and_the_last_scrape_of_an_answer_end_nothing(read):
     assert markers(read(series("up", range(10, 596, 15)), series("depth", times)), "depth") == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("labels", "end"),
     [
@@ -132,7 +130,6 @@ def test_answer_that_stops_before_the_others_ends_only_if_much_earlier(tmp_path,
     assert ("depth.json: series that stop" in notes(recording)) == (not ends)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("times", "ends"),
     [(range(450, 500, 15), [510]), (range(-60, 541, 15), []), (range(15, 586, 15), [])],
@@ -224,7 +221,6 @@ def test_scrape_is_missed_after_one_and_a_half_intervals(read, late, ends):
     assert markers(read(UP, series("depth", times)), "depth") == ends
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("other", "ends"), [(97, []), (98, [105]), (112, [105]), (113, [])])
 def test_table_shows_an_end_by_a_row_within_half_an_interval(tmp_path, other, ends):
     rows = [f"{(T0 + time) * 1000},1," for time in range(0, 91, 15)]

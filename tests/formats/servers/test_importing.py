@@ -16,8 +16,6 @@ from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.formats.servers import jaeger as client
 from tests.formats.servers.programs import front, jaeger, passed_on, prometheus
 
-pytestmark = pytest.mark.slow
-
 START = int(time.time()) // 14_400 * 14_400 - 14_400 - 1800  # a request ends in the middle
 PERIOD = {"last": "1h", "end": datetime.fromtimestamp(START + 3600, UTC)}
 SECONDS = range(-60, 3660, 15)

@@ -82,7 +82,6 @@ def test_usual_headings_need_no_mapping(tmp_path):
     assert calls.select("service", "duration", "outcome").row(0) == ("shop", 0.005, "ok")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("heading", "values", "unit", "seconds"),
     [
@@ -184,7 +183,6 @@ def test_table_without_any_duration_is_refused(tmp_path):
         formats.read(path)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("odd", ["0", "000", "-", "", "odd"])
 def test_odd_status_is_counted_and_an_argument_decides(tmp_path, odd):
     path = write(tmp_path / "log.csv", LOG.replace("404", odd))
@@ -219,7 +217,6 @@ def test_dataframes_give_the_calls_of_the_file(tmp_path):
         read_log([path])
 
 
-@pytest.mark.slow
 def test_description_is_saved_and_shown_as_text(tmp_path):
     path = write(tmp_path / "log.csv", LOG.replace("auth", "<i>\x1b"))
     recording = Recording.load(read_log(path).save(tmp_path / "saved"))
@@ -235,7 +232,6 @@ def test_description_is_saved_and_shown_as_text(tmp_path):
     assert "shop (2), &lt;i&gt;" in recording._repr_html_()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("duration", ["ms", "none"])
 def test_report_says_what_was_understood(tmp_path, duration):
     recording = read_log(write(tmp_path / "log.csv", LOG), duration=duration)
@@ -255,7 +251,6 @@ def test_only_codes_of_responses_are_statuses(tmp_path, heading, outcome):
     assert formats.read(write(tmp_path / "log.csv", text)).calls["outcome"][1] == outcome
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "given", "is_noted"),
     [("ok", {}, True), ("200", {}, False), ("ok", {"outcome": "status"}, False)],
@@ -269,7 +264,6 @@ def test_http_statuses_beside_a_status_in_words_are_noted(tmp_path, status, give
     assert ("set outcome=statusCode" in str(formats.read_calls(path, **given))) == is_noted
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "line",
     [

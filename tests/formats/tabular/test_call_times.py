@@ -134,7 +134,6 @@ def test_form_of_the_times_may_change_within_a_log(log):
     assert "'ts' have 4 forms" in recording.describe()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("damaged", [17724, 1_272_452_800])
 def test_number_far_from_the_dates_is_refused(log, damaged):
     with pytest.raises(InvalidFile, match=f"line 2: '{damaged}' in 'ts'"):

@@ -120,7 +120,6 @@ def test_code_is_a_status_only_if_its_values_show_it(codes):
     assert set(calls(code=codes)["outcome"]) == {"ok"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
@@ -229,7 +228,6 @@ def test_argument_with_an_unknown_value_is_refused(argument):
         formats.read("a.log", **{argument: "odd"})
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("reader", [formats.read, formats.read_calls, formats.read_series])
 def test_every_reader_applies_the_options_for_values(tmp_path, reader):
     heading = "température" if reader is formats.read_series else "duration_s"

@@ -33,7 +33,6 @@ def test_redirects_and_resources_are_parts_of_their_sample(read):
     assert "parts of others: 4" in recording.describe()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "other",
     [("step-1", 100, 50), ("step-1", 10, 50, "b"), ("other-1", 10, 50), ("step-a", 10, 50)],

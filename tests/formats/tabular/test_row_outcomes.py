@@ -47,7 +47,6 @@ def test_client_errors_in_a_log_are_ok_and_can_be_counted(log):
     assert "counted as failed (or set client_errors=ok): 4" in strict.describe()
 
 
-@pytest.mark.slow
 def test_report_of_a_healthy_log_does_not_say_that_something_went_wrong(log, tmp_path):
     path = log(*(access(404 if n % 10 == 0 else 200) for n in range(200)))
     pages = [
@@ -87,7 +86,6 @@ LOAD_TESTS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("tool", LOAD_TESTS)
 def test_client_error_fails_a_load_test(log, tool):
     path = log(LOAD_TESTS[tool])
@@ -133,7 +131,6 @@ def envoy(status, flags="-", **more):
     return line | {"response_code": status, "response_flags": flags} | more
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "flags", "expected"),
     [
@@ -160,7 +157,6 @@ def test_flags_of_envoy_decide_with_the_status(log, status, flags, expected):
     assert judged(log(text)) == [expected]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
@@ -181,7 +177,6 @@ def test_status_of_grpc_decides_behind_200(log, line, expected):
     assert judged(log(line)) == [expected]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "state", "expected"),
     [
@@ -220,7 +215,6 @@ def test_status_may_be_below_res(log):
     assert judged(log(line)) == [("error", "HTTP 500")]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("key", ["trace_id", "correlation_id", "http.request.id"])
 def test_error_line_of_a_request_is_not_another_call(log, key):
     line = {"time": NOON, "path": "/", "status": 500, "msg": "failed", key: "a"}
@@ -251,7 +245,6 @@ CLOUDFRONT = "#Fields: date time x-edge-location sc-status time-taken\n2026-03-0
 CLOUDFLARE = {"EdgeStartTimestamp": NOON, "EdgeEndTimestamp": NOON}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
@@ -283,7 +276,6 @@ def test_tools_mark_timeouts_and_clients_that_left_in_their_own_way(log, line, e
 # -- Errors and verdicts ---------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("key", ["error", "err"])
 @pytest.mark.parametrize("nothing", ["<nil>", "nil", "null", "None", "undefined", "false", '""'])
 def test_no_error_may_be_written_in_many_ways(log, key, nothing):
@@ -292,7 +284,6 @@ def test_no_error_may_be_written_in_many_ways(log, key, nothing):
     assert judged(log(*lines)) == [OK, ("timeout", "i/o timeout")]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("key", ["error", "fault", "failed", "isError"])
 def test_boolean_marks_a_failure(key):
     assert [each for each, _ in judged(table(**{key: [False, True]}))] == ["ok", "error"]
@@ -358,7 +349,6 @@ def clickhouse(status, *exceptions, **attributes):
     }  # fmt: skip
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("span", "expected"),
     [

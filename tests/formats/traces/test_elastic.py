@@ -70,7 +70,6 @@ def read(tmp_path):
     return lambda *lines: formats.read(write_lines(tmp_path / "saved", *lines))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("file", FILES)
 def test_transactions_and_spans_are_nested_calls(read, file):
     recording = read(*FILES[file])
@@ -86,7 +85,6 @@ def test_transactions_and_spans_are_nested_calls(read, file):
     assert recording.facts.sample_rate is None
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "fields", "expected"),
     [

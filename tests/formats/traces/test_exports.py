@@ -56,7 +56,6 @@ def comparable(calls):
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("write", [formats.write_otlp, formats.write_chrome])
 def test_written_calls_are_read_back(recording, tmp_path, write):
     back = formats.read(write(recording, tmp_path / "trace.json"))
@@ -163,7 +162,6 @@ def test_ids_are_equal_only_for_the_same_run_and_start(tmp_path):
     assert first.isdisjoint(exported(2) | exported(1, start="2026-03-02"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("start", ["2026-05-01T14:00+02:00", datetime(2026, 5, 1, 12, tzinfo=UTC)])
 def test_start_moves_the_spans_and_gives_them_new_traces(tmp_path, start):
     imported = formats.read(write_lines(tmp_path / "t.jsonl", shop_trace()))

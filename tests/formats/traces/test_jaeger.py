@@ -90,7 +90,6 @@ def changed(tmp_path, **fields):
     return formats.read(write_lines(tmp_path / "trace.json", answer)).calls
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("own", "logged", "error"),
     [

@@ -228,7 +228,6 @@ def test_severity_numbers_have_their_names(tmp_path):
     assert found["time"][-1] == 0.001
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fields", "reason"),
     [
@@ -251,7 +250,6 @@ def test_log_record_without_a_time_is_reported(tmp_path):
         assert len(formats.read(write_lines(tmp_path / "logs.json", line))) == 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("code", range(17))
 def test_span_without_a_status_fails_with_the_grpc_codes_of_the_server(tmp_path, code):
     served = span(1, 0, 5, kind=2, attributes=attributes({"rpc.grpc.status_code": code}))

@@ -94,7 +94,6 @@ def read(tmp_path):
     return from_file
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("make", [traces, logs, metrics])
 def test_protobuf_gives_the_events_of_its_json(read, make):
     binary, as_json = read(make().SerializeToString()), read(MessageToJson(make()).encode())
@@ -120,7 +119,6 @@ def framed(size):
     return lambda body: len(body).to_bytes(size) + body
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "frame", [bytes, framed(4), framed(5), gzip.compress], ids=["bare", "collector", "grpc", "gzip"]
 )

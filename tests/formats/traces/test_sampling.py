@@ -24,7 +24,6 @@ def read(tmp_path):
     return read
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("stated", "rate"),
     [
@@ -67,7 +66,6 @@ def test_rate_survives_saving_and_exporting(read, tmp_path):
     assert formats.read(formats.write_otlp(recording, tmp_path / "out")).facts.sample_rate == 0.1
 
 
-@pytest.mark.slow
 def test_stated_rate_is_the_default_of_learn(read, tmp_path):
     recording = read(*(request(number, "ot=th:c") for number in range(1, 41)))
 

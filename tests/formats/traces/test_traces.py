@@ -75,7 +75,6 @@ def callers(calls):
     return {names[own]: names.get(parent) for own, parent in calls[["sequence", "parent"]].rows()}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("file", FILES)
 @pytest.mark.parametrize("tool", ANSWERS)
 def test_several_answers_in_a_file_are_read(calls, tool, file):
@@ -124,7 +123,6 @@ def test_zipkin_v1_has_both_sides_in_one_span(calls):
     assert found["duration"].to_list() == [0.001, 0.003]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("found", "outcome"),
     [
@@ -162,7 +160,6 @@ def test_traces_that_tempo_found_are_requests(calls):
     assert rows.select("service", "operation", "duration").rows() == [("shop", "buy", 0.25)]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", ["csv", "types", "Markdown", "json", "compact", "frame"])
 def test_spans_of_clickhouse_begin_at_their_timestamp(calls, form):
     frame = pl.DataFrame(
@@ -214,7 +211,6 @@ def at(address, number, name, begin, end, **fields):
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("marks", [{"kind": "SERVER"}, {"shared": True}])
 @pytest.mark.parametrize(
     ("one", "other", "begin"),

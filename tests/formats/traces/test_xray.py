@@ -50,7 +50,6 @@ def read(tmp_path):
     return lambda *lines: formats.read(write_lines(tmp_path / "saved", *lines))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("file", FILES)
 def test_segments_and_subsegments_are_nested_calls(read, file):
     recording = read(*FILES[file])
@@ -69,7 +68,6 @@ def test_segments_and_subsegments_are_nested_calls(read, file):
     assert "does not state its sample rate" in recording.describe()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fields", "outcome", "error"),
     [
@@ -142,7 +140,6 @@ def test_traces_that_the_server_did_not_process_are_reported(read):
         read(FILES["batch-get-traces"][0] | {"UnprocessedTraceIds": ["a", "b"]})
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("status", "outcome"), [(399, "error"), (451, "ok"), (500, "error")])
 def test_only_a_4xx_excuses_an_error(read, status, outcome):
     assert read(segment(1, "shop", status=status, error=True)).calls["outcome"].item() == outcome

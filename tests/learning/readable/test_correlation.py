@@ -54,7 +54,6 @@ def test_factor_must_be_three_standard_errors_above_chance(traces, is_shown):
     assert correlation._show_a_factor(times) == is_shown
 
 
-@pytest.mark.slow
 def test_stretch_moves_the_correlations_towards_a_longer_or_shorter_tail():
     own = steps(0.6, 0.6, 0.6)
     assert np.mean(correlations(own, UNSTRETCHED)) == pytest.approx(0.6, abs=0.05)
@@ -82,7 +81,6 @@ def test_drawn_times_keep_their_distribution_and_their_traces():
     )
 
 
-@pytest.mark.slow
 def test_correlations_of_a_fixed_sample_stay_as_they_are():
     """These figures have no closed form. They change only if the method is changed on purpose."""
     own = steps(0.9, 0.6, 0.4, 0.3, traces=300, medians=(10, 30, 5, 20))

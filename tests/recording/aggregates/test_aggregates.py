@@ -192,7 +192,6 @@ def test_labels_equal_those_of_the_recording(kept: Recording, counted: Aggregate
     assert labels.filter(field="service_id").height == 0
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("row_limit", [None, 1000])
 def test_recording_and_run_without_events_have_the_same_aggregates(
     counted: Aggregates, row_limit: int | None
@@ -205,7 +204,6 @@ def test_recording_and_run_without_events_have_the_same_aggregates(
     assert kept.facts == counted.facts
 
 
-@pytest.mark.slow
 @given(
     st.lists(MEASURED | LOOSE | st.builds(Timed, st.floats(0, 9)), max_size=30),
     st.integers(1, 9),
@@ -326,7 +324,6 @@ def test_values_of_a_label_beyond_the_limit_are_counted_together(sim: Simulation
     assert labels["count"].sum() == 100
 
 
-@pytest.mark.slow
 def test_memory_does_not_grow_with_events_processes_and_ids() -> None:
     sim = Simulation(SEED, keep="aggregates")
     emit, draw = sim.telemetry.emit, sim.stream("draw").expovariate
@@ -579,7 +576,6 @@ def test_loaded_aggregates_equal_the_saved_ones(tmp_path: Path, counted: Aggrega
     assert [each.name for each in path.parent.iterdir()] == ["run.json"]
 
 
-@pytest.mark.slow
 @given(st.lists(MEASURED | LOOSE, max_size=20))
 def test_all_aggregates_can_be_saved(
     tmp_path_factory: pytest.TempPathFactory, happened: list[Any]
@@ -590,7 +586,6 @@ def test_all_aggregates_can_be_saved(
     assert loaded.labels().equals(found.labels())
 
 
-@pytest.mark.slow
 def test_replacing_a_file_requires_force(tmp_path: Path, counted: Aggregates) -> None:
     path = counted.save(tmp_path / "run.json")
     with pytest.raises(FileExistsError, match=r"run\.json exists already; give another file"):

@@ -49,7 +49,6 @@ def same(left: Sketch, right: Sketch) -> bool:
 # -- Sketches ------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("size", [1, 2, 17, 20_000])
 @pytest.mark.parametrize("name", DISTRIBUTIONS)
 def test_quantiles_are_exact_within_one_percent(name: str, size: int) -> None:
@@ -75,7 +74,6 @@ def test_small_integers_are_exact() -> None:
     assert Sketch.of(array([1, 2, 3])).quantile(0.75) == 2.5
 
 
-@pytest.mark.slow
 @given(st.lists(NUMBER, min_size=1))
 def test_rounding_keeps_order_and_sign_with_an_error_below_one_128th(values: list[float]) -> None:
     numbers = np.sort(array(values))
@@ -116,7 +114,6 @@ def test_limited_sketch_keeps_upper_quantiles_exact() -> None:
         assert found.quantile(q) == pytest.approx(np.quantile(values, q), rel=1 / 128)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("most", [3, 4096])
 @given(st.lists(st.lists(NUMBER, max_size=9), max_size=6), st.randoms(use_true_random=False))
 def test_merged_sketches_are_independent_of_order(
@@ -134,7 +131,6 @@ def test_merged_sketches_are_independent_of_order(
         assert len(whole.places) <= most
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("most", [3, 4096])
 @given(st.lists(st.lists(st.tuples(st.integers(0, 3), NUMBER), max_size=9), max_size=6))
 def test_sketches_of_several_series_equal_separate_ones(
@@ -181,7 +177,6 @@ def test_small_deviation_around_a_large_mean_is_exact() -> None:
     assert (Moments.of(values).mean, Moments.of(values).std) == (1e9 + 0.5, 0.25)
 
 
-@pytest.mark.slow
 @given(st.lists(FINITE, min_size=2))
 def test_sums_are_exact_and_results_rounded_once(values: list[float]) -> None:
     found = Moments.of(array(values))
@@ -200,7 +195,6 @@ def test_sums_are_exact_and_results_rounded_once(values: list[float]) -> None:
         assert max(near - ulp, Fraction(0)) ** 2 <= variance <= (near + ulp) ** 2
 
 
-@pytest.mark.slow
 @given(st.lists(st.lists(NUMBER, max_size=9), max_size=5), st.randoms(use_true_random=False))
 def test_merged_moments_are_independent_of_order(parts: list[list[float]], order: Random) -> None:
     whole = Moments.of(array([value for part in parts for value in part]))
@@ -211,7 +205,6 @@ def test_merged_moments_are_independent_of_order(parts: list[list[float]], order
     assert facts(merged) == facts(whole)
 
 
-@pytest.mark.slow
 @given(st.lists(st.lists(st.tuples(st.integers(0, 3), NUMBER), max_size=9), max_size=5))
 def test_moments_of_several_series_equal_separate_ones(
     batches: list[list[tuple[int, float]]],

@@ -21,7 +21,6 @@ def recording(request, tmp_path):
     return Recording.load(found.save(tmp_path / "first")) if request.param == "saved" else found
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("rows", [7, 16])
 def test_batches_have_equal_sizes_and_make_up_the_frames(recording, rows, monkeypatch):
     monkeypatch.setattr(batches, "ROWS", rows)
@@ -33,7 +32,6 @@ def test_batches_have_equal_sizes_and_make_up_the_frames(recording, rows, monkey
     assert_frame_equal(late, recording.frame("shop.order.placed", ["late"]))
 
 
-@pytest.mark.slow
 def test_saved_recording_is_the_same_with_any_size_of_batches(recording, tmp_path, monkeypatch):
     whole = busy(steps=8).recording
     expected = whole.digest
@@ -47,7 +45,6 @@ def test_saved_recording_is_the_same_with_any_size_of_batches(recording, tmp_pat
     assert_frame_equal(loaded.wide(), whole.wide())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", ["csv", "json", "parquet"])
 def test_export_is_the_same_with_any_size_of_batches(form, tmp_path, monkeypatch):
     def content(folder):
@@ -62,7 +59,6 @@ def test_export_is_the_same_with_any_size_of_batches(form, tmp_path, monkeypatch
     assert content(tmp_path / "small") == whole
 
 
-@pytest.mark.slow
 def test_saving_and_reporting_never_build_all_events_at_once(tmp_path, monkeypatch):
     whole = lab.run("first_run", until=3)
     expected, calls = summarise(whole), whole.calls
@@ -114,7 +110,6 @@ def test_long_text_columns_have_the_digest_of_short_ones(monkeypatch):
     assert list(map(digest_of, columns)) == short
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("every", [1, 3])
 def test_excerpt_and_summary_are_the_same_in_memory_and_on_disk(every, tmp_path, monkeypatch):
     monkeypatch.setattr(batches, "ROWS", 200)

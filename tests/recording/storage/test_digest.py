@@ -30,7 +30,6 @@ def digest_of(*labels: dict[str, Any], row_limit: int | None = None) -> str:
     return sim.recording.digest
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(120)
 def test_digest_is_independent_of_the_hash_seed() -> None:
     digests = set()
@@ -54,7 +53,6 @@ def test_digest_depends_on_the_seed() -> None:
     assert busy().recording.digest != busy(seed=SEED + 1).recording.digest
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("row_limit", [1, 7, 79, 80, 10_000])
 def test_row_limit_changes_neither_digest_nor_frames(row_limit: int) -> None:
     plain, spilled = busy(steps=8).recording, busy(steps=8, row_limit=row_limit).recording
@@ -66,7 +64,6 @@ def test_row_limit_changes_neither_digest_nor_frames(row_limit: int) -> None:
     assert spilled.wide().equals(plain.wide())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("row_limit", [None, 7, 64])
 def test_reading_during_the_run_changes_nothing(row_limit: int | None) -> None:
     plain = busy(steps=12).recording

@@ -63,7 +63,6 @@ def printed(tmp_path: Path, method: str, prepared: str) -> list[str]:
     return done.stdout.splitlines()
 
 
-@pytest.mark.slow
 def test_frames_raise_in_a_forked_process_without_polars_threads(tmp_path: Path) -> None:
     counted, *refused = printed(tmp_path, "fork", "rows(3)")
     assert counted == "[20, 20]"
@@ -73,7 +72,6 @@ def test_frames_raise_in_a_forked_process_without_polars_threads(tmp_path: Path)
         assert "mp_context=multiprocessing.get_context('spawn')" in message
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("method", "prepared"), [("spawn", "rows(3)"), ("fork", "events(3)")])
 def test_frames_can_be_read_where_polars_has_its_threads(
     method: str, prepared: str, tmp_path: Path

@@ -80,7 +80,6 @@ def test_event_without_fields_is_recorded(row_limit: int | None) -> None:
     assert sim.recording.frame(Opened)["sequence"].to_list() == list(range(6))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("row_limit", LIMITS)
 def test_invalid_value_does_not_change_other_values(row_limit: int | None) -> None:
     sim = Simulation(SEED, row_limit=row_limit)
@@ -104,7 +103,6 @@ def world_of(sizes: list[Any], *, row_limit: int) -> Simulation:
     return sim
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("row_limit", [None, *range(1, 12)])
 def test_invalid_value_does_not_affect_other_processes(row_limit: int | None) -> None:
     sim = Simulation(SEED, row_limit=row_limit)

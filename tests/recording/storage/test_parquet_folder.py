@@ -29,7 +29,6 @@ def change_manifest(folder: Path, **changes: Any) -> None:
     path.write_text(json.dumps(json.loads(path.read_text()) | changes))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("row_limit", [None, 7])
 def test_loaded_recording_equals_the_saved_one(tmp_path: Path, row_limit: int | None) -> None:
     sim = busy(steps=6, row_limit=row_limit)
@@ -153,7 +152,6 @@ def test_truncated_manifest_raises(saved: Path, size: int) -> None:
         Recording.load(saved)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("content", [b"\xff\xfe", b"[]", b'{"format_version": "1"}', b"{}"])
 def test_manifest_with_another_structure_raises(saved: Path, content: bytes) -> None:
     (saved / "manifest.json").write_bytes(content)
@@ -167,7 +165,6 @@ def test_newer_format_raises_with_remedy(saved: Path) -> None:
         Recording.load(saved)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", ["../../etc/passwd", "/etc/passwd", "..", "", ".hidden", "a\\b", "c:evil", "nul\0byte"]
 )
@@ -177,7 +174,6 @@ def test_manifest_with_a_path_outside_of_its_folder_raises(saved: Path, name: st
         Recording.load(saved)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["spine.parquet", str(BACKOFF)])
 @pytest.mark.parametrize("keep", [None, 0, 0.5, 0.99])
 def test_missing_or_truncated_file_is_named_in_the_error(

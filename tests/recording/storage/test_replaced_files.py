@@ -40,7 +40,6 @@ def recording(tmp_path: Path) -> Recording:
     return loaded
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("read", READS)
 def test_rows_of_another_run_are_refused(recording: Recording, tmp_path: Path, read: str) -> None:
     saved(tmp_path / "run", 7.0, 8.0, 9.0)

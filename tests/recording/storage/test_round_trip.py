@@ -3,7 +3,6 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 import polars as pl
-import pytest
 from hypothesis import given, settings, strategies as st
 
 from foundation_lab.recording.recording import Recording
@@ -56,7 +55,6 @@ LOOSE = st.tuples(
 )  # fmt: skip
 
 
-@pytest.mark.slow
 @settings(max_examples=40, deadline=None, derandomize=True)
 @given(st.lists(EVENTS | LOOSE, max_size=12), st.none() | st.integers(3, 9))
 def test_emitted_values_can_be_read_from_memory_and_disk(

@@ -7,7 +7,6 @@ from foundation_lab.recording.texts.levels import severity
 from foundation_lab.recording.texts.templates import templates_of
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("message", "template"),
     [

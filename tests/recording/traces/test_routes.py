@@ -37,7 +37,6 @@ def text(value):
     return {"stringValue": value}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "attributes", "route"),
     [

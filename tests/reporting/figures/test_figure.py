@@ -22,7 +22,6 @@ def texts(svg):
     return {each.text for each in ET.fromstring(svg).findall(".//{*}text")}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", [*CHARTS, "waterfall"])
 def test_picture_has_the_title_and_legend_and_an_edit_changes_nothing_else(name):
     figure = getattr(charts, name)(incident())
@@ -31,7 +30,6 @@ def test_picture_has_the_title_and_legend_and_an_edit_changes_nothing_else(name)
     assert texts(figure.update_layout(title_text="Mine").svg()) == before - {title} | {"Mine"}
 
 
-@pytest.mark.slow
 def test_picture_shows_edited_values_axes_and_additions():
     figure = charts.throughput(RECORDING, width=5)
     figure.svg()

@@ -36,7 +36,6 @@ def traces(figure: Any) -> dict[str, Any]:
     return {trace.name: trace for trace in figure.data}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", CHARTS)
 def test_chart_without_data_shows_a_message(name: str) -> None:
     figure = getattr(charts, name)(Simulation(seed=7).recording)
@@ -44,7 +43,6 @@ def test_chart_without_data_shows_a_message(name: str) -> None:
     assert "this recording" in figure.layout.annotations[0].text
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", CHARTS)
 def test_every_chart_supports_wall_clock_time(with_all: Recording, name: str) -> None:
     figure = getattr(charts, name)(with_all, wall_clock=True)
@@ -59,7 +57,6 @@ def test_wall_clock_time_needs_a_start() -> None:
         charts.latency(recording, wall_clock=True)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", CHARTS)
 def test_number_of_points_is_limited(with_all: Recording, name: str) -> None:
     sizes = [max(len(trace.x), len(trace.y)) for trace in getattr(charts, name)(with_all).data]
@@ -67,7 +64,6 @@ def test_number_of_points_is_limited(with_all: Recording, name: str) -> None:
     assert sum(sizes) <= 20_000
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in CHARTS if name != "incidents"])
 def test_every_chart_over_time_shows_faults_and_alerts(with_all: Recording, name: str) -> None:
     figure = getattr(charts, name)(with_all, wall_clock=False)
@@ -245,7 +241,6 @@ def test_occurrences_of_a_fault_share_a_row() -> None:
     assert sorted(names) == ["latency db 10", "latency db 40", "outage db"]
 
 
-@pytest.mark.slow
 def test_all_text_for_plotly_is_escaped() -> None:
     figures = [
         getattr(charts, name)(checkout_under_outage(odd="<b>&<i>")).to_plotly_json()
@@ -279,7 +274,6 @@ def test_time_axis_has_a_suitable_unit() -> None:
     assert list(Timeline(play([], until=900.0)).at(pl.Series([60.0]))) == [1.0]
 
 
-@pytest.mark.slow
 def test_charts_support_a_recording_of_zero_duration() -> None:
     sim = Simulation(seed=7)
     sim.telemetry.emit(e.request.Finished("web", "ok", None, 0.0))

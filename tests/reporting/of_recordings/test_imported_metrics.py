@@ -51,7 +51,6 @@ def test_large_values_are_shown_in_millions():
     assert chart.panels[0].y.title == "value, in millions"
 
 
-@pytest.mark.slow
 def test_report_says_what_it_leaves_out():
     columns = {f"m{n}": [1] for n in range(MOST_METRICS)}
     page = render(recording(columns | {f'a{{n="{n}"}}': [n] for n in range(12)}))

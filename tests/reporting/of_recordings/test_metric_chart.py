@@ -26,7 +26,6 @@ def test_counter_is_drawn_as_its_increase_per_second(recording: Recording) -> No
     assert ok.y[list(ok.x).index(10)] == len(between) / 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("metric", "names"),
     [
@@ -54,7 +53,6 @@ def test_only_the_largest_series_are_drawn() -> None:
     assert "the 10 largest of 13 series" in figure.layout.title.subtitle.text
 
 
-@pytest.mark.slow
 def test_report_has_a_chart_for_each_declared_metric(recording: Recording) -> None:
     unused = Histogram("unused", "queue.delivered", value="wait")
     page = render(recording, metrics=[REQUESTS, LATENCY, unused])

@@ -52,7 +52,6 @@ RESULTS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("title", RESULTS)
 def test_result_of_calls_has_a_figure(calls, title):
     result = RESULTS[title](calls)
@@ -78,7 +77,6 @@ def test_crowded_map_writes_only_the_figures_of_failing_calls():
     assert [each.hovertext for each in figure.data[:-1]] == tooltips
 
 
-@pytest.mark.slow
 def test_results_of_a_series_are_drawn_on_it():
     options = {"time": "timestamp"}
     changes = analytics.change_points(LOAD, "cpu", **options)
@@ -112,7 +110,6 @@ def test_text_that_is_no_date_is_refused():
         charts.plot(series)
 
 
-@pytest.mark.slow
 def test_rows_that_are_left_out_are_counted_in_the_subtitle():
     calls = pl.DataFrame(
         {"time": range(100), "host": [n // 2 for n in range(100)], "duration": [1.0, 2.0] * 50}
@@ -130,7 +127,6 @@ def test_windows_of_several_groups_have_a_line_each(calls):
     assert [(line.name, len(line.x)) for line in lines] == [("shop", 10), ("stock", 10)]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("average", [analytics.moving_average, analytics.ewma])
 def test_moving_averages_of_several_groups_have_a_line_each(average):
     load = pl.DataFrame({"time": [0, 0, 1, 1], "host": ["a", "b"] * 2, "cpu": [1, 9, 2, 8]})
@@ -142,7 +138,6 @@ def test_moving_averages_of_several_groups_have_a_line_each(average):
     assert [line.name for line in charts.plot(numbered, by="host").data] == ["1", "1", "2", "2"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("by", [None, "host"])
 def test_scores_and_anomalies_of_several_groups_have_a_line_each(by):
     load = pl.DataFrame({"time": [n // 2 for n in range(200)], "host": ["a", "b"] * 100})

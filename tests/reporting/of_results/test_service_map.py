@@ -53,7 +53,9 @@ def is_inside(points, boxes, margin):
     return ((points[:, None] > low) & (points[:, None] < high)).all(axis=2).any()
 
 
-@pytest.mark.parametrize("seeds", [range(12), pytest.param(range(12, 150), marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    "seeds", [range(12), pytest.param(range(12, 150), marks=pytest.mark.trials)]
+)
 def test_texts_are_within_the_map_and_clear_of_lines_and_of_each_other(seeds):
     for seed in seeds:
         chart = service_map(random_calls(seed))

@@ -84,7 +84,6 @@ def chart_of_the_recipe():
     return names["slowest"]
 
 
-@pytest.mark.slow
 def test_chart_added_by_the_recipe_is_right_everywhere(monkeypatch):
     slowest = chart_of_the_recipe()
     expected = [(1, 0.002), (3, 0.5), (4, 3), (8, 0.04)]

@@ -67,7 +67,6 @@ SCALES = {
 """Values on each scale, and the numbers that the labels show for them."""
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", [Line, Points])
 @pytest.mark.parametrize("scale", SCALES)
 def test_points_lie_at_their_values_on_either_axis(draw, scale, kind):

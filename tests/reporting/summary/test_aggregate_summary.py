@@ -26,7 +26,6 @@ def both() -> Both:
     return summarise_aggregates(Aggregates.of(recording)), summarise(recording)
 
 
-@pytest.mark.slow
 def test_requests_equal_those_of_the_recording_summary(both: Both) -> None:
     counted, kept = both
     assert [client.name for client in counted.clients] == [client.name for client in kept.clients]
@@ -41,7 +40,6 @@ def test_requests_equal_those_of_the_recording_summary(both: Both) -> None:
             assert getattr(ours.latency, name) == pytest.approx(value, rel=0.008)
 
 
-@pytest.mark.slow
 def test_run_equals_that_of_the_recording_except_the_digest(both: Both) -> None:
     counted, kept = both
     assert msgspec.structs.replace(counted.run, digest=kept.run.digest) == kept.run

@@ -50,7 +50,6 @@ def summary_of(path: Path, *changes: str) -> Summary:
     return summarise(lab.run(path, overrides=changes))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("start", "verdict"), [(20.5, "met"), (3.5, "no verdict")])
 def test_failed_requests_do_not_count_as_fast(path: Path, start: float, verdict: str) -> None:
     changes = [outages((start, 200))]
@@ -69,7 +68,6 @@ def test_failed_requests_do_not_count_as_fast(path: Path, start: float, verdict:
         assert summary.services[0].status == "down"
 
 
-@pytest.mark.slow
 def test_run_without_a_verdict_fails_and_says_why(path: Path) -> None:
     done = command_line("run", path, "--set", outages((3.5, 200)), folder=path.parent)
     assert done.returncode == 1
@@ -79,7 +77,6 @@ def test_run_without_a_verdict_fails_and_says_why(path: Path) -> None:
     assert "<b>250 ms</b><span>of successful requests; only " in page.read_text(encoding="utf-8")
 
 
-@pytest.mark.slow
 def test_report_names_the_most_frequent_error_and_links_its_figures(path: Path) -> None:
     page = render(lab.run(path, overrides=[outages((0, 200))]))
     assert re.search(r"requests failed, from .*, most often with \w+", page)
@@ -90,7 +87,6 @@ def test_report_names_the_most_frequent_error_and_links_its_figures(path: Path) 
     assert figures == re.findall(r'href="#(chart-[\w-]+)"', page) != []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("keys", "observed"),
     [
@@ -128,7 +124,6 @@ def test_period_needs_events(path: Path) -> None:
     assert command_line(*run, "events", folder=path.parent).returncode == 0
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("keys", "message"),
     [

@@ -69,13 +69,11 @@ def test_summary_of_an_empty_recording_is_empty() -> None:
         assert nothing == ()
 
 
-@pytest.mark.slow
 def test_summary_survives_a_json_round_trip() -> None:
     summary = summarise(checkout_under_outage())
     assert msgspec.json.decode(msgspec.json.encode(summary), type=Summary) == summary
 
 
-@pytest.mark.slow
 def test_saved_recording_gives_the_same_summary(tmp_path: Path) -> None:
     recording = checkout_under_outage()
     recording.save(tmp_path / "run")

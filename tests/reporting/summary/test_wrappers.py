@@ -190,7 +190,6 @@ def test_summary_accounts_for_all_calls_of_a_run(world: Simulation) -> None:
     assert (front.hits, front.loads, front.evicted) == (1, 2, {"expired": 1})
 
 
-@pytest.mark.slow
 def test_saved_recording_gives_the_same_summary(world: Simulation, tmp_path: Path) -> None:
     world.recording.save(tmp_path / "run")
     assert summarise(Recording.load(tmp_path / "run")) == summarise(world.recording)

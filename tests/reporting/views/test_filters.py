@@ -60,7 +60,6 @@ def test_filters_are_the_values_that_several_requests_share_but_not_all(recordin
     ]
 
 
-@pytest.mark.slow
 def test_line_of_python_returns_the_requests_that_are_counted(recording):
     data = views.explore(recording).data
     rows = eval(data["source"], {"recording": recording})
@@ -107,7 +106,6 @@ def test_many_requests_have_fewer_kinds_of_filter_and_say_so(monkeypatch, record
     assert found.note == "Above 100 requests, only routes and receivers have filters."
 
 
-@pytest.mark.slow
 def test_report_of_an_import_has_filters_as_text_and_no_terms_of_simulations(recording):
     page = Page(render(recording))
     assert "region: <script>alert(1)" in page.text
@@ -117,7 +115,6 @@ def test_report_of_an_import_has_filters_as_text_and_no_terms_of_simulations(rec
         assert term not in page.text.partition("What went wrong")[2].partition("Source\n\n")[0]
 
 
-@pytest.mark.slow
 def test_view_with_many_filters_and_long_traces_stays_below_400_kb():
     draw = random.Random(5)
     rows = []

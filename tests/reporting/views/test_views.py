@@ -56,7 +56,6 @@ def test_requests_that_never_end_are_in_progress_to_the_end():
     assert [found[name].busy[-1] for name in ("web", "api")] == pytest.approx([2, 2])
 
 
-@pytest.mark.slow
 def test_queue_that_never_drains_grows_to_the_end():
     recording = lab.run("metastable_failure", until=70)
     counts = recording.counts
@@ -79,7 +78,6 @@ def test_playback_shows_faults_and_open_breakers_only_while_they_last():
     assert "box open" in during
 
 
-@pytest.mark.slow
 def test_views_of_thirty_services_are_small_and_show_the_faulty_one():
     playback, explore = views.playback(thirty_services()), views.explore(thirty_services())
     assert "12 most affected of 31 services" in playback.body

@@ -120,7 +120,6 @@ def test_configuration_is_found_inside_other_files(text: str) -> None:
     assert lab.read_alertmanager("k.yml").routes == lab.read_alertmanager("am.yml").routes
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "problem"),
     [
@@ -148,7 +147,6 @@ def test_problem_is_reported_without_secrets(old: str, new: str, problem: str) -
     assert "S3" not in str(raised.value)
 
 
-@pytest.mark.slow
 def test_scenario_evaluates_rules_of_prometheus_and_keeps_them() -> None:
     team, notes = InMemoryNotifier("team"), []
     recording = lab.run(
@@ -164,7 +162,6 @@ def test_scenario_evaluates_rules_of_prometheus_and_keeps_them() -> None:
     assert lab.reproduce(recording).identical
 
 
-@pytest.mark.slow
 def test_run_with_recipients_can_be_reproduced() -> None:
     to = replace(lab.read_alertmanager("am.yml"), start="2026-07-06T10:00:00Z")
     recording = lab.run("shop.yaml", recipients=to)
@@ -190,7 +187,6 @@ def test_wrong_alert_in_a_scenario_is_refused(entry: str, problem: str) -> None:
         load_scenario("shop.yaml")
 
 
-@pytest.mark.slow
 def test_command_shows_who_is_notified_and_tries_settings() -> None:
     def command(text: str):
         return CliRunner().invoke(app, text.split(), catch_exceptions=False)
@@ -231,7 +227,6 @@ def test_command_shows_who_is_notified_and_tries_settings() -> None:
         assert command(f"alerts run {wrong}").exit_code == 2
 
 
-@pytest.mark.slow
 def test_run_without_events_notifies_as_one_with_them() -> None:
     at_once = SCENARIO.replace("start: 100", "start: 0")
     Path("shop.yaml").write_text(at_once + "  - {alert: Injected, expr: fault_injected_total}")

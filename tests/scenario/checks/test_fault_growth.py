@@ -65,7 +65,6 @@ def test_fault_that_does_not_multiply_runs(target: str, event: str, occurrences:
     assert counts(scenario(fault))["foundation.fault.injected"] == occurrences
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "fault",
     [

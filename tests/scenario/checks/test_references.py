@@ -118,7 +118,6 @@ CASES = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("old", "new", "path", "message"), CASES)
 def test_invalid_reference_is_reported_with_its_path_and_line(
     tmp_path: Path, old: str, new: str, path: str, message: str
@@ -130,7 +129,6 @@ def test_invalid_reference_is_reported_with_its_path_and_line(
     assert found.column > 0
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("old", "new", "path", "message"), CASES)
 def test_scenario_created_in_python_is_rejected_with_the_same_message(
     old: str, new: str, path: str, message: str
@@ -171,7 +169,6 @@ def test_unknown_shared_budget_is_rejected_with_a_suggestion(
     assert found.line == line_of(tmp_path / "shop.yaml", "togther")
 
 
-@pytest.mark.slow
 def test_error_lists_all_names_if_none_is_similar(tmp_path: Path) -> None:
     (found,) = wrong(tmp_path, ("{client: web,", "{client: xyz,"))
     assert found.message == "there is no workload 'xyz'; there are: web"

@@ -101,7 +101,6 @@ def step(factor: float, **when: Any) -> dict[str, Any]:
 EACH_REQUEST = {"kind": "on_event", "event": "request.started"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "workloads", [open_("constant", rate=2), web("closed_loop", users=2, think_time=1.0)]
 )

@@ -139,7 +139,6 @@ EDIT = st.tuples(st.integers(0, len(VALID)), st.integers(0, 12), PIECES | st.tex
 SMALL = "services: {db: {kind: backend, concurrency: 4}}\nfaults: [{start: 1}]\n"
 
 
-@pytest.mark.slow
 @given(st.sampled_from([VALID, SMALL]), st.lists(EDIT, min_size=1, max_size=5))
 @settings(
     max_examples=300,

@@ -109,7 +109,6 @@ def test_errors_in_overrides_and_in_the_file_are_reported_together(write: Write)
     assert len(found) == 3
 
 
-@pytest.mark.slow
 @given(st.lists(PIECES, max_size=12).map("".join))
 @settings(
     max_examples=200,

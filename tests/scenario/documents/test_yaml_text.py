@@ -161,7 +161,6 @@ def test_nesting_limit_includes_aliases() -> None:
     assert "nested more than" in refusal("\n".join(["0: &x0 [y]", *chain])).message
 
 
-@pytest.mark.slow
 @given(st.text(max_size=40))
 def test_random_text_either_loads_or_raises_invalid_file(text: str) -> None:
     assert isinstance(attempt(lambda: read_yaml(text).data), dict | InvalidFile)

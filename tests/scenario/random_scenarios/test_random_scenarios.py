@@ -65,7 +65,6 @@ def check_run(scenario: Scenario) -> None:
         assert lab.reproduce(lab.run(scenario)).identical
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_random_scenario_runs_to_its_end_after_its_remedies(seed: int) -> None:
     data = random_scenario(seed)
@@ -76,7 +75,6 @@ def test_random_scenario_runs_to_its_end_after_its_remedies(seed: int) -> None:
         raise
 
 
-@pytest.mark.slow
 def test_generator_covers_every_kind_of_service_workload_and_fault() -> None:
     text = json.dumps([random_scenario(seed) for seed in range(300)])
     kinds = [*services.KINDS, *workloads.KINDS, *fault_kinds.KINDS]

@@ -61,7 +61,6 @@ def latencies(recording):
     return recording.calls.filter(kind="client").sort("start")["duration"].to_list()[:40]
 
 
-@pytest.mark.slow
 def test_same_system_with_another_seed_repeats_every_latency():
     recorded, again = record(), run(replay())
     assert latencies(again) == pytest.approx(latencies(recorded))
@@ -80,7 +79,6 @@ def test_recorded_waits_and_retries_are_not_replayed():
     assert again.frame("request.started")["time"].equals(recorded.frame("request.started")["time"])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("backend", ["db", "fleet"])
 def test_log_gives_the_times_keys_and_service_times_of_a_period(backend):
     again = run(
@@ -99,7 +97,6 @@ def test_faults_slow_down_recorded_times_and_added_retries_draw_their_own():
     assert again.frame("backend.served")["service_time"].to_list() == pytest.approx([0.2, 1, 1])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("source", ["tuesday", "traces.jsonl"])
 def test_learned_model_gives_each_request_its_own_recorded_work(source):
     recorded = record(*TWO_ENDPOINTS, "services.db.concurrency=99")
@@ -116,7 +113,6 @@ def test_learned_model_gives_each_request_its_own_recorded_work(source):
     assert "servers take their times from the steps of their endpoints" in notes[-1]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", ["exact", "readable"])
 def test_sweep_scales_and_bootstraps_the_traffic_of_a_learned_model(form):
     model = lab.learn(record(*TWO_ENDPOINTS), form=form)
@@ -147,7 +143,6 @@ def test_key_may_be_an_attribute_of_spans(tmp_path):
     assert again.frame("cache.miss")["key"].to_list() == ["42"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("keys", "text"),
     [

@@ -68,7 +68,6 @@ def access_log(times):
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("workload", "resolution"),
     [

@@ -47,7 +47,6 @@ def test_errors_are_those_of_a_plain_union() -> None:
     assert found[0] == found[1]
 
 
-@pytest.mark.slow
 def test_a_scenario_builds_no_validators_for_kinds_that_it_does_not_name() -> None:
     program = """
 import sys

@@ -96,7 +96,6 @@ WRONG = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("spec", "place", "says"), WRONG)
 def test_invalid_distribution_is_reported_with_its_path_and_line(
     tmp_path: Path, spec: str, place: str, says: str

@@ -144,7 +144,6 @@ def lasts_by_itself(fault: dict[str, Any]) -> bool:
     return KINDS[fault["kind"]].fault.has_own_length
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS, ids=str)
 def test_every_fault_is_injected_with_every_schedule(
     fault: dict[str, Any],
@@ -219,7 +218,6 @@ def test_every_fault_class_has_a_kind_in_scenario_files() -> None:
     assert all(spec.fault.kind == kind for kind, spec in KINDS.items())
 
 
-@pytest.mark.slow
 def test_short_and_long_schedule_syntax_are_equivalent() -> None:
     outage = {"kind": "outage", "service": "db"}
     short = run({**outage, "start": 2, "duration": 3}).recording
@@ -446,7 +444,6 @@ WRONG = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("spec", "place", "says"), WRONG)
 def test_invalid_fault_is_reported_with_its_path_and_line(
     tmp_path: Path, spec: str, place: str, says: str

@@ -276,7 +276,6 @@ WRONG = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("spec", "place", "says"), WRONG)
 def test_invalid_workload_is_reported_with_its_path_and_line(
     tmp_path: Path, spec: str, place: str, says: str
@@ -328,7 +327,6 @@ WRONG_ARRIVALS = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("spec", "place", "says"), WRONG_ARRIVALS)
 def test_invalid_arrivals_are_reported_with_their_path(
     tmp_path: Path, spec: str, place: str, says: str

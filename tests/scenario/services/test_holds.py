@@ -125,7 +125,6 @@ def test_an_invalid_hold_is_refused(system, steps, message):
         load_scenario(system(steps))
 
 
-@pytest.mark.slow
 def test_the_wait_for_a_pool_is_that_of_erlang_c(system):
     path = system(
         "[3, {hold: own, steps: {work: {kind: exponential, mean: 1}}}]",

@@ -33,7 +33,6 @@ def system(tmp_path):
     return write
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("steps", "outcome", "seconds", "leaves"),
     [
@@ -122,14 +121,12 @@ def test_estimate_counts_fan_out_and_recursion(system):
     assert next(volumes(load_scenario(closed))).number == 100 * 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("asked", [60, 200])
 def test_fifty_workers_before_a_leaf_of_a_second_serve_fifty_a_second(system, asked):
     calls = lab.run(system(server("leaf.one", workers=50), load=rate(asked), horizon=20)).calls
     assert (calls.filter(service="api")["time"] > 10).sum() == 500
 
 
-@pytest.mark.slow
 def test_tandem_of_queues_has_the_means_of_a_jackson_network(system):
     means = {"a": 0.5, "b": 0.25, "c": 0.4}
     queues = [server(f"{{work: {{kind: exponential, mean: {m}}}}}", n, 1) for n, m in means.items()]

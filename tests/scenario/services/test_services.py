@@ -606,7 +606,6 @@ REFUSED = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("spec", "place", "says"), REFUSED)
 def test_invalid_service_is_reported_with_its_path_and_line(
     tmp_path: Path, spec: str, place: str, says: str

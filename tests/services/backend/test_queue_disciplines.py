@@ -82,7 +82,6 @@ def asking(service: Any, priority: int, deadline: float | None) -> Generator[Any
     return service.request(priority=priority, deadline=deadline)  # type: ignore[no-any-return]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", SERVICES)
 @examples(250)
 @given(

@@ -103,7 +103,6 @@ class World:
             yield from self.breaker.call(work, timeout=call.timeout)
 
 
-@pytest.mark.slow
 @examples(300)
 @given(options=OPTIONS, script=st.lists(st.tuples(st.integers(0, 3), STEPS), max_size=40))
 def test_breaker_ends_every_probe_and_leaves_the_half_open_state(

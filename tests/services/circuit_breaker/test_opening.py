@@ -149,7 +149,6 @@ def test_time_window_agrees_with_a_direct_count(
         assert window.record(now, failed=failed) == expected
 
 
-@pytest.mark.slow
 @given(
     calls=st.lists(st.tuples(st.integers(0, 5), st.booleans(), st.booleans()), max_size=60),
     window=st.builds(

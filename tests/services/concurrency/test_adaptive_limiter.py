@@ -292,7 +292,6 @@ LIMITS: dict[str, tuple[Made, tuple[float, float], float]] = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("make", "region", "share"), LIMITS.values(), ids=LIMITS)
 def test_limit_converges_near_the_capacity_of_the_backend(
     make: Made, region: tuple[float, float], share: float
@@ -317,7 +316,6 @@ def mean_limit(permitted: pl.DataFrame, begin: float, end: float) -> float:
     return math.fsum(inside["limit"]) / inside.height
 
 
-@pytest.mark.slow
 def test_limit_falls_while_the_backend_is_slow_and_recovers_afterwards() -> None:
     sim = Simulation(seed=14)
     db = Backend(sim, "db", service_time=erlang(SERVICE, 100), concurrency=CAPACITY)
@@ -331,7 +329,6 @@ def test_limit_falls_while_the_backend_is_slow_and_recovers_afterwards() -> None
     assert mean_limit(permitted, 100, 120) > 1.5 * CAPACITY
 
 
-@pytest.mark.slow
 def test_vegas_mistakes_a_lasting_slow_down_for_queueing_until_its_next_probe() -> None:
     sim = Simulation(seed=15)
     db = Backend(sim, "db", service_time=SERVICE, concurrency=CAPACITY)
@@ -392,7 +389,6 @@ def test_no_slot_is_lost_or_granted_twice(
     assert (limiter.in_use, limiter.waiting) == (0, 0)
 
 
-@pytest.mark.slow
 def test_same_seed_gives_the_same_run_with_and_without_telemetry() -> None:
     found = []
     for enabled in (True, True, False):

@@ -270,7 +270,6 @@ def test_very_short_calls_and_small_windows_are_ignored() -> None:
 # -- all limits ----------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 @given(
     samples=st.lists(
         st.tuples(st.floats(1e-6, 100), st.integers(1, 300), st.booleans()), max_size=200

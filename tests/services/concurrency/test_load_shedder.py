@@ -197,7 +197,6 @@ def test_added_slots_admit_waiting_calls_at_once() -> None:
     assert shedder.max_concurrent == 3
 
 
-@pytest.mark.slow
 def test_codel_keeps_the_wait_short_under_overload() -> None:
     """The load is 1.25 times the capacity; without CoDel the last calls wait for 10 seconds."""
     waits = {}

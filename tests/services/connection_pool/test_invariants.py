@@ -5,7 +5,6 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-import pytest
 import simpy
 from hypothesis import given, strategies as st
 
@@ -129,7 +128,6 @@ class World:
                 self.sim.process(self.drain(), name="drainer")
 
 
-@pytest.mark.slow
 @examples(400)
 @given(
     terms=st.builds(lambda one, other: one | other, options, openings),

@@ -322,7 +322,6 @@ LOADS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("options", LOADS.values(), ids=LOADS)
 def test_supervised_pool_recovers_from_crashes_under_load(
     options: dict[str, Any],

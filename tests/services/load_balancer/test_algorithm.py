@@ -60,7 +60,6 @@ def test_smooth_weighted_round_robin_agrees_with_nginx() -> None:
     assert "".join(picks(SmoothWeighted(), hosts(a=5, b=1, c=1), 14)) == "aabacaa" * 2
 
 
-@pytest.mark.slow
 @given(weights=st.lists(st.integers(1, 9), min_size=1, max_size=5))
 def test_smooth_weighted_round_robin_picks_each_host_by_its_weight_per_round(
     weights: list[int],
@@ -120,7 +119,6 @@ def test_least_loaded_picks_randomly_among_equally_loaded_hosts() -> None:
 LOOKING = ["least_loaded", "power_of_two", "peak_ewma"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("algorithm", LOOKING)
 @given(weights=st.lists(st.integers(1, 9), min_size=2, max_size=5))
 def test_idle_hosts_are_picked_in_proportion_to_their_weights(
@@ -219,7 +217,6 @@ def owners(algorithm: Algorithm, of: tuple[Host, ...]) -> list[str]:
     return [algorithm.pick(of, 0.0, key, chance).name for key in KEYS]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("algorithm", [ConsistentHash(), Maglev(table_size=5003)])
 def test_consistent_hashing_moves_few_keys_when_a_host_is_added_or_removed(
     algorithm: Algorithm,
@@ -284,7 +281,6 @@ def test_maglev_table_agrees_with_the_paper() -> None:
 # -- health checks and arguments -----------------------------------------------------------------
 
 
-@pytest.mark.slow
 @given(good=st.lists(st.booleans(), max_size=30))
 def test_health_changes_only_after_the_threshold_of_consecutive_checks(good: list[bool]) -> None:
     streak = HealthStreak(unhealthy_threshold=3, healthy_threshold=2)

@@ -103,7 +103,6 @@ def test_hosts_can_be_functions_or_load_balancers() -> None:
     assert not inner.available
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("algorithm", ALGORITHMS)
 def test_every_algorithm_works_while_hosts_are_added_and_removed(algorithm: str) -> None:
     sim = Simulation(seed=4)
@@ -303,7 +302,6 @@ def test_slow_start_raises_the_weight_of_a_new_host_gradually() -> None:
     assert picked(sim)[100:].count("b") == pytest.approx(50, abs=1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("how", ["added", "added again", "readmitted"])
 @pytest.mark.parametrize("algorithm", ["weighted", "least_loaded", "power_of_two", "peak_ewma"])
 def test_share_of_a_host_grows_during_its_slow_start(algorithm: str, how: str) -> None:
@@ -420,7 +418,6 @@ def test_same_seed_gives_the_same_recording() -> None:
     assert len(digests) == 1
 
 
-@pytest.mark.slow
 @examples(150)
 @given(
     algorithm=st.sampled_from(sorted(ALGORITHMS)),

@@ -271,7 +271,6 @@ def test_invalid_argument_is_rejected(arguments: dict[str, Any], message: str) -
     assert not sim.components
 
 
-@pytest.mark.slow
 @given(
     counts=st.lists(st.tuples(st.integers(100, 300), st.integers(0, 100)), min_size=5, max_size=20)
 )

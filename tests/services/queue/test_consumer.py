@@ -459,7 +459,6 @@ def run(  # noqa: C901  (an operator who does all kinds of things)
     return sim
 
 
-@pytest.mark.slow
 @examples(120)
 @given(
     actions=st.lists(ACTIONS, max_size=40),

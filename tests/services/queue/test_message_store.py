@@ -56,7 +56,6 @@ def test_only_one_message_per_key_is_taken_and_a_returned_one_comes_first() -> N
     assert ready.take() is second
 
 
-@pytest.mark.slow
 @examples(100)
 @given(st.data())
 def test_message_store_agrees_with_a_linear_search(data: st.DataObject) -> None:

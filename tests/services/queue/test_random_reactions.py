@@ -121,7 +121,6 @@ ABOUT_MESSAGES: tuple[type[Event], ...] = (
 )  # fmt: skip
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(40))
 def test_events_match_the_state_after_random_actions_in_handlers(seed: int) -> None:
     world = World(seed)

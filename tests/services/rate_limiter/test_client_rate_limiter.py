@@ -421,7 +421,6 @@ def adaptive(sim: Simulation, name: str) -> Any:
     return retry, pipeline(retry, ClientRateLimiter(sim, name))
 
 
-@pytest.mark.slow
 def test_adaptive_mode_avoids_most_throttling_of_the_standard_mode() -> None:
     """30 users send as many requests as they can to a server that allows 20 per second."""
     refused = {}

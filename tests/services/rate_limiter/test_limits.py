@@ -453,7 +453,6 @@ class Balance:
         return wait
 
 
-@pytest.mark.slow
 @given(
     limit=st.integers(1, 5),
     period=st.integers(1, 10),

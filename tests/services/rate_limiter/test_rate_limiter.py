@@ -267,7 +267,6 @@ limits = st.one_of(
 )
 
 
-@pytest.mark.slow
 @examples(400)
 @given(
     limit=limits,

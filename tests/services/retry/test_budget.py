@@ -298,7 +298,6 @@ def test_invalid_argument_is_rejected(make: Callable[[], object], message: str) 
         make()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("ttl_and_reserve", [(60, 0), (1, 10), (2, 5)])
 @pytest.mark.parametrize("share", [0, 0.0001, 0.001, 0.01, 0.1, 0.25, 0.5, 0.75, 0.999, 0.9999, 1])
 def test_window_budget_agrees_with_the_test_of_finagle(

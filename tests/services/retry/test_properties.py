@@ -6,7 +6,6 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-import pytest
 import simpy
 from hypothesis import given, strategies as st
 
@@ -157,7 +156,6 @@ class World:
         return sum(self.sim.recording.counts.get(f"foundation.{name}", 0) for name in names)
 
 
-@pytest.mark.slow
 @given(
     worlds, st.lists(st.tuples(quarters, st.lists(quarters, max_size=2)), min_size=1, max_size=4)
 )

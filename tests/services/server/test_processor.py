@@ -53,7 +53,6 @@ def test_serial_work_needs_a_core_too(sim):
     assert ends(sim) == pytest.approx([6, 8])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "rate", "mean"),
     [

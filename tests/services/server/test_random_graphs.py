@@ -94,7 +94,6 @@ class Graph:
                 yield from step()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 def test_every_parent_is_exact_and_no_worker_is_lost(seed):
     graph = Graph(seed)
@@ -106,7 +105,6 @@ def test_every_parent_is_exact_and_no_worker_is_lost(seed):
     assert {(each.serving, each.waiting, each.ghosts) for each in graph.servers} == {(0, 0, 0)}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_run_is_the_same_again_and_in_other_units_of_time(seed):
     recording = Graph(seed).sim.recording

@@ -743,7 +743,6 @@ def test_cancellation_order_of_a_task_group_is_reproducible() -> None:
     assert completions()[:6] == list(range(6))
 
 
-@pytest.mark.slow
 def test_task_order_does_not_depend_on_the_hash_seed() -> None:
     program = (
         "from tests.simulation.asyncio_loop.test_loop import cancellations, completions\n"
@@ -966,7 +965,6 @@ def test_busy_thread_prevents_a_deadlock_error(sim: Simulation) -> None:
     assert sim.run_async(main()) == "late"
 
 
-@pytest.mark.slow
 def test_task_that_waits_at_the_end_of_a_run_may_be_destroyed(
     caplog: pytest.LogCaptureFixture,
 ) -> None:

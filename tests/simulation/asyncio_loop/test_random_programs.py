@@ -41,7 +41,9 @@ def no_collections():
 
 
 @pytest.mark.usefixtures("no_collections")
-@pytest.mark.parametrize("seeds", [range(12), pytest.param(MANY, marks=pytest.mark.slow)], ids=str)
+@pytest.mark.parametrize(
+    "seeds", [range(12), pytest.param(MANY, marks=pytest.mark.trials)], ids=str
+)
 def test_virtual_loop_takes_the_steps_of_a_real_one(seeds):
     expected = {seed: log_of(seed, loop := RealLoop(), loop.block) for seed in seeds}
     with virtual_time(Simulation(), start=0):

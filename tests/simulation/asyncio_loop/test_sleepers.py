@@ -7,7 +7,6 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-import pytest
 from hypothesis import given, settings, strategies as st
 
 from foundation_lab.simulation.engine import Simulation
@@ -56,7 +55,6 @@ def story(sim: Simulation, tasks: list[list[tuple[str, int]]]) -> list[tuple[flo
     return told
 
 
-@pytest.mark.slow
 @given(st.lists(st.lists(STEPS, max_size=5), max_size=6))
 @settings(max_examples=200, deadline=None, derandomize=True)
 def test_grouped_sleeps_keep_the_order_of_separate_entries(

@@ -32,7 +32,6 @@ def test_stop_ends_the_run_after_the_present_batch(loop):
     assert ran == ["same batch"]
 
 
-@pytest.mark.slow
 def test_close_drops_pending_tasks_which_are_reported_when_they_are_collected(loop, caplog):
     cancelled = []
 

@@ -212,7 +212,6 @@ def test_purgatory_opens_and_retries_after_its_ttl(sim: Simulation) -> None:
     assert tries == [(0, True), (0, True), (0, False), (29, False), (30.5, True)]
 
 
-@pytest.mark.slow
 def test_pytest_asyncio_runs_its_tests_on_virtual_loops(pytester: pytest.Pytester) -> None:
     pytester.makeconftest(
         """

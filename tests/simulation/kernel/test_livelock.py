@@ -36,7 +36,6 @@ def poisoned_without_a_delay(sim: Simulation) -> None:
     sim.call_at(1, lambda: queue.offer("poison"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("progress", [None, lambda _now: None], ids=["plain", "progress"])
 @pytest.mark.parametrize("model", [refused_without_a_think_time, poisoned_without_a_delay])
 def test_livelock_error_names_time_and_processes(
@@ -52,7 +51,6 @@ def test_livelock_error_names_time_and_processes(
         sim.run(until=60, progress=progress)
 
 
-@pytest.mark.slow
 def test_many_processes_may_start_at_one_instant() -> None:
     sim = Simulation(seed=1)
     sim.longest_instant = 1

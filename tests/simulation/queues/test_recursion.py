@@ -32,7 +32,6 @@ def simulated(env, gaps, services, serve):
     return waits
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("engine", [simpy.Environment, Simulation])
 @given(st.lists(st.tuples(SECONDS, SECONDS), max_size=25), st.integers(1, 6))
 def test_waits_equal_those_of_a_resource_to_the_last_bit(engine, customers, servers):

@@ -474,7 +474,6 @@ def test_classes_are_restored_and_nothing_is_recorded_after_the_block():
     assert len(sim.recording) == len(runs[0]) == 2
 
 
-@pytest.mark.slow
 def test_scenario_has_the_same_digest_in_the_block():
     with lab.record():
         inside = lab.run("first_run", until=1)

@@ -21,7 +21,6 @@ HALF_PAST = NINE + timedelta(minutes=30)
 EPOCH = int(NINE.timestamp())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "time_format",
     [
@@ -223,7 +222,6 @@ def test_times_with_a_zone_are_converted_across_clock_changes(tmp_path: Path) ->
     assert seconds(tmp_path, *hourly, time_zone="Europe/Berlin") == [0, 3600, 7200, 10800]
 
 
-@pytest.mark.slow
 def test_clock_change_in_times_without_a_zone_raises(tmp_path: Path) -> None:
     assert "line 5: the time goes back to 2026-10-25 02:00:00, as on clocks" in refusal(
         seconds, tmp_path, *AUTUMN

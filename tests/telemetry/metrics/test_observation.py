@@ -15,7 +15,6 @@ from foundation_lab.telemetry.metrics import Counter
 from tests.telemetry.metrics.models import LAST, LATENCY, METRICS, REQUESTS, SEED, shop
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "row_limit"),
     [("first_run", None), ("first_run", 1000), ("failing_database", None), ("agents_vote", 30)],

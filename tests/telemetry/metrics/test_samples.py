@@ -95,7 +95,6 @@ happenings = st.lists(
 )
 
 
-@pytest.mark.slow
 @settings(max_examples=20)
 @given(happenings, st.sampled_from([0.1, 0.3, 0.7, 1.0, 1000.0]))
 def test_event_at_a_tick_belongs_to_it_in_every_unit_of_time(

@@ -211,7 +211,6 @@ def test_a_suppressed_interrupt_is_repeated(sim: Simulation) -> None:
     assert len(swallowed) == 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "stuck",
     [
@@ -241,7 +240,6 @@ def poll(event: threading.Event) -> None:
         pass
 
 
-@pytest.mark.slow
 def test_the_real_time_limit_works_in_virtual_time(sim: Simulation) -> None:
     with settings(wall=30.0), virtual_time(sim):
         sim.process(says(sim, (1000.0, "a")))
@@ -272,7 +270,6 @@ with Watch(60.0):
     assert (done.returncode, done.stdout, done.stderr) == (-signal.SIGINT, "", "")
 
 
-@pytest.mark.slow
 def test_a_block_that_checks_expired_is_not_interrupted() -> None:
     for _ in range(50):
         with Watch(0.0005) as watch:

@@ -156,7 +156,6 @@ def test_a_process_with_an_expectation_does_not_disturb_the_wait_of_another(
     assert (order, sim.now) == (["timeout", "heard"], 2.0)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "make",
     [
@@ -175,7 +174,6 @@ def test_an_unused_expectation_warns(sim: Simulation, make: Callable[[Simulation
         gc.collect()
 
 
-@pytest.mark.slow
 def test_a_wait_without_yield_from_warns(sim: Simulation) -> None:
     def tester() -> Generator[Any, Any, None]:
         yield 1.0
@@ -256,7 +254,6 @@ def test_unlimited_refutations_are_not_undecided(sim: Simulation) -> None:
     ]
 
 
-@pytest.mark.slow
 def test_a_finished_simulation_can_be_freed() -> None:
     def waited() -> weakref.ref[Simulation]:
         sim = Simulation(seed=15)
@@ -491,7 +488,6 @@ def test_counts_must_be_whole_numbers(sim: Simulation) -> None:
             assert_count(sim, Ping, exactly=number)  # type: ignore[arg-type]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "expect",
     [

@@ -65,7 +65,6 @@ def test_the_run_ends_with_the_test(pytester: Pytester) -> None:
     result.stdout.fnmatch_lines(["E*it had not happened when the run ended at t=3"])
 
 
-@pytest.mark.slow
 def test_an_expected_violation_is_not_reported_again(pytester: Pytester) -> None:
     told = (
         "m = monitor(never('shop.lost'), never('shop.late')).attach(); happens(sim);"

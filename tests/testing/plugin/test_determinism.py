@@ -2,8 +2,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-import pytest
-
 from tests.testing.inner import run_pytest
 
 if TYPE_CHECKING:
@@ -61,7 +59,6 @@ def run(pytester: Pytester, *options: str) -> RunResult:
     return run_pytest(pytester, *options)
 
 
-@pytest.mark.slow
 def test_the_check_names_the_first_event_that_differs_and_the_suspects(
     pytester: Pytester,
 ) -> None:
@@ -90,7 +87,6 @@ def test_the_check_names_the_first_event_that_differs_and_the_suspects(
     result.stdout.no_fnmatch_line("*_ test_steady _*")
 
 
-@pytest.mark.slow
 def test_the_flaky_verdict_names_the_cause(pytester: Pytester) -> None:
     result = run(pytester, "--lab-flaky=10")
     result.stdout.fnmatch_lines(
@@ -136,7 +132,6 @@ def test_the_wall_clock_and_addresses_are_suspects_too(pytester: Pytester) -> No
     )
 
 
-@pytest.mark.slow
 def test_the_check_works_in_workers_of_xdist(pytester: Pytester) -> None:
     pytester.makepyfile(test_shop=TESTS)
     result = run_pytest(pytester, "-p", "xdist", "-n", "2", "--lab-check-determinism", inside=False)

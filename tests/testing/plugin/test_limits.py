@@ -46,7 +46,6 @@ def test_server():
 """
 
 
-@pytest.mark.slow
 def test_each_report_names_its_own_limits(pytester):
     pytester.makepyfile(TESTS)
     result = run_pytest(pytester, "--lab-virtual", "--tb=line")

@@ -195,7 +195,6 @@ LEAKY = """
 """
 
 
-@pytest.mark.slow
 def test_a_marker_declares_failures_of_the_simulated_world(pytester: Pytester) -> None:
     code = """
         import pytest
@@ -412,7 +411,6 @@ def test_an_undecided_assertion_causes_a_warning(pytester: Pytester) -> None:
     result.stdout.fnmatch_lines([f"E *RuntimeWarning: {told}"])
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(
     pytest.version_tuple < (8, 4), reason="older ones keep what a test was given for too long"
 )

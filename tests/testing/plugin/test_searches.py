@@ -24,7 +24,6 @@ def logged(pytester):
     return (pytester.path / "log").read_text().splitlines()
 
 
-@pytest.mark.slow
 def test_a_marker_searches_its_test_and_leaves_the_others_in_real_time(pytester):
     tests = """
 @pytest.mark.lab(search=50)
@@ -40,7 +39,6 @@ def test_other():
     assert gc.isenabled()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("marker", ["lab(search=0)", "lab(without='expire')"])
 def test_a_marker_excludes_a_test_or_a_kind(pytester, marker):
     result = run(
@@ -50,7 +48,6 @@ def test_a_marker_excludes_a_test_or_a_kind(pytester, marker):
     result.assert_outcomes(passed=1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("marker", "message"),
     [("search=-1", "give a number of runs"), ("without=['stal']", "give some of expire, stall")],
@@ -62,7 +59,6 @@ def test_an_invalid_marker_is_refused(pytester, marker, message):
     assert message in result.stdout.str()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "message"),
     [
@@ -78,7 +74,6 @@ def test_an_invalid_option_is_refused(pytester, options, message):
     assert message in result.stderr.str()
 
 
-@pytest.mark.slow
 def test_a_path_after_the_option_is_not_a_number_of_runs(pytester):
     pytester.makepyfile(test_other="def test_other(): pass")
 
@@ -87,7 +82,6 @@ def test_a_path_after_the_option_is_not_a_number_of_runs(pytester):
     result.assert_outcomes(failed=1)
 
 
-@pytest.mark.slow
 def test_a_replay_that_misses_its_point_does_not_pass(pytester):
     option = replay_of(run(pytester, POOL, RUN_POOL))
 
@@ -98,7 +92,6 @@ def test_a_replay_that_misses_its_point_does_not_pass(pytester):
     mended.assert_outcomes(passed=1)
 
 
-@pytest.mark.slow
 def test_the_search_can_continue_and_groups_the_failures(pytester):
     tests = """
 def test_it():
@@ -123,7 +116,6 @@ def test_it():
     both.stdout.fnmatch_lines(["*ended with IndexError at*"])
 
 
-@pytest.mark.slow
 def test_a_failed_teardown_is_a_finding(pytester):
     tests = """
 @pytest.fixture
@@ -141,14 +133,12 @@ def test_it(stock):
     assert "+hold." in replay_of(result)
 
 
-@pytest.mark.slow
 def test_a_known_race_can_be_expected(pytester):
     marker = "pytestmark = pytest.mark.xfail(strict=True)"
 
     run(pytester, STOCK, marker, RUN_STOCK).assert_outcomes(xfailed=1)
 
 
-@pytest.mark.slow
 def test_tests_that_cannot_be_repeated_pass_and_are_named(pytester):
     tests = """
 SEEN, SHARED = [], Pool()
@@ -176,7 +166,6 @@ def test_parts(subtests):
     )
 
 
-@pytest.mark.slow
 def test_a_process_overtakes_another_in_a_test_of_a_simulation(pytester):
     tests = """
 def test_it(sim):
@@ -198,7 +187,6 @@ def test_it(sim):
     run(pytester, tests, options=[replay_of(found)]).assert_outcomes(failed=1)
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not (find_spec("xdist") and find_spec("pytest_cov")), reason="needs both")
 def test_the_search_works_with_xdist_and_coverage(pytester):
     plugins = ["-p", "xdist.plugin", "-p", "pytest_cov.plugin", "-n", "1", "--cov=test_it"]
@@ -211,7 +199,6 @@ def test_the_search_works_with_xdist_and_coverage(pytester):
     result.stdout.fnmatch_lines(["test_it.py * 100%"])
 
 
-@pytest.mark.slow
 def test_seeds_repeat_an_unchanged_test_and_the_command_repeats_one(pytester):
     tests = "def test_it():\n    log(random.random())"
     run(pytester, COUNTED, tests, options=["--lab-virtual", "--lab-seeds=3"])
@@ -222,7 +209,6 @@ def test_seeds_repeat_an_unchanged_test_and_the_command_repeats_one(pytester):
     assert again == numbers[2]
 
 
-@pytest.mark.slow
 def test_flaky_varies_the_order_of_an_unchanged_test(pytester):
     tests = """
 async def main():
@@ -251,7 +237,6 @@ def test_the_summary_says_if_seeds_did_not_repeat_a_test(pytester):
     result.stdout.fnmatch_lines(["*ran only once*add --lab-virtual"])
 
 
-@pytest.mark.slow
 def test_a_search_keeps_no_simulation_of_its_runs(pytester):
     tests = """
 import gc

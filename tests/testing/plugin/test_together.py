@@ -123,7 +123,6 @@ OTHERS = {
 """Plugins, each with options that have an effect."""
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "plugins",
     [
@@ -143,7 +142,6 @@ def test_the_plugin_works_with_other_plugins(pytester: Pytester, plugins: tuple[
     assert "again: pytest test_suite.py::test_fails_at_2 --lab-replay=2" in said
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("options", [("--lab-virtual",), ("--lab-virtual", "-n", "2")])
 def test_pytest_asyncio_tests_run_unchanged_in_virtual_time(
     pytester: Pytester, options: tuple[str, ...]
@@ -154,7 +152,6 @@ def test_pytest_asyncio_tests_run_unchanged_in_virtual_time(
     assert "2 passed" in said, said
 
 
-@pytest.mark.slow
 def test_anyio_tests_on_trio_run_in_real_time(pytester: Pytester) -> None:
     pytester.makepyfile(
         test_suite="""
@@ -182,14 +179,12 @@ def test_anyio_tests_on_trio_run_in_real_time(pytester: Pytester) -> None:
     assert "2 passed" in said, said
 
 
-@pytest.mark.slow
 def test_anyio_tests_run_unchanged_in_virtual_time(pytester: Pytester) -> None:
     pytester.makepyfile(test_suite=ANYIO)
     said = run(pytester, "anyio", options=("--lab-virtual",))
     assert "1 passed" in said, said
 
 
-@pytest.mark.slow
 def test_hypothesis_shrinks_a_failing_schedule_to_one_deviation(
     pytester: Pytester,
 ) -> None:
@@ -242,7 +237,6 @@ def test_missing_hypothesis_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> 
         lab_schedules()
 
 
-@pytest.mark.slow
 def test_verdicts_from_xdist_workers_share_one_table(pytester: Pytester) -> None:
     pytester.makepyfile(
         test_one="def test_steady(sim):\n    pass\n",

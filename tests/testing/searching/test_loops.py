@@ -14,7 +14,6 @@ pytest_plugins = ["pytester"]
 SPEED = "the machine's speed"
 
 
-@pytest.mark.slow
 def test_a_lost_wake_up_is_found_told_and_replayed(pytester):
     found = run(pytester, POOL, RUN_POOL)
 
@@ -31,7 +30,6 @@ def test_a_lost_wake_up_is_found_told_and_replayed(pytester):
     assert story_of(again) == story_of(found)
 
 
-@pytest.mark.slow
 def test_the_mended_pool_passes_although_its_overall_limit_expires(pytester):
     result = run(pytester, POOL, RUN_POOL, options=["--lab-search=50"], is_mended=True)
 
@@ -39,7 +37,6 @@ def test_the_mended_pool_passes_although_its_overall_limit_expires(pytester):
     result.stdout.fnmatch_lines(["1 test searched in 50 runs: 0 with a finding"])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("plugin", "test"),
     [
@@ -77,7 +74,6 @@ async def test_next({"anyio_backend" if "anyio" in plugin else ""}):
     again.stdout.fnmatch_lines(["These still waited:"])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "limit",
     [
@@ -106,7 +102,6 @@ async def use(pool):
     result.stdout.re_match_lines([r">.* its limit \((test_it.py:\d+|wait_for\(use\))\)"])
 
 
-@pytest.mark.slow
 def test_an_error_that_is_only_the_expiry_is_not_a_finding(pytester):
     tests = """
 import asyncio
@@ -127,7 +122,6 @@ def test_it():
     result.stdout.fnmatch_lines(["1 test searched in * runs: 0 with a finding, 1 with no comb*"])
 
 
-@pytest.mark.slow
 def test_a_hang_is_not_excused_by_another_limit_of_the_same_function(pytester):
     tests = """
 import asyncio, contextlib
@@ -148,7 +142,6 @@ def test_it():
     run(pytester, tests).assert_outcomes(failed=1)
 
 
-@pytest.mark.slow
 def test_a_limit_of_a_library_is_left_alone(pytester):
     library = pytester.mkdir("site-packages")
     (library / "careful.py").write_text(
@@ -180,7 +173,6 @@ def test_it():
 """
 
 
-@pytest.mark.slow
 def test_a_find_that_needs_only_a_stall_says_so_and_a_marker_turns_it_off(pytester):
     result = run(pytester, TIMES)
 
@@ -190,7 +182,6 @@ def test_a_find_that_needs_only_a_stall_says_so_and_a_marker_turns_it_off(pytest
     run(pytester, TIMES, marker).assert_outcomes(passed=1)
 
 
-@pytest.mark.slow
 def test_a_test_that_relies_on_its_limit_says_so(pytester):
     tests = """
 import asyncio
@@ -208,7 +199,6 @@ def test_it():
     result.stdout.fnmatch_lines([f"*may depend only on {SPEED}: the limit at test_it.py:4 *"])
 
 
-@pytest.mark.slow
 def test_a_run_that_polls_forever_is_a_hang(pytester, monkeypatch):
     monkeypatch.setattr(searches, "ENDLESS_STEPS", 0)
     polling = """
@@ -273,7 +263,6 @@ def test_it():
 """
 
 
-@pytest.mark.slow
 def test_a_retry_after_a_reset_is_found_to_order_twice(pytester):
     result = run(pytester, ORDERS, "ATTEMPTS = 5")
 
@@ -281,12 +270,10 @@ def test_a_retry_after_a_reset_is_found_to_order_twice(pytester):
     result.stdout.fnmatch_lines([">*network*the connection is reset"])
 
 
-@pytest.mark.slow
 def test_a_test_that_assumes_sound_connections_is_not_failed_by_a_reset(pytester):
     run(pytester, ORDERS, "ATTEMPTS = 1", options=["--lab-search=20"]).assert_outcomes(passed=1)
 
 
-@pytest.mark.slow
 def test_a_test_that_needs_real_sockets_is_searched_with_them(pytester):
     tests = """
 import os
@@ -319,19 +306,16 @@ def test_it():
 """
 
 
-@pytest.mark.slow
 def test_code_that_gives_up_after_its_last_attempt_passes(pytester):
     run(pytester, RETRIES.format(last_resort="raise LookupError")).assert_outcomes(passed=1)
 
 
-@pytest.mark.slow
 def test_a_failure_after_the_last_attempt_says_that_it_may_need_a_slow_machine(pytester):
     result = run(pytester, RETRIES.format(last_resort="return None"))
 
     result.stdout.fnmatch_lines([f"*may depend only on {SPEED}*expired 2 times for one task*"])
 
 
-@pytest.mark.slow
 def test_faults_of_the_connection_at_every_attempt_are_not_a_finding(pytester):
     patient = ORDERS.replace("OSError if left else ()", "OSError")
     idempotent = patient.replace('orders == [b"tea!"]', 'set(orders) == {b"tea!"}')
@@ -339,7 +323,6 @@ def test_faults_of_the_connection_at_every_attempt_are_not_a_finding(pytester):
     run(pytester, idempotent, "ATTEMPTS = 2").assert_outcomes(passed=1)
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(sys.version_info >= (3, 13), reason="asyncio passes the notification on")
 def test_a_notification_that_asyncio_drops_is_named(pytester):
     pool = """
@@ -373,7 +356,6 @@ async def once(pool):
     result.stdout.fnmatch_lines(["!*Task-3*a fault of asyncio.Condition before Python 3.13*"])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("work", ["with_a_fallback()", "asyncio.wait_for(asyncio.sleep(1, 1), 5)"])
 def test_tasks_whose_results_rely_on_their_limits_say_so(pytester, work):
     tests = f"""

@@ -4,14 +4,11 @@ from __future__ import annotations
 
 import sys
 
-import pytest
-
 from tests.testing.searching.programs import RUN_STOCK, STOCK, place_of, replay_of, run, story_of
 
 pytest_plugins = ["pytester"]
 
 
-@pytest.mark.slow
 def test_a_check_and_act_is_found_told_and_replayed(pytester):
     tracer = sys.gettrace()
 
@@ -28,7 +25,6 @@ def test_a_check_and_act_is_found_told_and_replayed(pytester):
     assert sys.gettrace() is tracer
 
 
-@pytest.mark.slow
 def test_the_stock_with_a_lock_passes(pytester):
     result = run(pytester, STOCK, RUN_STOCK, options=["--lab-search=30"], is_mended=True)
 
@@ -36,7 +32,6 @@ def test_the_stock_with_a_lock_passes(pytester):
     result.stdout.fnmatch_lines(["1 test searched in 30 runs: 0 with a finding"])
 
 
-@pytest.mark.slow
 def test_a_find_is_replayed_in_another_process_with_other_hashes(pytester, monkeypatch):
     found = run(pytester, STOCK, RUN_STOCK)
     monkeypatch.setenv("PYTHONHASHSEED", "4711")
@@ -47,7 +42,6 @@ def test_a_find_is_replayed_in_another_process_with_other_hashes(pytester, monke
     assert story_of(again) == story_of(found)
 
 
-@pytest.mark.slow
 def test_a_race_that_needs_two_switches_is_shrunk_to_two(pytester):
     tests = """
 class Lazy(Stock):
@@ -76,7 +70,6 @@ def test_it():
     assert replay_of(result).count("+hold.") == 2
 
 
-@pytest.mark.slow
 def test_a_switch_that_the_gil_does_not_make_says_so(pytester):
     tests = """
 class Counter:
@@ -97,7 +90,6 @@ def test_it():
     result.stdout.fnmatch_lines(["This switch of threads may need free-threaded Python*"])
 
 
-@pytest.mark.slow
 def test_a_test_that_needs_a_prompt_thread_says_so(pytester):
     tests = """
 def test_it():
@@ -110,7 +102,6 @@ def test_it():
     result.stdout.fnmatch_lines(["*the machine's speed: it needs only a thread that starts late*"])
 
 
-@pytest.mark.slow
 def test_an_exception_that_ends_a_thread_is_a_finding(pytester):
     tests = """
 def test_it():
@@ -128,7 +119,6 @@ def test_it():
     result.stdout.fnmatch_lines(["*ended with IndexError at test_it.py:*"])
 
 
-@pytest.mark.slow
 def test_a_thread_that_spins_lets_a_held_one_continue(pytester):
     tests = """
 def test_it():
@@ -143,7 +133,6 @@ def test_it():
     run(pytester, STOCK, tests, options=["--lab-search=3"]).assert_outcomes(passed=1)
 
 
-@pytest.mark.slow
 def test_the_thread_of_a_wider_fixture_serves_all_runs(pytester):
     tests = """
 from concurrent.futures import ThreadPoolExecutor
@@ -170,7 +159,6 @@ def test_next(worker):
     result.stdout.no_fnmatch_line("not fully searched*")
 
 
-@pytest.mark.slow
 def test_a_thread_behind_a_limit_is_named_without_a_search(pytester):
     tests = """
 import threading
@@ -186,7 +174,6 @@ def test_it():
     result.stdout.fnmatch_lines(["*waits at the failure*", "  stuck in <lambda> (test_it.py:4):*"])
 
 
-@pytest.mark.slow
 def test_a_wait_in_c_code_ends_the_search_without_a_finding(pytester):
     tests = """
 from foundation_lab.virtual_runtime import originals

@@ -130,7 +130,6 @@ def test_escape_hatch_of_time_machine_reads_the_real_clock():
         assert real.time_ns() > 10**18
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["_time_machine", "traveller_stack"])
 @pytest.mark.parametrize("options", [[], ["--lab-virtual"]], ids=["fixture", "suite"])
 def test_missing_private_name_of_time_machine_fails_only_tests_in_virtual_time(
@@ -249,7 +248,6 @@ def test_child_processes_have_real_clocks_and_their_own_ids(method):
         assert time.time() == 86_400
 
 
-@pytest.mark.slow
 def test_the_first_block_may_follow_a_mock_and_stay_open_at_exit():
     run("""
 import gc, time
@@ -264,7 +262,6 @@ assert time.time() == 7
 """)
 
 
-@pytest.mark.slow
 def test_names_are_replaced_on_interpreters_that_are_not_tested():
     run("""
 import datetime as dt, pickle, time

@@ -216,7 +216,6 @@ SUITE = """
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("fixture", "option"), [("", "--lab-virtual"), (", virtual_time", "-v")])
 def test_no_clock_goes_back_between_tests(
     pytester: pytest.Pytester, fixture: str, option: str
@@ -233,7 +232,6 @@ def test_clock_reads_in_separate_blocks_do_not_add_up_to_a_busy_wait() -> None:
                 time.monotonic()
 
 
-@pytest.mark.slow
 def test_runs_of_a_determinism_check_start_at_the_same_time(
     pytester: pytest.Pytester,
 ) -> None:

@@ -141,7 +141,6 @@ def test_no_finalizer_runs_after_a_crash(virtual, new_loop):
     assert log == []
 
 
-@pytest.mark.slow
 def test_no_line_runs_when_the_interpreter_exits():
     program = """if True:
         import asyncio, time
@@ -194,13 +193,11 @@ def test_threads_of_a_crashed_host_count_as_ended(virtual):
     assert threading.enumerate().count(host.result) == 0
 
 
-@pytest.mark.slow
 def test_events_of_a_host_have_its_name_as_their_node(virtual):
     Host("shop.test", lambda: started(virtual.telemetry.emit, "shop.door.opened"))
     assert virtual.recording.events["node"].to_list() == ["shop.test"]
 
 
-@pytest.mark.slow
 @on_linux
 def test_only_hosts_and_faults_of_a_wider_fixture_outlive_a_test_of_a_suite(pytester):
     pytester.makepyfile("""
@@ -319,7 +316,6 @@ def test_connections_come_from_the_name_of_the_host(virtual):
     assert (parted.result, free.result) == (30, 1)
 
 
-@pytest.mark.slow
 def test_scripted_model_outlives_a_host_that_calls_it(virtual):
     async def call():
         body = b'{"model": "small", "messages": [{"role": "user", "content": "Hello"}]}'

@@ -183,7 +183,6 @@ def test_partition_of_an_unknown_host_is_refused_at_the_end():
         asyncio.run(main())
 
 
-@pytest.mark.slow
 def test_fixture_refuses_an_unapplied_partition(pytester):
     pytester.makepyfile("def test_it(sim): sim.event_loop().network.part('lab', 'shpo.test')")
     run_pytest(pytester).stdout.fnmatch_lines(["E *ValueError: *no host 'shpo.test'*"])

@@ -43,7 +43,7 @@ def uvicorn_server():
 
 
 @pytest.mark.parametrize(
-    "server", [http_server, pytest.param(uvicorn_server, marks=[pytest.mark.slow, needs_uvicorn])]
+    "server", [http_server, pytest.param(uvicorn_server, marks=[pytest.mark.trials, needs_uvicorn])]
 )
 def test_web_server_answers_after_a_restart_and_not_in_a_partition(virtual, server):
     def fetch():
@@ -113,7 +113,6 @@ class Cluster:
         return {name: host.result[1].get() for name, host in self.hosts.items()}
 
 
-@pytest.mark.slow
 @pytest.mark.download
 def test_raft_loses_its_leader_in_a_partition_and_recovers(pysyncobj):
     def history(seed):
@@ -138,7 +137,6 @@ def test_raft_loses_its_leader_in_a_partition_and_recovers(pysyncobj):
     assert history(1) == history(1)
 
 
-@pytest.mark.slow
 @pytest.mark.download
 def test_raft_survives_a_crash_of_its_leader_but_not_the_loss_of_its_majority(virtual, pysyncobj):
     cluster = Cluster(pysyncobj)

@@ -93,7 +93,9 @@ def on_a_host(function, *arguments):
 
 
 @pytest.mark.parametrize(
-    "seeds", [range(25), pytest.param(range(25, 400), marks=pytest.mark.slow)], ids=["few", "many"]
+    "seeds",
+    [range(25), pytest.param(range(25, 400), marks=pytest.mark.trials)],
+    ids=["few", "many"],
 )
 def test_random_operations_have_the_outcomes_of_real_sockets(seeds):
     # Linux delivers a loopback segment before the call returns, unless it is very busy.

@@ -188,7 +188,6 @@ def test_virtual_time_works_without_event_loop_policies(more: str) -> None:
     assert done.returncode == 0, done.stderr
 
 
-@pytest.mark.slow
 def test_async_fixtures_may_run_before_virtual_time_starts(pytester: pytest.Pytester) -> None:
     pytester.makeini("[pytest]\nasyncio_default_fixture_loop_scope = function")
     pytester.makepyfile(
@@ -223,7 +222,6 @@ def test_async_fixtures_may_run_before_virtual_time_starts(pytester: pytest.Pyte
     run_pytest(pytester, "-p", "pytest_asyncio.plugin", inside=False).assert_outcomes(passed=1)
 
 
-@pytest.mark.slow
 def test_session_loop_serves_tests_in_real_and_virtual_time(
     pytester: pytest.Pytester,
 ) -> None:
@@ -247,7 +245,6 @@ def test_session_loop_serves_tests_in_real_and_virtual_time(
     run_pytest(pytester, *options, inside=False).assert_outcomes(passed=3)
 
 
-@pytest.mark.slow
 def test_wait_on_a_session_loop_fails_and_names_the_remedy(pytester: pytest.Pytester) -> None:
     pytester.makeini("[pytest]\nasyncio_default_fixture_loop_scope = function")
     pytester.makepyfile(
