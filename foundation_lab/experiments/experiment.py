@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.outcome import Model
     from foundation_lab.experiments.running.shipment import Finished
     from foundation_lab.experiments.scenario_model import ScenarioSource
-    from foundation_lab.experiments.settings import Setting
+    from foundation_lab.experiments.settings import Overrides, Setting
     from foundation_lab.learning.model import Model as LearnedModel
     from foundation_lab.recording.retention import Keep
     from foundation_lab.scenario.model import Scenario
@@ -90,7 +90,7 @@ class Experiment:
 
     source: Source
     _: KW_ONLY
-    overrides: Sequence[str] = ()
+    overrides: Overrides = ()
     until: float | str | timedelta | None = None
     keep: Keep | None = None
     measure: Callable[[Any], Any] | None = None

@@ -9,7 +9,14 @@ from typing import TYPE_CHECKING, cast
 from foundation_lab.errors import InvalidFile
 from foundation_lab.experiments.forecasts.basis import Basis, basis_of
 from foundation_lab.experiments.layout import Layout
-from foundation_lab.experiments.settings import SEEDS, VARIANT, as_yaml, grid, require_few_enough
+from foundation_lab.experiments.settings import (
+    SEEDS,
+    VARIANT,
+    as_yaml,
+    grid,
+    override_texts,
+    require_few_enough,
+)
 from foundation_lab.scenario.checks.volume import refuse_excessive_load, volumes
 from foundation_lab.scenario.documents.diagnostics import Place
 from foundation_lab.scenario.documents.document import Document, read_yaml
@@ -20,10 +27,9 @@ from foundation_lab.scenario.sections.learned import LearnedSpec
 from foundation_lab.scenario.shipped import scenario_file
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
     from pathlib import Path
 
-    from foundation_lab.experiments.settings import Setting
+    from foundation_lab.experiments.settings import Overrides, Setting
     from foundation_lab.learning.model import Model as LearnedModel
     from foundation_lab.recording.retention import Keep
     from foundation_lab.simulation.engine import Simulation
@@ -64,7 +70,7 @@ class ScenarioSource:
     """A scenario or its file, with the changes for all runs; see `lab.sweep` for the attributes."""
 
     scenario: str | Path | Scenario | LearnedModel
-    overrides: Sequence[str]
+    overrides: Overrides
     until: float | None = None
     keep: Keep | None = None
 
@@ -115,7 +121,7 @@ class ScenarioSource:
     def with_setting(self, setting: Setting) -> Scenario:
         """Return the scenario with the variant and the values of a setting."""
         variant = setting.get(VARIANT)
-        common = list(self.overrides)
+        common = override_texts(self.overrides)
         if self.until is not None:
             common.append(f"horizon={self.until!r}")
         varied = {path: as_yaml(value) for path, value in setting.items() if path != VARIANT}

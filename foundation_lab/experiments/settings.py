@@ -21,6 +21,9 @@ Setting: TypeAlias = Mapping[str, Any]
 Vary: TypeAlias = Mapping[str, Iterable[Any]] | Sequence[Setting]
 """The values of each name, which are combined in every way; or the settings themselves."""
 
+Overrides: TypeAlias = Mapping[str, Any] | Sequence[str] | str
+"""Changes to a scenario: values by path, or texts such as ``services.db.concurrency=8``."""
+
 VARIANT: Final = "variant"
 """The name under which a setting selects a variant of a scenario; ``None`` is the baseline."""
 
@@ -103,6 +106,17 @@ def listed(name: str, values: Iterable[Any]) -> list[Any]:
 def scalar(value: Any) -> Any:
     """Return a scalar of numpy as one of Python, and any other value unchanged."""
     return value.item() if isinstance(value, np.generic) else value
+
+
+def override_texts(overrides: Overrides) -> list[str]:
+    """Return changes to a scenario as they are written after ``--set``.
+
+    >>> override_texts({"services.db.concurrency": 8, "name": "true"})
+    ['services.db.concurrency=8', 'name="true"']
+    """
+    if isinstance(overrides, Mapping):
+        return [f"{path}={as_yaml(value)}" for path, value in overrides.items()]
+    return [overrides] if isinstance(overrides, str) else list(overrides)
 
 
 def as_yaml(value: Any) -> str:

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.intervals import Interval
     from foundation_lab.experiments.metrics import Limits
     from foundation_lab.experiments.results import Results, Runs
-    from foundation_lab.experiments.settings import Setting, Vary
+    from foundation_lab.experiments.settings import Overrides, Setting, Vary
     from foundation_lab.recording.retention import Keep
 
 GROWTH: Final = 1.5
@@ -48,7 +48,7 @@ def sweep(
     metrics: str | Sequence[str] = (),
     at_most: Limits | None = None,
     at_least: Limits | None = None,
-    overrides: Sequence[str] = (),
+    overrides: Overrides = (),
     until: float | str | timedelta | None = None,
     keep: Keep | None = None,
     measure: Callable[[Any], Any] | None = None,

@@ -12,10 +12,11 @@ from foundation_lab.learning.model import Model
 from foundation_lab.scenario.sections.arrivals import TimestampArrivals
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable
     from pathlib import Path
 
     from foundation_lab.experiments.results import Results
+    from foundation_lab.experiments.settings import Overrides
     from foundation_lab.recording.recording import Recording
     from foundation_lab.scenario.model import Scenario
 
@@ -24,7 +25,7 @@ def check(
     model: str | Path | Scenario | Model,
     traces: Recording | str | Path,
     *,
-    overrides: Sequence[str] = (),
+    overrides: Overrides = (),
     sample_rate: float | None = None,
     seeds: int = 5,
     workers: int | None = None,

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import warnings
+from os import PathLike
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -24,6 +26,7 @@ from foundation_lab.scenario.run import repeated
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
+    from pathlib import Path
 
     from foundation_lab.alerting.notifying.recipients import Recipients
     from foundation_lab.alerting.on_series.rules import AlertRule, RecordingRule, RuleGroup
@@ -64,8 +67,8 @@ class Reproduction(msgspec.Struct, frozen=True):
         return self.difference is None
 
 
-def reproduce(recording: Recording) -> Reproduction:
-    """Run the scenario of a recording again and compare the recordings.
+def reproduce(recording: Recording | str | Path) -> Reproduction:
+    """Run the scenario of a recording, or of its folder, again and compare the recordings.
 
     In-memory notifiers with the same names replace the original ones, so a notification that a
     notifier refused in the original run is now accepted. See `first_difference` for what is
@@ -80,6 +83,7 @@ def reproduce(recording: Recording) -> Reproduction:
         >>> lab.reproduce(lab.run("first_run", until=1)).identical
         True
     """
+    recording = _loaded(recording)
     fresh = repeated(recording.facts)
     difference = first_difference(recording, fresh)
     if recording.facts.status != "complete" and difference is not None and difference.left is None:
@@ -88,7 +92,7 @@ def reproduce(recording: Recording) -> Reproduction:
 
 
 def feed_events(
-    recording: Recording,
+    recording: Recording | str | Path,
     *,
     handlers: Mapping[str, tuple[EventName, Callable[[Record], object]]] | None = None,
     rules: Sequence[ThresholdRule | PatternRule | AlertRule | RecordingRule | RuleGroup] = (),
@@ -97,8 +101,11 @@ def feed_events(
 ) -> Replayed:
     """Feed the events of a recording, at their virtual times, to handlers and alert rules.
 
+    The model does not run again; `reproduce` and `run` do that. A call without handlers and rules
+    does nothing, and warns.
+
     Args:
-        recording: The recording with the events.
+        recording: The recording with the events, or its folder.
         handlers: For each handler id, an event pattern and a function that takes a `Record`.
         rules: Alert rules, evaluated as they would have been during the run. Their alerts go to the
             notifiers of the run; nothing is sent.
@@ -117,6 +124,13 @@ def feed_events(
         >>> len(seen), seen[0]["outcome"]
         (54, 'ok')
     """
+    recording = _loaded(recording)
+    if handlers is None and rules == ():
+        message = (
+            "the events were fed to nothing, so no alert can fire: give rules= or handlers=. To "
+            "run the model again, call lab.reproduce(recording) or lab.run(recording)"
+        )
+        warnings.warn(message, stacklevel=2)
     player = Player(recording)
     for handler_id, (pattern, handler) in (handlers or {}).items():
         player.telemetry.attach(handler_id, pattern, handler, on_error="raise")
@@ -133,3 +147,12 @@ def feed_events(
 
 replay = feed_events
 """Older name of `feed_events`."""
+
+
+def _loaded(recording: Recording | str | Path) -> Recording:
+    if isinstance(recording, str | PathLike):
+        return Recording.load(recording)
+    if not isinstance(recording, Recording):
+        message = f"give a recording or its folder, not a {type(recording).__name__}"
+        raise TypeError(f"{message}; lab.run returns a recording")
+    return recording

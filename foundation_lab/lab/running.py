@@ -5,31 +5,35 @@ The scenario modules are imported on first use because their models are slow to 
 
 from __future__ import annotations
 
+from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+
+import simpy
 
 from foundation_lab.errors import EventsNotKept
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.retention import require_events
+from foundation_lab.simulation.engine import Simulation
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from datetime import timedelta
 
     from foundation_lab.alerting import Notifier, Recipients
+    from foundation_lab.experiments.settings import Overrides
     from foundation_lab.learning.model import Model
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.views.live import LiveFigure
     from foundation_lab.scenario.model import Scenario
-    from foundation_lab.simulation.engine import Simulation
 
 
 def run(
-    scenario: str | Path | Scenario | Model,
+    scenario: str | Path | Scenario | Model | Simulation | Recording,
     *,
     variant: str | None = None,
-    overrides: Sequence[str] = (),
+    overrides: Overrides = (),
     seed: int | None = None,
     until: float | str | timedelta | None = None,
     row_limit: int | None = None,
@@ -41,7 +45,10 @@ def run(
     arguments: Sequence[object] = (),
     warm_up: float | None = None,
 ) -> Recording:
-    """Run a scenario to its horizon, or a SimPy script to its end, and return the recording.
+    """Run a simulation, a scenario or a SimPy script, and return the recording.
+
+    A simulation runs until the time `until`, and its recording is then closed. A recording stands
+    for the scenario that made it, with the same seed and length: without changes, the run repeats.
 
     A script runs as with ``python model.py``, but in this process and within `record`, with the
     seed 0 by default. If it runs several environments, the recording is that of the last one.
@@ -50,10 +57,12 @@ def run(
     status ``interrupted``.
 
     Args:
-        scenario: A scenario, the path of its YAML file, the name of a bundled scenario, the
-            result of `learn`, or the path of a script that ends in ``.py``.
+        scenario: A `Simulation`; a scenario, the path of its YAML file or the name of a bundled
+            one; the recording of a scenario, or its folder; the result of `learn`; or the path of
+            a script that ends in ``.py``.
         variant: The name of a variant in the file. Without it, the baseline runs.
-        overrides: Changes to the file, such as ``services.db.concurrency=8``.
+        overrides: Changes to the scenario, such as ``{"services.db.concurrency": 8}``, or as one
+            or more texts such as ``"services.db.concurrency=8"``.
         seed: Replaces the scenario's seed.
         until: Replaces the scenario's horizon: virtual seconds, or text such as ``"2h"``.
         row_limit: The number of events kept in memory; further events are written to disk during
@@ -72,16 +81,20 @@ def run(
 
     Raises:
         InvalidFile: The scenario is invalid or too large; the message lists every problem.
-        ValueError: Two notifiers have the same name, or `overrides` or `variant` is given for a
-            scenario that is not a file, or an option does not apply to a script or a scenario.
+        ValueError: Two notifiers have the same name, an option does not apply to what is run, or a
+            simulation has no `until` or was run to its end before.
+        InvalidRecording: The recording holds no scenario.
         EventsNotKept: The scenario keeps aggregates only, and needs `aggregate`; or the script ran
             no environment.
         SimulationFailed: The model raised an exception; it carries the recording so far.
 
     Examples:
         >>> from foundation_lab import lab
-        >>> lab.run("first_run", until="1s").counts["foundation.request.finished"]
+        >>> first = lab.run("first_run", until="1s")
+        >>> first.counts["foundation.request.finished"]
         54
+        >>> lab.run(first).digest == first.digest
+        True
     """
     if isinstance(scenario, str | Path) and str(scenario).endswith(".py"):
         from foundation_lab.lab.models import script_recording
@@ -99,7 +112,22 @@ def run(
         )
         return script_recording(scenario, seed, arguments, warm_up)
     _refuse_options("a script that ends in .py", arguments=arguments or None, warm_up=warm_up)
-    chosen = _chosen(scenario, variant, overrides, seed, until)
+    if isinstance(scenario, Simulation):
+        _refuse_options(
+            "a scenario; set this in the code that builds the simulation",
+            variant=variant,
+            overrides=overrides or None,
+            seed=seed,
+            row_limit=row_limit,
+            notifiers=notifiers or None,
+            notify=notify or None,
+            recipients=recipients,
+        )
+        if until is None:
+            raise ValueError("a simulation has no horizon: say when it ends, as in until='5m'")
+        return finish(scenario, until, progress=progress, live=live)
+    source, notifiers = _source(scenario, notifiers)
+    chosen = _chosen(source, variant, overrides, seed, until)
     if chosen.keep != "events":
         message = (
             f"scenario {chosen.name!r} keeps {chosen.keep} only, so a run has no recording; call "
@@ -119,10 +147,10 @@ def run(
 
 
 def aggregate(
-    scenario: str | Path | Scenario | Model,
+    scenario: str | Path | Scenario | Model | Recording,
     *,
     variant: str | None = None,
-    overrides: Sequence[str] = (),
+    overrides: Overrides = (),
     seed: int | None = None,
     until: float | str | timedelta | None = None,
     notifiers: Sequence[Notifier] = (),
@@ -142,7 +170,8 @@ def aggregate(
         >>> lab.aggregate("first_run", until=1).counts["foundation.request.finished"]
         54
     """
-    chosen = _chosen(scenario, variant, overrides, seed, until)
+    source, notifiers = _source(scenario, notifiers)
+    chosen = _chosen(source, variant, overrides, seed, until)
     sim = _simulated(
         chosen,
         notifiers,
@@ -186,6 +215,12 @@ def finish(
     from foundation_lab.simulation.completion import complete
 
     require_events(sim.keep, sim.name)
+    if sim.telemetry.sealed:
+        message = (
+            f"simulation {sim.name!r} was run to its end at t={sim.now:g} s, and records no more; "
+            "build a new one for each run, or read sim.recording"
+        )
+        raise ValueError(message)
     complete(
         sim,
         seconds(until, "until"),
@@ -202,31 +237,65 @@ def _refuse_options(owner: str, **options: object) -> None:
             raise ValueError(f"{name}={value!r} is an option for {owner}")
 
 
+def _source(
+    given: Any, notifiers: Sequence[Notifier]
+) -> tuple[str | Path | Scenario | Model, Sequence[Notifier]]:
+    """Return what to run and whom to notify; a recording stands for its scenario and notifiers."""
+    from foundation_lab.output.ownership import MANIFEST
+    from foundation_lab.recording.recording import Recording
+    from foundation_lab.scenario.run import recorded_scenario
+    from foundation_lab.scenario.shipped import scenario_file
+
+    if isinstance(given, str | Path) and (scenario_file(given) / MANIFEST).is_file():
+        given = Recording.load(given)
+    if not isinstance(given, Recording):
+        return given, notifiers
+    from foundation_lab.alerting import InMemoryNotifier
+
+    facts = given.facts
+    scenario = recorded_scenario(facts)
+    horizon = facts.until if facts.status == "complete" else scenario.horizon
+    as_recorded = scenario.model_copy(update={"horizon": horizon, "keep": "events"})
+    return as_recorded, notifiers or [InMemoryNotifier(name) for name in facts.notifiers]
+
+
 def _chosen(
     scenario: str | Path | Scenario | Model,
     variant: str | None,
-    overrides: Sequence[str],
+    overrides: Overrides,
     seed: int | None,
     until: float | str | timedelta | None,
 ) -> Scenario:
     """Return the requested scenario with the changes applied."""
+    from foundation_lab.experiments.scenario_model import ScenarioSource
+    from foundation_lab.experiments.settings import VARIANT, override_texts
     from foundation_lab.scenario.load import load_scenario
     from foundation_lab.scenario.model import Scenario
 
     until = None if until is None else seconds(until, "until")
-    if hasattr(scenario, "scenario"):  # a learned model; importing its class takes time
-        return scenario.scenario(variant=variant, overrides=overrides, seed=seed, until=until)
+    texts = override_texts(overrides)
+    if isinstance(scenario, str | PathLike):
+        return load_scenario(scenario, variant=variant, overrides=texts, seed=seed, until=until)
     if isinstance(scenario, Scenario):
-        if overrides or variant is not None:
-            message = (
-                f"overrides={list(overrides)!r} and variant={variant!r} change a file; change this "
-                "scenario in Python"
-            )
-            raise ValueError(message)
+        if texts or variant is not None:
+            scenario = ScenarioSource(scenario, texts).with_setting({VARIANT: variant})
         changes = {"seed": seed, "horizon": until}
         given = {key: value for key, value in changes.items() if value is not None}
         return Scenario.model_validate({**scenario.model_dump(), **given}) if given else scenario
-    return load_scenario(scenario, variant=variant, overrides=overrides, seed=seed, until=until)
+    if callable(getattr(scenario, "scenario", None)):  # a learned model; its class is slow to load
+        return scenario.scenario(variant=variant, overrides=texts, seed=seed, until=until)
+    raise TypeError(f"a {type(scenario).__name__} cannot be run here; {_remedy(scenario)}")
+
+
+def _remedy(given: object) -> str:
+    """Return what to do with something that is not a scenario."""
+    if isinstance(given, Simulation):
+        return "build it with keep='aggregates', call sim.run(until=...), and read sim.aggregates"
+    if isinstance(given, simpy.Environment):
+        return "build and run a SimPy model inside 'with lab.record() as runs:'"
+    if callable(given):
+        return "call it, and give the simulation that it returns"
+    return "give a simulation, a scenario, the path or name of one, or a recording"
 
 
 def _simulated(

@@ -67,7 +67,7 @@ def load_scenario(
     Raises:
         InvalidFile: The file, an override or a table is invalid; the message lists all problems.
     """
-    changes = list(overrides)
+    changes = [overrides] if isinstance(overrides, str) else list(overrides)
     if seed is not None:
         changes.append(f"seed={seed}")
     if until is not None:

@@ -51,24 +51,37 @@ def simulated(
     return sim
 
 
-def repeated(facts: Facts) -> Recording:
-    """Run the scenario of a recording again, at least as far; see `lab.reproduce`."""
-    if facts.files:
-        message = f"recording {facts.name!r} was imported from files; there is no model to run"
-        raise InvalidRecording(message)
-    from foundation_lab.alerting import InMemoryNotifier
+def recorded_scenario(facts: Facts) -> Scenario:
+    """Return the scenario that made a recording.
 
+    Raises:
+        InvalidRecording: The recording holds no scenario, or one that this version cannot use.
+    """
+    if facts.files:
+        message = (
+            f"recording {facts.name!r} was imported from files; there is no model to run, but "
+            "lab.learn makes one"
+        )
+        raise InvalidRecording(message)
     if facts.scenario is None:
         message = (
             f"recording {facts.name!r} holds no scenario to run again: its model was written in "
-            "Python; run that again and use first_difference"
+            f"Python; run that again with the seed {facts.seed}, as in lab.run(simulation, "
+            f"until={facts.until:g}), and use first_difference"
         )
         raise InvalidRecording(message)
     try:
-        scenario = Scenario.model_validate_json(msgspec.json.encode(facts.scenario))
+        return Scenario.model_validate_json(msgspec.json.encode(facts.scenario))
     except ValidationError as error:
         message = f"recording {facts.name!r} holds a scenario that cannot be used: {error}"
         raise InvalidRecording(message) from error
+
+
+def repeated(facts: Facts) -> Recording:
+    """Run the scenario of a recording again, at least as far; see `lab.reproduce`."""
+    from foundation_lab.alerting import InMemoryNotifier
+
+    scenario = recorded_scenario(facts)
     notifiers = [InMemoryNotifier(name) for name in facts.notifiers]
     if facts.status == "complete":
         return simulated(scenario, facts.until, notifiers=notifiers).recording

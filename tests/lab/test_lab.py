@@ -106,9 +106,69 @@ def test_scenario_in_python_and_in_a_file_give_the_same_run(path: Path) -> None:
     assert scenario.seed == 7
 
 
-def test_overrides_for_a_scenario_in_python_raise(path: Path) -> None:
-    with pytest.raises(ValueError, match=r"seed=1.* change a file"):
-        lab.run(load_scenario(path), overrides=["seed=1"])
+@pytest.mark.parametrize("overrides", [{"seed": 1}, "seed=1", ["seed=1"]])
+def test_overrides_in_any_form_change_a_file_and_a_scenario(path: Path, overrides) -> None:
+    expected = lab.run(path, seed=1, until=1).digest
+    assert lab.run(path, overrides=overrides, until=1).digest == expected
+    assert lab.run(load_scenario(path), overrides=overrides, until=1).digest == expected
+
+
+def test_text_in_a_dict_of_overrides_stays_text(path: Path) -> None:
+    assert lab.run(path, overrides={"name": "true"}, until=1).facts.name == "true"
+
+
+def test_sweep_takes_a_dict_of_overrides() -> None:
+    swept = lab.sweep("first_run", seeds=1, until=1, overrides={"name": "other"}, workers=0)
+    assert swept.name == "other"
+
+
+def test_run_of_a_recording_or_its_folder_repeats_it(path: Path, tmp_path: Path) -> None:
+    first = lab.run(path, seed=3, until=4, notifiers=[InMemoryNotifier("pager")])
+    first.save(tmp_path / "run")
+    again = lab.run(first)
+    assert (again.digest, again.facts.notifiers) == (first.digest, ("pager",))
+    assert lab.run(tmp_path / "run").digest == first.digest
+    assert lab.reproduce(str(tmp_path / "run")).identical
+
+
+def test_run_of_a_recording_with_a_change_equals_that_of_its_file() -> None:
+    change = {"services.db.concurrency": 1}
+    first = lab.run("first_run", seed=3, until=2)
+    changed = lab.run(first, overrides=change)
+    assert changed.digest == lab.run("first_run", seed=3, until=2, overrides=change).digest
+    assert changed.digest != first.digest
+
+
+def test_run_of_a_recording_ends_where_that_ended(path: Path) -> None:
+    first = lab.run(build(load_scenario(path)), until=2)
+    assert lab.run(first).facts.until == 2
+    assert lab.run(first, overrides={"horizon": 1}).facts.until == 1
+
+
+def test_simulation_runs_once_until_the_given_time() -> None:
+    sim = Simulation()
+    sim.process(Backend(sim, "db", service_time=1).request())
+    recording = lab.run(sim, until="1m")
+    assert (recording.facts.until, recording.calls["duration"].to_list()) == (60, [1])
+    with pytest.raises(ValueError, match="build a new one for each run"):
+        lab.run(sim, until="2m")
+
+
+@pytest.mark.parametrize(
+    ("call", "remedy"),
+    [
+        (lambda: lab.run(Simulation()), "until='5m'"),
+        (lambda: lab.run(Simulation(), until=1, seed=2), "code that builds the simulation"),
+        (lambda: lab.run(Simulation, until=1), "call it"),
+        (lambda: lab.run(simpy.Environment(), until=1), "lab.record"),
+        (lambda: lab.run(lab.run(Simulation(seed=4), until=1)), "again with the seed 4"),
+        (lambda: lab.aggregate(Simulation(), until=1), "sim.aggregates"),
+        (lambda: lab.reproduce(Simulation()), "a recording or its folder"),
+    ],
+)
+def test_what_cannot_be_run_is_refused_with_a_remedy(call, remedy) -> None:
+    with pytest.raises((TypeError, ValueError, InvalidRecording), match=remedy):
+        call()
 
 
 def test_invalid_seed_or_horizon_raises(path: Path) -> None:
@@ -393,7 +453,8 @@ def test_replay_delivers_only_events_with_handlers(recording: Recording) -> None
     outcome = lab.replay(recording, handlers={"retries": (events.retry.Backoff, seen.append)})
     assert outcome.delivered == len(seen) == recording.counts["foundation.retry.backoff"]
     assert {record.name for record in seen} == {"foundation.retry.backoff"}
-    assert lab.replay(recording).delivered == 0
+    with pytest.warns(UserWarning, match="fed to nothing.*lab.reproduce"):
+        assert lab.replay(recording).delivered == 0
 
 
 def test_exception_of_a_handler_in_replay_propagates(recording: Recording) -> None:

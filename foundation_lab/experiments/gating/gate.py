@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.metrics import Limit, Limits
     from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.experiments.results import Results
+    from foundation_lab.experiments.settings import Overrides
     from foundation_lab.reporting.summary.objectives import Verdict
 
 _MOST_SEEDS: Final = 5
@@ -50,7 +51,7 @@ def gate(
     at_most: Limits | None = None,
     at_least: Limits | None = None,
     variant: str | None = None,
-    overrides: Sequence[str] = (),
+    overrides: Overrides = (),
     until: float | str | timedelta | None = None,
     **options: Any,
 ) -> Verdicts:
