@@ -1,4 +1,15 @@
-"""Conversion between the seconds of a run or recording and wall-clock time."""
+"""Moments: how users write a time, how answers print one, and which second of a run it is.
+
+Every argument and option that takes a moment reads it here. So all of them accept the same forms,
+and whatever `Clock.text` prints:
+
+| form | examples |
+|---|---|
+| time since the start | ``300``, ``"5m"``, ``"1,200 s"``, a `timedelta` |
+| time of day | ``"12:05"``, ``"12:05:00.250 UTC+01:00"``, a `time` |
+| date | ``"2026-03-02T12:05"``, ``"Mon 2026-03-02 12:05:00 UTC"``, a `date` or `datetime` |
+| time before the present | ``"now"``, ``"now-15m"``; not inside a simulation |
+"""
 
 from __future__ import annotations
 
@@ -6,17 +17,20 @@ import math
 import re
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import UTC, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
 from typing import Final, TypeAlias
 
 from foundation_lab.quantities import as_seconds
 
-Moment: TypeAlias = float | str | timedelta | datetime | time
+Moment: TypeAlias = float | str | timedelta | date | time
 """Seconds or a length of time since the start, a time of day, or a date with a time."""
 
 _DAY: Final = 86_400.0
 _SHORT: Final = 60.0
 """The length of a recording, in seconds, below which its times are shown with milliseconds."""
+
+_WEEKDAY: Final = r"^(Mon|Tue|Wed|Thu|Fri|Sat|Sun) (?=\d{4}-)"
+_GROUPED_SECONDS: Final = r"-?\d{1,3}(,\d{3})+(\.\d+)? s"
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,8 +93,8 @@ class Clock:
         """Return the seconds since the start; a time of day is the one in or nearest to the run.
 
         Args:
-            moment: ``300``, ``"5m"``, ``"12:05"``, ``"2026-03-02 12:05"``, or such an object of
-                `datetime`. Without an offset, it is in the zone of the clock.
+            moment: ``300``, ``"5m"``, ``"12:05"``, ``"2026-03-02 12:05"``, ``"now-1h"``, or such
+                an object of `datetime`. Without an offset, it is in the zone of the clock.
             argument: Its name, for error messages.
 
         Raises:
@@ -99,15 +113,9 @@ class Clock:
 
     def next(self, moment: Moment, argument: str = "time", after: float = 0.0) -> float:
         """Return the same as `seconds`, but a time of day is the first one from `after` on."""
-        given = clock_time(moment)
+        given = wall_time(moment)
         if given is None:
-            seconds = as_seconds(moment)
-            if seconds is None or math.isnan(seconds):
-                raise ValueError(
-                    f"{argument}={moment!r} is not a time; give seconds since the start, "
-                    "or text such as '5m', '12:05' or '2026-03-02 12:05'"
-                )
-            return float(seconds)
+            return elapsed(moment, argument)
         start = self.origin(f"{argument}={moment!r}")
         start = start.replace(tzinfo=start.tzinfo or UTC)
         instant = datetime.combine(start, given) if isinstance(given, time) else given
@@ -126,14 +134,83 @@ class Clock:
 
 
 def clock_time(value: object) -> datetime | time | None:
-    """Return the time of day or the date that a value states; ``None`` for any other value."""
+    """Return the time of day or the date that a value states; ``None`` for any other value.
+
+    ``now`` is not among them, so that the times of a simulation never depend on the present.
+    """
     if isinstance(value, datetime | time):
         return value
-    if isinstance(value, str):
-        text = re.sub(r" ?UTC(?=[-+])", "", value.strip()).replace(" UTC", "Z")
-        with suppress(ValueError):
-            if re.match(r"\d\d?:\d\d", text):
-                return time.fromisoformat(f"0{text}" if text[1] == ":" else text)
-            if re.match(r"\d{4}-\d\d-\d\d", text):
-                return datetime.fromisoformat(text)
+    if isinstance(value, date):
+        return datetime.combine(value, time())
+    if not isinstance(value, str) or as_seconds(value) is not None:
+        return None
+    text = re.sub(_WEEKDAY, "", value.strip())
+    text = re.sub(r" ?UTC(?=[-+])", "", text).replace(" UTC", "Z")
+    with suppress(ValueError):
+        if re.match(r"\d\d?:\d\d", text):
+            return time.fromisoformat(f"0{text}" if text[1] == ":" else text)
+        return datetime.fromisoformat(text)
     return None
+
+
+def wall_time(value: object, now: datetime | None = None) -> datetime | time | None:
+    """Return the same as `clock_time`, or the date that ``now`` or ``now-15m`` stands for."""
+    relative = (
+        re.fullmatch(r"now(?:\s*-\s*(.+))?", value.strip()) if isinstance(value, str) else None
+    )
+    if relative is None:
+        return clock_time(value)
+    ago = as_seconds(relative[1] or 0)
+    if ago is None:
+        return None
+    with suppress(OverflowError):
+        return (now or _present()) - timedelta(seconds=ago)
+    return None
+
+
+def date_time(value: object, zone: tzinfo = UTC, now: datetime | None = None) -> datetime | None:
+    """Return the instant that a date or ``now-15m`` states; ``None`` for any other value.
+
+    A date without an offset is in `zone`. Eight digits are a date here, as in ISO 8601.
+
+    >>> date_time("Mon 2026-03-02 12:05:00 UTC+01:00").isoformat()
+    '2026-03-02T12:05:00+01:00'
+    """
+    is_compact_date = isinstance(value, str) and re.fullmatch(r"\d{8}", value)
+    given = wall_time(f"{value}T00" if is_compact_date else value, now)
+    if not isinstance(given, datetime):
+        return None
+    return given.replace(tzinfo=given.tzinfo or zone)
+
+
+def latest(value: object, zone: tzinfo = UTC, now: datetime | None = None) -> datetime | None:
+    """Return the same as `date_time`; a time of day is its latest occurrence up to now.
+
+    This is the meaning of a moment where no recording gives the day, as in a query to a server.
+    """
+    given = clock_time(value)
+    if not isinstance(given, time):
+        return date_time(value, zone, now)
+    present = (now or _present()).astimezone(given.tzinfo or zone)
+    today = datetime.combine(present, given, present.tzinfo)
+    return today if today <= present else today - timedelta(days=1)
+
+
+def elapsed(moment: object, argument: str = "time") -> float:
+    """Return the seconds that a number or a length of time states, also ``1,200 s`` as printed.
+
+    Raises:
+        ValueError: It is neither; the message lists all forms of a moment.
+    """
+    is_grouped = isinstance(moment, str) and re.fullmatch(_GROUPED_SECONDS, moment.strip())
+    seconds = as_seconds(str(moment).replace(",", "") if is_grouped else moment)
+    if seconds is None or math.isnan(seconds):
+        raise ValueError(
+            f"{argument}={moment!r} is not a time; give seconds since the start, "
+            "or text such as '5m', '12:05' or '2026-03-02 12:05'"
+        )
+    return float(seconds)
+
+
+def _present() -> datetime:
+    return datetime.now(UTC)  # noqa: TID251  (the user asks for it)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from foundation_lab.alerting.history import AlertHistory
 from foundation_lab.alerting.notifying.notifiers import Receiver
 from foundation_lab.alerting.notifying.routing import Delivery
-from foundation_lab.clock import Clock, clock_time
+from foundation_lab.clock import Clock
 from foundation_lab.instants import passed, reached
 from foundation_lab.quantities import seconds
 from foundation_lab.telemetry.events.fault import Cleared, Injected
@@ -138,7 +138,7 @@ def assess(
     sets = {"rules": histories} if isinstance(histories, AlertHistory) else dict(histories)
     clock = next((history.clock for history in sets.values()), Clock())
     known = sorted(
-        Incident(_seconds(each[0], clock), _seconds(each[1], clock), *each[2:])
+        Incident(clock.seconds(each[0], "incident"), clock.seconds(each[1], "incident"), *each[2:])
         for each in incidents
     )
     for each in known:
@@ -172,10 +172,6 @@ def assess(
         _frame(of_alerts, _ALERTS),
         _frame(of_rules, _BY_RULE),
     )
-
-
-def _seconds(moment: Any, clock: Clock) -> float:
-    return seconds(moment) if clock_time(moment) is None else clock.seconds(moment, "incident")
 
 
 class _Alert(NamedTuple):

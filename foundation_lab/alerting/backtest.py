@@ -34,7 +34,6 @@ from foundation_lab.telemetry.metrics.series import source_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
-    from datetime import datetime
 
     import polars as pl
 
@@ -44,6 +43,7 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule
     from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator
     from foundation_lab.alerting.on_series.rules import RuleGroup
+    from foundation_lab.clock import Moment
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.metrics.expression import Expression
     from foundation_lab.telemetry.metrics.series import Series, SeriesSource
@@ -58,8 +58,8 @@ def backtest(
     *,
     routes: Sequence[Route] = (),
     notifiers: Sequence[str] = (),
-    start: float | str | datetime = 0.0,
-    end: str | datetime | None = None,
+    start: Moment = 0.0,
+    end: Moment | None = None,
     last: float | str | None = None,
     first: int = 0,
     every: float = EVERY,
@@ -133,7 +133,7 @@ def backtest(
         return _on_server(recording, rules, (last, start or None, end), to, prometheus)
     if last is not None or end is not None:
         raise ValueError("last and end apply to a server; for a recording, use Recording.between")
-    start, every = seconds(start, "start"), seconds(every, "every")
+    start, every = recording.clock.seconds(start, "start"), seconds(every, "every")
     prometheus = PROMETHEUS if prometheus is None else prometheus
     to = recipients_of(
         recipients, notifiers, routes, inhibit, silences, start=recording.facts.start

@@ -17,7 +17,7 @@ from foundation_lab.analytics.arguments import (
     require_numbers,
 )
 from foundation_lab.analytics.display import statistics_of, with_units
-from foundation_lab.clock import Clock, Moment, clock_time
+from foundation_lab.clock import Clock, Moment, elapsed, wall_time
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
@@ -212,8 +212,8 @@ class Timed(Generic[Frame]):
         """
         if moment is None:
             return None
-        if (given := clock_time(moment)) is None:
-            return seconds(moment, argument)
+        if (given := wall_time(moment)) is None:
+            return elapsed(moment, argument)
         if (first := self.origin) is None:
             raise ValueError(
                 f"{argument}={moment!r} needs a frame with dates; "

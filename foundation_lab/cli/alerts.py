@@ -256,9 +256,9 @@ def _varied(sets: Mapping[str, list[Any]], options: list[str]) -> dict[str, list
 
 def _clock(recording: Recording, start: str | None) -> Clock:
     """Return the clock of a recording, or one that begins at the date of ``--start``."""
-    from foundation_lab.clock import Clock, clock_time
+    from foundation_lab.clock import Clock, latest
 
-    first = recording.clock.start if start is None else clock_time(start)
+    first = recording.clock.start if start is None else latest(start)
     if not isinstance(first, datetime):
         if start is None:
             return recording.clock

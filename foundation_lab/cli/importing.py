@@ -31,8 +31,8 @@ Start = Annotated[
     str | None,
     typer.Option(
         metavar="TIME",
-        help="Only requests that begin from this time on, such as 2026-03-02T12:00; in UTC, unless "
-        "it has an offset or time_zone is set. For files without dates, seconds.",
+        help="Only requests that begin from this time on, such as 2026-03-02T12:00, 12:00, now-1h, "
+        "or 5m after the first; in UTC, unless it has an offset or time_zone is set.",
     ),
 ]
 End = Annotated[
@@ -170,7 +170,7 @@ def read_files(
 ) -> Recording:
     """Return the telemetry in files, read with the values of ``--set`` and further arguments."""
     from foundation_lab import formats
-    from foundation_lab.formats.selection import Selection
+    from foundation_lab.formats.selection import AskedPeriod, Selection
     from foundation_lab.formats.servers.connection import is_url
 
     reader: Callable[..., Recording] = formats.read_series if series else formats.read_calls
@@ -182,9 +182,9 @@ def read_files(
         if any(period) or "last" in settings or arguments.keys() - {"scratch"}:
             refuse("--series reads whole tables in one process; give no period, sample or workers")
         return reader(*files, **settings)
-    start, end = map(_moment, period)
+    start, end = period
     try:
-        Selection.of(start, end, arguments.get("sample_rate"), time_zone=None)
+        Selection.of(AskedPeriod(start, end), arguments.get("sample_rate"))
     except ValueError as error:
         refuse(
             re.sub(r"\b(start|end|sample_rate)=", r"--\1 ", str(error)).replace("_rate", "-rate")
@@ -210,11 +210,3 @@ def _settings(options: list[str], known: set[str]) -> dict[str, Any]:
         is_list = key in {"keep_fields", "drop_fields"} and key in settings
         settings[key] = f"{settings[key]},{value}" if is_list else value
     return settings
-
-
-def _moment(text: str | None) -> str | float | None:
-    """Return a time of the command line; a number is seconds."""
-    try:
-        return None if text is None else float(text)
-    except ValueError:
-        return text

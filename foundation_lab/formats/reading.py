@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import warnings
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -12,7 +13,7 @@ from typing import TYPE_CHECKING, TypeAlias
 import msgspec
 import polars as pl
 
-from foundation_lab.errors import InvalidFile
+from foundation_lab.errors import InvalidFile, TooLarge
 from foundation_lab.formats.assembly.recordings import recording_of
 from foundation_lab.formats.assembly.samples import recording_of_samples
 from foundation_lab.formats.attributes import AttributeFilter
@@ -23,7 +24,7 @@ from foundation_lab.formats.large.workers import Execution
 from foundation_lab.formats.options import ClientErrors, Options, UnknownOutcome, field_names
 from foundation_lab.formats.pipes import Pipes
 from foundation_lab.formats.recognition import read_any_table
-from foundation_lab.formats.selection import Moment, Selection
+from foundation_lab.formats.selection import AskedPeriod, Selection, TimesAreDates
 from foundation_lab.formats.servers.connection import address_of, is_url
 from foundation_lab.formats.servers.period import Period
 from foundation_lab.formats.sources import File, distinct, files_of, named_by
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
 
     import pandas as pd
 
+    from foundation_lab.clock import Moment
     from foundation_lab.recording.recording import Recording
 
     Source: TypeAlias = str | Path | pl.DataFrame | pl.LazyFrame | pd.DataFrame
@@ -87,9 +89,11 @@ def read(
     Spans and log records keep their attributes, and those of their process such as the version and
     the pod, as far as `keep_fields` and `drop_fields` allow. Messages are kept as they are.
 
-    **A part of the files.** `start` and `end` select a period, as ``"2026-03-02T12:05"`` in
-    `time_zone`, as a `datetime`, or in seconds for files without dates. A trace belongs to the
-    period in which it begins, and is whole if it lasts up to five minutes. `sample_rate` keeps that
+    **A part of the files.** `start` and `end` select a period, as in `Recording.between`:
+    ``"2026-03-02 12:05"`` or ``"12:05"`` in `time_zone`, ``"now-1h"``, or a time since the start
+    such as ``"5m"``. Limits without a date cost a further pass over files that have dates. A trace
+    belongs to the period in which it begins, and is whole if it lasts up to five minutes.
+    `sample_rate` keeps that
     share of the traces, chosen by a hash of their ids, so that all files and runs agree. Calls and
     log records without an id are chosen singly, and metrics are all kept. `facts.sample_rate` is
     the product of this rate and the one that the spans state.
@@ -182,7 +186,7 @@ def read(
     if is_url(path) and not more:
         address_of(path)
         period = Period.of(last, start, end, time_zone)
-        sample = Selection.of(None, None, sample_rate, None)
+        sample = Selection.of(AskedPeriod(), sample_rate)
         selection = replace(sample, start=period.start * 10**6, end=period.end * 10**6)
         metrics = [metric] if isinstance(metric, str) else list(metric)
         return _read_server(
@@ -190,8 +194,8 @@ def read(
         )
     if (last is not None or metric) and not any(map(is_url, (path, *more))):
         raise InvalidFile("last and metric apply to the URL of a server; for files, give start")
-    selection = Selection.of(start, end, sample_rate, time_zone)
-    return _read([path, *more], options, selection, execution)
+    asked = AskedPeriod(start, end, time_zone)
+    return _read([path, *more], options, asked, sample_rate, execution)
 
 
 def read_calls(
@@ -345,8 +349,8 @@ def read_calls(
         keep_fields=field_names(keep_fields),
         drop_fields=field_names(drop_fields),
     )
-    selection = Selection.of(*period, sample_rate, time_zone)
-    return _read([path, *more], options, selection, _execution(workers, executor, scratch))
+    execution = _execution(workers, executor, scratch)
+    return _read([path, *more], options, AskedPeriod(*period, time_zone), sample_rate, execution)
 
 
 def read_series(
@@ -381,16 +385,19 @@ def read_series(
     """
     parsing = ParseOptions(encoding, decimal, date_order, time_unit, time_zone)
     given = {} if time is None else {"time": time}
-    return _read(
-        [path, *more], Options(parsing, given, holds="series", name=name), Selection(), Execution()
-    )
+    options = Options(parsing, given, holds="series", name=name)
+    return _read([path, *more], options, AskedPeriod(), None, Execution())
 
 
 # -- Private ---------------------------------------------------------------------------------------
 
 
 def _read(
-    sources: list[Source], options: Options, selection: Selection, execution: Execution
+    sources: list[Source],
+    options: Options,
+    period: AskedPeriod,
+    sample_rate: float | None,
+    execution: Execution,
 ) -> Recording:
     if any(map(is_url, sources)):
         raise InvalidFile("give the URL of a server alone, and without options for tables")
@@ -399,8 +406,7 @@ def _read(
             inputs: list[File | pl.DataFrame] = distinct(
                 each for source in sources for each in _inputs(source, pipes)
             )
-            new = partial(_new_contents, options, selection)
-            recording, contents = _recording_of(inputs, new, options, execution)
+            recording, contents = _read_period(inputs, options, period, sample_rate, execution)
         except InvalidFile as error:  # it may quote a line
             problems = (without_secrets(pipes.renamed(str(each))) for each in error.problems)
             error.args = error.problems = tuple(problems)
@@ -421,6 +427,33 @@ def _read(
     for doubt in contents.doubts:
         warnings.warn(pipes.renamed(doubt), DoesNotFit, stacklevel=3)
     return recording
+
+
+def _read_period(
+    inputs: list[File | pl.DataFrame],
+    options: Options,
+    period: AskedPeriod,
+    sample_rate: float | None,
+    execution: Execution,
+) -> tuple[Recording, Contents]:
+    """Read a period. If its limits depend on when the telemetry begins, read all of it first."""
+
+    def read_only(selection: Selection) -> tuple[Recording, Contents]:
+        new = partial(_new_contents, options, selection)
+        return _recording_of(inputs, new, options, execution)
+
+    if not period.needs_clock:
+        with suppress(TimesAreDates):
+            return read_only(Selection.of(period, sample_rate))
+    try:
+        clock = read_only(Selection())[0].clock
+    except TooLarge as error:
+        raise TooLarge(f"{error}. Write start and end with their dates") from None
+    try:
+        dated = period.dated(clock)
+    except ValueError as error:
+        raise InvalidFile(str(error)) from None
+    return read_only(Selection.of(dated, sample_rate))
 
 
 def _read_server(

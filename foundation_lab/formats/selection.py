@@ -2,22 +2,23 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Final, TypeAlias
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime, time, tzinfo
+from typing import TYPE_CHECKING, Final
 from zlib import crc32
 from zoneinfo import ZoneInfo
 
 import polars as pl
 
-from foundation_lab.formats.schema import iso, nanoseconds
+from foundation_lab.clock import Clock, clock_time, date_time, elapsed
+from foundation_lab.errors import InvalidFile
+from foundation_lab.formats.schema import LATEST, iso, nanoseconds
 from foundation_lab.recording.excerpt import LONGEST_TRACE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-Moment: TypeAlias = str | datetime | float
-"""A date with a time, or seconds in files without dates."""
+    from foundation_lab.clock import Moment
 
 _MARGIN: Final = LONGEST_TRACE * 10**9
 """The nanoseconds around a period within which rows are read, so that its traces are whole."""
@@ -26,6 +27,76 @@ _HASHES: Final = 2**32
 
 _DISTINGUISHING: Final = ("end", "start", "operation", "message")
 """The columns by which a row without an id is chosen. The service may be the name of the file."""
+
+
+class TimesAreDates(InvalidFile):
+    """The period was taken for seconds on the files' own scale, but the files have dates."""
+
+
+@dataclass(frozen=True)
+class AskedPeriod:
+    """A period as the user wrote it. Dates and times of day without an offset are in `time_zone`.
+
+    Raises:
+        ValueError: A limit is not a time, or the period is empty.
+    """
+
+    start: Moment | None = None
+    end: Moment | None = None
+    time_zone: str | None = None
+
+    def __post_init__(self) -> None:
+        first, last = (_nanosecond(limit) for limit in self.limits())
+        if not self.needs_clock and first is not None and last is not None and first >= last:
+            raise ValueError(f"end={self.end!r} is not after start={self.start!r}")
+
+    @property
+    def zone(self) -> tzinfo:
+        """The zone of times that have no offset."""
+        return ZoneInfo(self.time_zone) if self.time_zone else UTC
+
+    @property
+    def has_lengths(self) -> bool:
+        """Whether a limit is a time since the start."""
+        return any(isinstance(limit, float) for limit in self.limits())
+
+    @property
+    def needs_clock(self) -> bool:
+        """Whether the limits mean nothing until it is known when the telemetry begins and ends."""
+        has_dates = any(isinstance(limit, datetime) for limit in self.limits())
+        has_time_of_day = any(isinstance(limit, time) for limit in self.limits())
+        return has_time_of_day or (has_dates and self.has_lengths)
+
+    def limits(self) -> list[datetime | time | float | None]:
+        """Return the start and the end, each as a date, a time of day or seconds."""
+        return [self._read(self.start, "start"), self._read(self.end, "end")]
+
+    def dated(self, clock: Clock) -> AskedPeriod:
+        """Return the period with dates as limits, for telemetry that has this clock.
+
+        Raises:
+            ValueError: The telemetry has no dates, or a time of day occurs on several of its days.
+        """
+        if clock.start is None:
+            raise ValueError("the times have no dates; give start and end as numbers of seconds")
+        local = Clock.of(clock.start.astimezone(self.zone), clock.length)
+
+        def as_date(moment: Moment | None, argument: str) -> datetime | None:
+            if moment is None:
+                return None
+            return date_time(moment, self.zone) or local.instant(local.seconds(moment, argument))
+
+        return replace(self, start=as_date(self.start, "start"), end=as_date(self.end, "end"))
+
+    def _read(self, moment: Moment | None, argument: str) -> datetime | time | float | None:
+        if moment is None:
+            return None
+        if (given := date_time(moment, self.zone) or clock_time(moment)) is not None:
+            return given
+        seconds = elapsed(moment, argument)
+        if abs(seconds) * 1e9 > LATEST:
+            raise ValueError(f"{argument}={moment!r} is too far from the start to be a time")
+        return seconds
 
 
 @dataclass(frozen=True)
@@ -45,28 +116,14 @@ class Selection:
     has_dates: bool = True
 
     @classmethod
-    def of(
-        cls,
-        start: Moment | None,
-        end: Moment | None,
-        sample_rate: float | str | None,
-        time_zone: str | None,
-    ) -> Selection:
-        """Return the selection that the user's arguments describe.
+    def of(cls, period: AskedPeriod, sample_rate: float | str | None) -> Selection:
+        """Return the selection for a period of two dates, or of two times since the start.
 
         Raises:
-            ValueError: An argument is not a time or a share, or the period is empty.
+            ValueError: The sample rate is not a share.
         """
-        first, last = (
-            None if value is None else _nanosecond(name, value, time_zone)
-            for name, value in (("start", start), ("end", end))
-        )
-        kinds = {isinstance(each, str | datetime) for each in (start, end) if each is not None}
-        if len(kinds) > 1:
-            raise ValueError(f"start={start!r}, end={end!r}: give two dates, or two numbers")
-        if first is not None and last is not None and first >= last:
-            raise ValueError(f"end={end!r} is not after start={start!r}")
-        return cls(first, last, _share(sample_rate), has_dates=False not in kinds)
+        first, last = (_nanosecond(limit) for limit in period.limits())
+        return cls(first, last, _share(sample_rate), has_dates=not period.has_lengths)
 
     @property
     def is_period(self) -> bool:
@@ -169,17 +226,7 @@ def _share(value: float | str | None) -> float:
     return share
 
 
-def _nanosecond(argument: str, value: Moment, time_zone: str | None) -> int:
-    """Return a moment in nanoseconds; a date without an offset is in the time zone, or in UTC."""
-    try:
-        if not isinstance(value, str | datetime):
-            return round(timedelta(seconds=value).total_seconds() * 1e6) * 1000
-        instant = datetime.fromisoformat(value) if isinstance(value, str) else value
-    except (TypeError, ValueError, OverflowError):
-        raise ValueError(
-            f"{argument}={value!r} is not a date with a time; write it as 2026-03-02T12:05, or "
-            "give a number of seconds for files without dates"
-        ) from None
-    if instant.tzinfo is None:
-        instant = instant.replace(tzinfo=ZoneInfo(time_zone) if time_zone else UTC)
-    return nanoseconds(instant.isoformat())
+def _nanosecond(limit: datetime | time | float | None) -> int | None:
+    if isinstance(limit, datetime):
+        return nanoseconds(limit.isoformat())
+    return round(limit * 1e6) * 1000 if isinstance(limit, float) else None

@@ -7,6 +7,7 @@ from copy import deepcopy
 from datetime import datetime, time, timedelta
 from typing import TYPE_CHECKING, Any
 
+from foundation_lab.clock import clock_time
 from foundation_lab.scenario.documents.data_paths import texts_at, value_at
 from foundation_lab.scenario.schema.section import TIME_OF_DAY
 
@@ -30,9 +31,8 @@ def with_times_as_seconds(data: Data) -> Data:
 
     Without a valid `start` nothing is replaced, and the validation refuses the times.
     """
-    try:
-        start = datetime.fromisoformat(str(value_at(data, ("start",))))
-    except ValueError:
+    start = clock_time(str(value_at(data, ("start",))))
+    if not isinstance(start, datetime):
         return data
     converted = deepcopy(data)
     for pattern in INSTANTS:

@@ -83,7 +83,7 @@ def test_a_folder_is_imported_by_period_and_sample(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(
     ("option", "message"),
-    [("--start=11:05", "--start '11:05' is not a date"), ("--sample-rate=10", "--sample-rate 10")],
+    [("--start=noon", "--start 'noon' is not a time"), ("--sample-rate=10", "--sample-rate 10")],
 )
 def test_a_wrong_period_or_sample_is_refused_without_a_traceback(tmp_path, option, message):
     (tmp_path / "calls.csv").write_text("start,duration_s\n1,0.2\n")

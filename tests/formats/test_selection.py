@@ -97,9 +97,9 @@ def test_a_period_without_traces_is_named(files):
     [
         ({"sample_rate": 10}, "for 1 in 100, give 0.01"),
         ({"sample_rate": 0}, "not a share"),
-        ({"start": "noon"}, "write it as 2026-03-02T12:05"),
+        ({"start": "noon"}, "is not a time; give seconds"),
         ({"start": "2026-03-02", "end": "2026-03-02"}, "is not after"),
-        ({"start": "2026-03-02", "end": 5}, "two dates, or two numbers"),
+        ({"start": 1e30}, "too far from the start"),
     ],
 )
 def test_wrong_arguments_are_refused(files, arguments, message):

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.alerting.arguments import set_fields
 from foundation_lab.alerting.notifying.notifiers import InMemoryNotifier
+from foundation_lab.clock import date_time
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from datetime import datetime
 
     from foundation_lab.alerting.notifying.notifiers import Notifier
     from foundation_lab.alerting.notifying.routes import Inhibit, Route, Silence
@@ -89,5 +90,6 @@ def unix_time(moment: datetime | str | None) -> float:
     """Return a date and time in seconds since 1970; 0 for ``None``."""
     if moment is None:
         return 0.0
-    moment = datetime.fromisoformat(moment) if isinstance(moment, str) else moment
-    return moment.replace(tzinfo=moment.tzinfo or UTC).timestamp()
+    if (instant := date_time(moment)) is None:
+        raise ValueError(f"start={moment!r} is not a date; write it as 2026-03-02 12:05")
+    return instant.timestamp()

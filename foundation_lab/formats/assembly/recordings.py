@@ -16,6 +16,7 @@ from foundation_lab.formats.assembly.linking import linked
 from foundation_lab.formats.assembly.named_events import table_of_event
 from foundation_lab.formats.contents import name_of
 from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE, iso
+from foundation_lab.formats.selection import TimesAreDates
 from foundation_lab.formats.traces.sampling import sample_rate, stated_rates
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import DOES_NOT_FIT, SPINE, Facts, TableFacts
@@ -94,9 +95,10 @@ def require_rows(files: Sequence[Path], contents: Contents, rows: int) -> None:
     """Raise `InvalidFile` if there are no rows, or if their times cannot be compared."""
     selection = contents.selection
     if selection.is_period and contents.dated == {not selection.has_dates}:
-        remedy = "numbers of seconds" if selection.has_dates else "dates such as 2026-03-02T12:05"
-        times = "have no dates" if selection.has_dates else "are dates"
-        raise InvalidFile(f"{files[0]}: the times {times}; give start and end as {remedy}")
+        if not selection.has_dates:
+            raise TimesAreDates(f"{files[0]}: the times are dates")
+        remedy = "give start and end as numbers of seconds"
+        raise InvalidFile(f"{files[0]}: the times have no dates; {remedy}")
     if not rows:
         sample = f" in a sample of {selection.sample_rate:g}" if selection.sample_rate < 1 else ""
         nothing = f"{files[0]}: no calls, log records or samples{sample} {selection.period_text()}"

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from datetime import datetime
+from datetime import UTC, datetime, timedelta
 from time import time  # noqa: TID251  (a server's data end at the present)
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from foundation_lab.clock import date_time, latest
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formats.selection import Selection
+from foundation_lab.formats.schema import nanoseconds
+from foundation_lab.formats.selection import AskedPeriod
 from foundation_lab.quantities import seconds
 
 if TYPE_CHECKING:
-    from foundation_lab.formats.selection import Moment
+    from foundation_lab.clock import Moment
     from foundation_lab.telemetry.metrics.notation import Duration
 
 _LONGEST: Final = 5 * 365 * 86_400
@@ -47,23 +49,37 @@ class Period(NamedTuple):
                 "a server needs a period: give either last, such as --last 1h, or start, such as "
                 "--start 2026-03-02T12:00; learn and compare take them as --set last=1h"
             )
-        if not all(isinstance(each, str | datetime | None) for each in (start, end)):
-            raise InvalidFile("for a server, start and end are dates, such as 2026-03-02T12:00")
+        present = datetime.fromtimestamp(now(), UTC)
         try:
-            given = Selection.of(start, end, None, time_zone)
+            first, until = _dates(AskedPeriod(start, end, time_zone), present)
             length = 0.0 if last is None else seconds(last, "last")
         except ValueError as error:
             raise InvalidFile(str(error)) from None
-        present = int(now() * 1000)
-        until = present if given.end is None else min(given.end // 10**6, present)
-        if given.start is not None:
-            length = (until - given.start // 10**6) / 1000
+        until = min(until or present, present)
+        if first is not None:
+            length = (_millisecond(until) - _millisecond(first)) / 1000
         if not 0.001 <= length <= _LONGEST:
             argument = f"start={start!r}" if last is None else f"last={last!r}"
             raise InvalidFile(f"{argument}: give a period in the past, of at most five years")
-        return cls(until - round(length * 1000), until)
+        return cls(_millisecond(until) - round(length * 1000), _millisecond(until))
 
     @property
     def length(self) -> float:
         """The seconds from the start to the end."""
         return (self.end - self.start) / 1000
+
+
+def _dates(asked: AskedPeriod, present: datetime) -> tuple[datetime | None, datetime | None]:
+    """Return the limits as dates. A time of day is the latest one, or the first after the start."""
+    if asked.has_lengths:
+        raise ValueError(
+            "for a server, start and end are dates, such as 2026-03-02T12:00, 12:00 or now-1h"
+        )
+    first = latest(asked.start, asked.zone, present)
+    a_day_later = None if first is None else first + timedelta(days=1, microseconds=-1)
+    until = date_time(asked.end, asked.zone, present)
+    return first, until or latest(asked.end, asked.zone, a_day_later or present)
+
+
+def _millisecond(instant: datetime) -> int:
+    return nanoseconds(instant.isoformat()) // 10**6

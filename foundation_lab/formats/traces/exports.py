@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import hashlib
 import re
-from datetime import UTC, datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 import polars as pl
 
+from foundation_lab.clock import latest
 from foundation_lab.formats.otlp_values import SPAN_KINDS
 from foundation_lab.formats.schema import LATEST, nanoseconds
 from foundation_lab.formats.traces.chrome import chrome_lines
@@ -18,13 +18,13 @@ from foundation_lab.formats.traces.sampling import trace_state_of
 from foundation_lab.formats.traces.spans import ORIGIN, OWN
 from foundation_lab.output.ownership import Kind
 from foundation_lab.output.reservation import reserved
-from foundation_lab.quantities import seconds
 from foundation_lab.recording.traces.attributes import attribute_texts
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from pathlib import Path
 
+    from foundation_lab.clock import Moment
     from foundation_lab.recording.recording import Recording
 
 
@@ -37,7 +37,7 @@ def write_otlp(
     path: str | Path,
     *,
     force: bool = False,
-    start: datetime | str | None = None,
+    start: Moment | None = None,
 ) -> Path:
     """Write the calls of a recording as spans, in OpenTelemetry's JSON lines.
 
@@ -50,9 +50,9 @@ def write_otlp(
         recording: The recording.
         path: The file to write.
         force: Replace an earlier export.
-        start: When the recording begins: a date and time (UTC unless it has a zone), ``now``, or
-            a time such as ``now-15m``, since servers search the recent past. By default the
-            recording's own start, or else the beginning of the year 2000.
+        start: When the recording begins: a date or a time of the last 24 hours (UTC unless it has
+            a zone), or a time such as ``now-15m``, since servers search the recent past. By default
+            the recording's own start, or else the beginning of the year 2000.
 
     Returns:
         The path.
@@ -137,24 +137,18 @@ _OF_PROCESS: Final = re.compile(r"(service|deployment|k8s|cloud)\.").match
 """Matches the attributes that OpenTelemetry's conventions give to a resource."""
 
 
-def origin_of(start: datetime | str) -> int:
+def origin_of(start: Moment) -> int:
     """Return the argument `start` of `write_otlp` as nanoseconds since 1970.
 
     Raises:
         ValueError: It is not a time that spans can have.
     """
-    text = start.isoformat() if isinstance(start, datetime) else str(start).strip()
-    relative = re.fullmatch(r"now(?:\s*-\s*(.+))?", text)
-    try:
-        if relative is None:
-            origin = nanoseconds(text)
-        else:
-            now = nanoseconds(datetime.now(UTC).isoformat())  # noqa: TID251  (the user asks for it)
-            origin = now - round(seconds(relative[1] or 0) * 1e6) * 1000
-    except (ValueError, OverflowError):
-        origin = 0
+    instant = latest(start)
+    origin = 0 if instant is None else nanoseconds(instant.isoformat())
     if not 0 < origin <= LATEST:
-        raise ValueError(f"start={text!r}; give a time such as 2026-03-02T12:00Z, now or now-15m")
+        raise ValueError(
+            f"start={str(start)!r}; give a time such as 2026-03-02T12:00Z, now or now-15m"
+        )
     return origin
 
 
