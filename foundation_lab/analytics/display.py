@@ -1,13 +1,15 @@
-"""Results that a notebook shows with units, such as "1.31 s" and "15.8 %".
+"""What a result knows about itself, so that a notebook, `plot` and a report need nothing else.
 
-A result stays a plain frame of numbers. Only the result itself shows units: a frame that is derived
-from it, or changed in place, may hold other units, and is shown as its library shows it.
+A result stays a plain frame of numbers, with an `About` attached. Only the result itself has it: a
+frame that is derived from it, or changed in place, may hold other rows and units, and is shown as
+its library shows it.
 """
 
 from __future__ import annotations
 
 import re
 import weakref
+from dataclasses import KW_ONLY, dataclass, field
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import polars as pl
@@ -27,28 +29,90 @@ _STATISTIC: Final = re.compile(
 _SHARES: Final = ("share", "errors", "error_ratio", "utilisation", "own_work", "waiting")
 
 
+@dataclass(frozen=True)
+class About:
+    """What a result is, and what it rests on.
+
+    Attributes:
+        analysis: The name of the function that computed it.
+        title: What it shows, in words: "Percentiles of duration by service".
+        rows: What it rests on, in words: "1,480 requests, 273 failed".
+        column: The analysed column; empty if there is none.
+        is_seconds: Whether that column is known to hold seconds.
+        seconds: The columns of the result that hold seconds.
+        groups: The columns of `by`.
+        time: The name of the time column that was analysed.
+        series: The analysed rows, if they are the background of the result: the groups, `column`,
+            and `time` with the type of the result's times.
+        notes: What else a reader must know, such as where the data are if the result is empty.
+    """
+
+    analysis: str = ""
+    title: str = ""
+    rows: str = ""
+    _: KW_ONLY
+    column: str = ""
+    is_seconds: bool = False
+    seconds: Collection[str] = ()
+    groups: tuple[str, ...] = ()
+    time: str = "time"
+    series: pl.DataFrame | None = field(default=None, compare=False, repr=False)
+    notes: tuple[str, ...] = ()
+
+    @property
+    def caption(self) -> str:
+        """The title, the rows and the notes as sentences.
+
+        >>> About("cdf", "Distribution of duration", "5 requests", notes=("one is late",)).caption
+        'Distribution of duration: 5 requests. One is late.'
+        """
+        parts = [": ".join(filter(None, [self.title, self.rows])), *self.notes]
+        return " ".join(f"{each[0].upper()}{each[1:]}." for each in parts if each)
+
+
+class Described:
+    """The base of results that are not frames. Their `About` is not compared, nor pickled."""
+
+    __slots__ = ("_about",)
+
+
+def described(result: Result, about: About) -> Result:
+    """Return the result itself, which from now on has an `About`, and shows a caption and units."""
+    if isinstance(result, (Described, pl.LazyFrame)):
+        object.__setattr__(result, "_about", lambda: about)
+        return result
+    frame: Any = result
+    computed = frame.copy() if dataframes.is_pandas(frame) else frame.clone()
+    shown = weakref.ref(frame)  # a cycle would keep large results in memory
+    kinds = dict.fromkeys(_SHARES, "share") | dict.fromkeys(about.seconds, "seconds")
+    sample = overview.text_of_sample_rate(dataframes.sample_rate_of(frame))
+
+    def if_unchanged() -> About | None:
+        now = shown()
+        return about if now is None or now.equals(computed) else None
+
+    def as_html() -> str | None:
+        if if_unchanged() is None:
+            plain: str | None = type(computed)._repr_html_(shown())
+            return plain
+        rows = dataframes.to_polars(computed)
+        return str(overview.cells().frame_cell(rows, kinds, sample, about.caption))
+
+    # Unlike a subclass, an attribute changes neither the type nor what is pickled or derived.
+    object.__setattr__(frame, "_about", if_unchanged)
+    object.__setattr__(frame, "_repr_html_", as_html)
+    return result
+
+
+def about_of(result: object) -> About | None:
+    """Return what a result knows about itself; ``None`` for any other value."""
+    try:
+        about: About | None = object.__getattribute__(result, "_about")()
+    except AttributeError:
+        return None
+    return about
+
+
 def statistics_of(result: pl.DataFrame) -> list[str]:
     """Return the columns of a result that have the unit of the analysed column."""
     return [name for name in result.columns if _STATISTIC.fullmatch(name)]
-
-
-def with_units(result: Result, seconds: Collection[str]) -> Result:
-    """Return the result itself, which from now on shows shares and some seconds with units."""
-    frame: Any = result
-    if isinstance(frame, pl.LazyFrame):
-        return result
-    kinds = dict.fromkeys(_SHARES, "share") | dict.fromkeys(seconds, "seconds")
-    computed = frame.copy() if dataframes.is_pandas(frame) else frame.clone()
-    sample = overview.text_of_sample_rate(dataframes.sample_rate_of(frame))
-    shown = weakref.ref(frame)  # a cycle would keep large results in memory
-
-    def as_html() -> str | None:
-        now = shown()
-        if now is not None and not now.equals(computed):
-            plain: str | None = type(now)._repr_html_(now)
-            return plain
-        return str(overview.cells().frame_cell(dataframes.to_polars(computed), kinds, sample))
-
-    # Unlike a subclass, an attribute changes neither the type nor what is pickled or derived.
-    object.__setattr__(frame, "_repr_html_", as_html)
-    return result

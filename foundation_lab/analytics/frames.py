@@ -16,7 +16,9 @@ from foundation_lab.analytics.arguments import (
     require_finite_times,
     require_numbers,
 )
-from foundation_lab.analytics.display import statistics_of, with_units
+from foundation_lab.analytics.display import About, about_of, described, statistics_of
+from foundation_lab.analytics.subjects import rows_of, rows_text, warn_of_rows
+from foundation_lab.analytics.wording import length_text
 from foundation_lab.clock import Clock, Moment, elapsed, wall_time
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
@@ -56,7 +58,7 @@ def as_polars(frame: Frame) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Fram
     Raises:
         TypeError: It is neither a frame, nor a series, nor a recording.
     """
-    rows = frame.calls if isinstance(frame, Recording) else dataframes.to_polars(frame)
+    rows = rows_of(frame) if isinstance(frame, Recording) else dataframes.to_polars(frame)
     return rows, partial(dataframes.like, frame)
 
 
@@ -82,7 +84,7 @@ def require_result(argument: str, value: object, cls: type, function: str) -> No
 
 def values_of(
     frame: Frame, column: str
-) -> tuple[pl.DataFrame, str, Callable[[pl.DataFrame], Frame]]:
+) -> tuple[pl.DataFrame, str, Callable[[pl.DataFrame, About], Frame]]:
     """Return the rows, their column of numbers, and the way back for statistics of that column.
 
     The column of a series is the series itself. Durations become seconds.
@@ -94,12 +96,43 @@ def values_of(
     given, back = as_polars(frame)
     column = _value_name(given, frame, column)
     rows = _with_numbers(with_time_index(given, frame), frame, "column", column)
-    is_seconds = _holds_seconds(given, column)
+    is_seconds = holds_seconds(given, frame, column)
 
-    def summary(result: pl.DataFrame) -> Frame:
-        return with_units(back(result), statistics_of(result) if is_seconds else ())
+    def summary(result: pl.DataFrame, about: About) -> Frame:
+        seconds = statistics_of(result) if is_seconds else ()
+        return described(back(result), replace(about, is_seconds=is_seconds, seconds=seconds))
 
     return rows, column, summary
+
+
+def describe(
+    analysis: str,
+    title: str,
+    given: object,
+    rows: pl.DataFrame,
+    column: str = "",
+    *,
+    groups: Sequence[str] = (),
+) -> About:
+    """Return what the result of an analysis is about, and warn of unsuitable rows of a recording.
+
+    Args:
+        analysis: The name of the function.
+        title: What the result shows; ``{}`` stands for the column.
+        given: The frame or the recording that the function was given.
+        rows: Its rows.
+        column: The analysed column.
+        groups: The columns of `by`.
+    """
+    by = f" by {' and '.join(groups)}" if groups else ""
+    return About(
+        analysis,
+        title.replace("{}", column) + by,
+        rows_text(rows, groups),
+        column=column,
+        groups=tuple(groups),
+        notes=warn_of_rows(given, groups),
+    )
 
 
 @dataclass(frozen=True)
@@ -110,6 +143,7 @@ class Timed(Generic[Frame]):
         rows: The frame with a column `time` in seconds: as given, or since `origin`.
         name: The time column of the given frame.
         column: The column of numbers that is analysed; empty if there is none.
+        about: What the results are about; `used_by` completes it.
     """
 
     rows: pl.DataFrame
@@ -117,7 +151,8 @@ class Timed(Generic[Frame]):
     column: str
     _dtype: pl.DataType | None
     _first: pl.Series | None
-    _is_seconds: bool
+    about: About
+    _given: object
     _convert_back: Callable[[pl.DataFrame], Frame]
 
     @classmethod
@@ -158,8 +193,43 @@ class Timed(Generic[Frame]):
         if column is not None:
             rows = _with_numbers(rows, frame, "column", analysed)
         dtype = values.dtype if values.dtype.is_temporal() else None
-        is_seconds = _holds_seconds(given, analysed)
-        return cls(rows, values.name, analysed, dtype, first, is_seconds, back)
+        about = About(is_seconds=holds_seconds(given, frame, analysed))
+        return cls(rows, values.name, analysed, dtype, first, about, frame, back)
+
+    def used_by(
+        self,
+        analysis: str,
+        title: str,
+        groups: Sequence[str] = (),
+        *,
+        window: float | None = None,
+        keeps_series: bool = False,
+    ) -> Timed[Frame]:
+        """Return the frame as the input of an analysis; its results then know what they are.
+
+        Args:
+            analysis: The name of the function.
+            title: What the result shows; ``{}`` stands for the column.
+            groups: The columns of `by`.
+            window: The length of the windows in seconds, for the caption.
+            keeps_series: Whether the result is drawn on the analysed values.
+        """
+        about = describe(analysis, title, self._given, self.rows, self.column, groups=groups)
+        about = replace(about, is_seconds=self.about.is_seconds, time=self.name)
+        if window is not None:
+            about = replace(about, rows=f"{about.rows}; windows of {length_text(window)}")
+        if keeps_series:
+            series = self.rows.select(*dict.fromkeys(["time", *groups, self.column]))
+            about = replace(about, series=self._with_given_times(series, "time"))
+        return replace(self, about=about)
+
+    def of_rows(self, rows: pl.DataFrame) -> Timed[Frame]:
+        """Return the frame with only those of its rows that an analysis has chosen."""
+        return replace(self, rows=rows, _given=None)
+
+    def noting(self, *notes: str) -> Timed[Frame]:
+        """Return the frame with further notes for the caption of its results."""
+        return replace(self, about=replace(self.about, notes=(*self.about.notes, *notes)))
 
     @property
     def origin(self) -> datetime | None:
@@ -223,28 +293,47 @@ class Timed(Generic[Frame]):
             moment = given.replace(tzinfo=first.tzinfo)  # with the offset of that day
         return Clock.of(first, self.rows.select(pl.max("time")).item()).seconds(moment, argument)
 
-    def restored(self, result: pl.DataFrame) -> Frame:
-        """Return a result made of rows of the frame, with their own times and durations."""
+    def restored(self, result: pl.DataFrame, *values: str) -> Frame:
+        """Return a result made of rows of the frame, with their own times and durations.
+
+        `values` names its further columns that have the unit of `column`.
+        """
         kept = [name for name in result.columns if name.startswith(_GIVEN)]
         if self.name != "time" and f"{_GIVEN}time" not in kept:
             result = result.drop("time")
         given = [result[name].alias(name.removeprefix(_GIVEN)) for name in kept]
-        return self._convert_back(result.with_columns(given).drop(kept))
+        seconds = [self.column, *values] if self.about.is_seconds else []
+        return self._returned(result.with_columns(given).drop(kept), seconds)
 
-    def converted(self, result: pl.DataFrame, *columns: str) -> Frame:
-        """Return a result with new rows; its `columns` hold seconds, and get the frame's type."""
-        if self._dtype is not None:
-            dtype = pl.Datetime("us", getattr(self._dtype, "time_zone", None))
-            first = pl.duration() if self._first is None else pl.lit(self._first).min().cast(dtype)
-            for name in columns:
-                passed = (pl.col(name) * _MICROSECONDS).round().cast(pl.Int64)
-                result = result.with_columns((first + passed.cast(pl.Duration("us"))).alias(name))
-        return self._convert_back(result)
+    def converted(self, result: pl.DataFrame, *columns: str, seconds: Sequence[str] = ()) -> Frame:
+        """Return a result with new rows; its `columns` hold times, and get the frame's type.
+
+        `seconds` names its columns with durations.
+        """
+        return self._returned(self._with_given_times(result, *columns), seconds)
 
     def summary(self, result: pl.DataFrame, *columns: str) -> Frame:
         """Return `converted` for statistics of `column`; a notebook shows them with units."""
-        statistics = statistics_of(result) if self._is_seconds else []
-        return with_units(self.converted(result, *columns), [*statistics, *columns])
+        statistics = statistics_of(result) if self.about.is_seconds else []
+        dated = self._convert_back(self._with_given_times(result, *columns))
+        return described(dated, replace(self.about, seconds=[*statistics, *columns]))
+
+    def _returned(self, result: pl.DataFrame, seconds: Sequence[str]) -> Frame:
+        frame = self._convert_back(result)
+        if not self.about.analysis:
+            return frame
+        return described(frame, replace(self.about, seconds=seconds))
+
+    def _with_given_times(self, result: pl.DataFrame, *columns: str) -> pl.DataFrame:
+        """Return a result in which columns of seconds have the type of the frame's times."""
+        if self._dtype is None:
+            return result
+        dtype = pl.Datetime("us", getattr(self._dtype, "time_zone", None))
+        first = pl.duration() if self._first is None else pl.lit(self._first).min().cast(dtype)
+        for name in columns:
+            passed = (pl.col(name) * _MICROSECONDS).round().cast(pl.Int64)
+            result = result.with_columns((first + passed.cast(pl.Duration("us"))).alias(name))
+        return result
 
 
 def time_column(rows: pl.DataFrame, time: str, given: object = None) -> pl.Series:
@@ -423,8 +512,12 @@ def as_floats(argument: str, values: Any) -> NDArray[np.float64]:
 
 
 def _value_name(rows: pl.DataFrame, given: object, column: str) -> str:
+    """Return the column to analyse; `duration` takes the place of a missing column `value`."""
     name = dataframes.column_name(column)
-    return name if name in rows.columns else dataframes.series_name(given) or name
+    if name in rows.columns:
+        return name
+    has_substitute = name == "value" and "duration" in rows.columns
+    return dataframes.series_name(given) or ("duration" if has_substitute else name)
 
 
 def _with_numbers(rows: pl.DataFrame, given: object, argument: str, column: str) -> pl.DataFrame:
@@ -443,9 +536,11 @@ def _replaced(rows: pl.DataFrame, seconds: pl.Series) -> pl.DataFrame:
     return rows.with_columns(seconds)
 
 
-def _holds_seconds(rows: pl.DataFrame, column: str) -> bool:
+def holds_seconds(rows: pl.DataFrame, given: object, column: str) -> bool:
     """Return whether the unit of a column is certain. A name is not enough: users convert units."""
-    if rows.schema.get(column) == pl.Duration:
+    if pl.Duration in (rows.schema.get(column), rows.schema.get(_GIVEN + column)):
+        return True
+    if (about := about_of(given)) is not None and column in about.seconds:
         return True
     is_call = {"start", "time", "duration"} <= set(rows.columns)
     return column == "duration" and is_call and durations_fit(rows)

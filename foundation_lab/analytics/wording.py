@@ -1,4 +1,4 @@
-"""Durations and shares as the sentences of results write them."""
+"""Durations, shares and counts as the sentences of results write them."""
 
 from __future__ import annotations
 
@@ -13,3 +13,20 @@ def duration_text(seconds: float) -> str:
 def share_text(share: float) -> str:
     """Return a share as a percentage."""
     return f"{100 * share:.3g} %"
+
+
+def count_text(count: int, noun: str) -> str:
+    """Return a number of things, such as "1 call" or "1,200 calls"."""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
+def length_text(seconds: float) -> str:
+    """Return the length of a window, in minutes, hours or days if it is a whole number of them.
+
+    >>> length_text(0.5), length_text(90), length_text(300)
+    ('500 ms', '90 s', '5 min')
+    """
+    for unit, length in (("d", 86_400), ("h", 3_600), ("min", 60)):
+        if seconds >= length and not seconds % length:
+            return f"{seconds / length:,g} {unit}"
+    return duration_text(seconds)

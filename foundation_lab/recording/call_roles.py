@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+import polars as pl
+
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import catalogue, missing_field
@@ -46,6 +48,12 @@ def kinds_with_role(recording: Recording | None, *roles: Role) -> list[str]:
     parts = catalogue.call_parts() if recording is None else _declared(recording)
     role_of = {part.kind.name: part.kind.role for part in parts.values()}
     return sorted(kind for kind, role in role_of.items() if role in roles)
+
+
+def has_role(role: Role, recording: Recording | None = None) -> pl.Expr:
+    """Return whether the kind of a call has a role, in a recording or in the catalogue."""
+    kinds = kinds_with_role(recording, role)
+    return pl.col("kind").cast(pl.String).is_in(kinds).fill_null(value=False)
 
 
 def ends_of_waits(recording: Recording) -> list[str]:

@@ -14,7 +14,7 @@ import polars as pl
 
 from foundation_lab import errors
 from foundation_lab.output.memory import free_bytes
-from foundation_lab.recording.call_roles import call_parts
+from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.parents import enclosing_calls, spans_of
 from foundation_lab.telemetry.call_parts import FROM_FIELDS
 from foundation_lab.telemetry.event import SUBJECT_FIELDS
@@ -109,6 +109,45 @@ def lazy_calls_of(recording: Recording) -> pl.LazyFrame:
     if not frames:
         return recording.calls.lazy()
     return frames[0] if len(frames) == 1 else frames[0].merge_sorted(frames[1], "sequence")
+
+
+def requests_of(recording: Recording) -> pl.DataFrame:
+    """Return the requests of a recording; see `Recording.requests`."""
+    calls = recording.calls
+    if not recording.counts.keys() & {"foundation.request.started", "foundation.request.finished"}:
+        return requests_among(calls)
+    ends = recording.lazy_frame("request.finished").select("sequence").collect().to_series()
+    if len(ends) == len(calls):
+        return calls
+    return calls.filter(pl.col("sequence").is_in(ends.implode()))
+
+
+def requests_among(rows: pl.DataFrame) -> pl.DataFrame:
+    """Return the requests among some calls; see `foundation_lab.analytics.requests`."""
+    is_request = pl.col("parent").is_null() & ~has_role("gate")
+    if rows.select(has_role("consumer").any() & has_role("queue").any()).item():
+        is_message = is_request & has_role("queue")
+        handles_one = pl.col("parent").is_in(pl.col("sequence").filter(is_message).implode())
+        is_request = (is_request & ~is_message) | (handles_one & ~has_role("queue"))
+    rows = rows.filter(is_request)
+    if "client" in rows.columns and "client" in rows["kind"]:
+        # An imported request is its own client, or has one that made no call in the recording.
+        is_client, client = pl.col("kind") == "client", pl.col("client")
+        clients = pl.col("service").filter(is_client).unique().implode()
+        rows = rows.filter(is_client | (client == pl.col("service")) | ~client.is_in(clients))
+    return rows
+
+
+def incoming_among(rows: pl.DataFrame) -> pl.DataFrame:
+    """Return the calls that services received; see `foundation_lab.analytics.incoming`."""
+    can_be_inner = pl.col("kind").is_in(["client", "internal", "producer"])
+    parents = rows.select(pl.when(can_be_inner).then("parent"), "service", inner="sequence")
+    inner = (
+        parents.drop_nulls()
+        .with_columns(pl.col("parent").cast(rows.schema["sequence"]))
+        .join(rows.select("service", parent="sequence"), on=["parent", "service"])
+    )
+    return rows.filter(~pl.col("sequence").is_in(inner["inner"].implode()))
 
 
 def imported_calls(recording: Recording) -> int:

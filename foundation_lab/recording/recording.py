@@ -13,7 +13,7 @@ from foundation_lab.errors import InvalidRecording, UnknownName
 from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.recording import dataframes, overview
-from foundation_lab.recording.calls import calls_of, lazy_calls_of, open_requests
+from foundation_lab.recording.calls import calls_of, lazy_calls_of, open_requests, requests_of
 from foundation_lab.recording.dates import dated, indexed
 from foundation_lab.recording.excerpt import between
 from foundation_lab.recording.schema import KINDS, SPINE, STAMPS, Facts, TableFacts
@@ -27,7 +27,7 @@ from foundation_lab.recording.storage.parquet_folder import (
     write_folder,
 )
 from foundation_lab.recording.storage.parts import MemoryPart, parts_of
-from foundation_lab.recording.traces.attributes import requests_of, with_attributes
+from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.telemetry.event import catalogue, fields_of
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 from foundation_lab.telemetry.pattern import dotted, matcher, resolve
@@ -274,8 +274,8 @@ class Recording:
           abandoned call can end after its parent, and so does that of a consumer, whose parent is
           the call by which the queue accepted the message.
 
-        Most questions about latency concern one kind and one outcome:
-        ``recording.calls.filter(kind="client", outcome="ok")``.
+        Calls are nested: a request is one call, and so is each call that it makes. Most questions
+        about latency concern `requests`, or one service.
 
         Raises:
             TooLarge: Imported calls would not fit into the memory; use `lazy_calls` or `between`.
@@ -283,6 +283,21 @@ class Recording:
         if self._calls is None:
             self._calls = dataframes.as_sample(calls_of(self), self.facts.sample_rate)
         return self._calls
+
+    @cached_property
+    def requests(self) -> pl.DataFrame:
+        """One row for each request that has ended, with the columns of `calls`.
+
+        A request is what a user waits for: the call of a simulated client, the outermost span of a
+        trace, or a line of an access log. A simulation without clients has its outermost calls.
+
+        Examples:
+            >>> from foundation_lab import lab
+            >>> recording = lab.run("first_run", until=1)
+            >>> recording.requests.height, recording.calls.height > 54
+            (54, True)
+        """
+        return dataframes.as_sample(requests_of(self), self.facts.sample_rate)
 
     def lazy_calls(self) -> pl.LazyFrame:
         """Return `calls` as a lazy frame; of an import, for more calls than the memory holds.
@@ -397,8 +412,7 @@ class Recording:
         numbers or text. One with the name of a column of `calls` gets the prefix ``attributes.``.
 
         Args:
-            calls: Rows of `calls`, of polars or pandas; by default the requests, which are the
-                outermost calls.
+            calls: Rows of `calls`, of polars or pandas; by default `requests`.
 
         Examples:
             >>> import polars as pl
@@ -431,7 +445,7 @@ class Recording:
             [54]
         """
         if event in ("calls", "requests"):
-            calls = self.calls if event == "calls" else requests_of(self)
+            calls = self.calls if event == "calls" else self.requests
             return indexed(with_attributes(self, calls), self)
         return (self.events if event is None else self.frame(event)).to_pandas()
 

@@ -79,7 +79,9 @@ def recording_cell(recording: Recording) -> str:
     return _SHOWN[recording]
 
 
-def frame_cell(frame: pl.DataFrame, kinds: Mapping[str, Kind], sample: str | None = None) -> str:
+def frame_cell(
+    frame: pl.DataFrame, kinds: Mapping[str, Kind], sample: str | None = None, caption: str = ""
+) -> str:
     """Return a frame as an HTML table; `kinds` has the columns with seconds and with shares.
 
     `sample` says which share of the traces the frame rests on.
@@ -98,7 +100,8 @@ def frame_cell(frame: pl.DataFrame, kinds: Mapping[str, Kind], sample: str | Non
     note = f"{size}; the frame holds {' and '.join(units)}" if units else size
     note += f"; of {sample}" if sample else ""
     numeric = {name for name, dtype in frame.schema.items() if dtype.is_numeric()}
-    return f'<div class="{_NO_FORMULAS}">{_grid(columns, rows, numeric)}{_note(note)}</div>'
+    parts = [_paragraph(caption), _grid(columns, rows, numeric), _note(note)]
+    return f'<div class="{_NO_FORMULAS}">{"".join(parts)}</div>'
 
 
 # -- The parts of a recording's cell ---------------------------------------------------------------
@@ -233,6 +236,10 @@ def _text(value: Any, column: Column) -> str:
 def _folded(heading: str, content: str) -> str:
     style = f"{_SOFT};cursor:pointer;margin-top:6px"
     return f'<details><summary style="{style}">{heading}</summary>{content}</details>'
+
+
+def _paragraph(text: str) -> str:
+    return f'<div style="max-width:60em">{_safe(text)}</div>' if text else ""
 
 
 def _note(text: str) -> str:

@@ -89,7 +89,6 @@ def test_advised_name_is_free():
 @pytest.mark.parametrize(
     ("analysis", "wrong"),
     [
-        (lambda value: analytics.tumbling(CALLS, value), None),
         (lambda value: analytics.tumbling(CALLS, value), 0),
         (lambda value: analytics.tumbling(CALLS, value), "soon"),
         (lambda value: analytics.tumbling(CALLS, 1, start=value), float("inf")),
@@ -97,7 +96,7 @@ def test_advised_name_is_free():
         (lambda value: analytics.percentiles(CALLS, q=[value]), 99),
         (lambda value: analytics.percentiles(CALLS, confidence=value), 95),
         (lambda value: analytics.compare(CALLS, window=value), None),
-        (lambda value: analytics.correlations(CALLS, by="service", window=value), None),
+        (lambda value: analytics.correlations(CALLS, by="service", window=value), 0),
         (lambda value: analytics.baseline(CALLS, "duration", coverage=value), 90),
         (lambda value: analytics.moving_average(CALLS, window=value), 1e-12),
         (lambda value: analytics.moving_average(CALLS, unit=value), "hours"),

@@ -9,6 +9,7 @@ span of its client, and is not longer, counts as if it were inside.
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
@@ -17,10 +18,12 @@ from foundation_lab.analytics.arguments import (
     require_columns,
     require_unused_names,
 )
-from foundation_lab.analytics.display import with_units
+from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Timed, as_polars, values_of
 from foundation_lab.analytics.samples.percentiles import percentiles
-from foundation_lab.recording.call_roles import kinds_with_role
+from foundation_lab.analytics.subjects import lack_of_calls, require_calls, rows_text
+from foundation_lab.analytics.wording import count_text
+from foundation_lab.recording.calls import incoming_among, requests_among
 from foundation_lab.recording.dataframes import sample_rate_of
 from foundation_lab.recording.overview import warn_of_sample
 from foundation_lab.recording.traces.agents import KINDS
@@ -28,8 +31,6 @@ from foundation_lab.recording.traces.agents import KINDS
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.telemetry.call_parts import Role
 
 _NEEDED = ("sequence", "parent", "start", "time", "kind", "service", "outcome", "duration")
 
@@ -62,18 +63,7 @@ def requests(calls: Frame) -> Frame:
         {'client'}
     """
     rows, back = _calls(calls)
-    is_request = pl.col("parent").is_null() & ~has_role("gate")
-    if rows.select(has_role("consumer").any() & has_role("queue").any()).item():
-        is_message = is_request & has_role("queue")
-        handles_one = pl.col("parent").is_in(pl.col("sequence").filter(is_message).implode())
-        is_request = (is_request & ~is_message) | (handles_one & ~has_role("queue"))
-    rows = rows.filter(is_request)
-    if "client" in rows.columns and "client" in rows["kind"]:
-        # An imported request is its own client, or has one that made no call in the recording.
-        is_client, client = pl.col("kind") == "client", pl.col("client")
-        clients = pl.col("service").filter(is_client).unique().implode()
-        rows = rows.filter(is_client | (client == pl.col("service")) | ~client.is_in(clients))
-    return back(rows)
+    return back(requests_among(rows))
 
 
 def self_times(calls: Frame) -> Frame:
@@ -163,6 +153,7 @@ def critical_path(calls: Frame, correlation_id: str | None = None) -> Frame:
         >>> critical_path(calls).sort("duration")["service"][-1]
         'db'
     """
+    require_calls(calls)
     rows, timed = _timed_calls(calls, "correlation_id")
     rows = request_calls(rows, correlation_id)
     root = rows.row(0, named=True)
@@ -172,7 +163,11 @@ def critical_path(calls: Frame, correlation_id: str | None = None) -> Frame:
         {**step, "duration": step["time"] - step["start"]} for step in path_steps(root, inside)
     ]
     path = timed.converted(pl.DataFrame(steps[::-1], schema=schema), "start", "time")
-    return with_units(path, ["duration"])
+    request = " ".join(filter(None, ["request", root["correlation_id"]]))
+    title = f"What {'the slowest ' if correlation_id is None else ''}{request} waited for"
+    return described(
+        path, About("critical_path", title, count_text(len(steps), "step"), seconds=["duration"])
+    )
 
 
 def request_calls(calls: pl.DataFrame, correlation_id: str | None) -> pl.DataFrame:
@@ -224,14 +219,7 @@ def incoming(calls: Frame) -> Frame:
     """
     rows, back = as_polars(calls)
     require_columns(rows, "calls", TREE)
-    can_be_inner = pl.col("kind").is_in(["client", "internal", "producer"])
-    parents = rows.select(pl.when(can_be_inner).then("parent"), "service", inner="sequence")
-    inner = (
-        parents.drop_nulls()
-        .with_columns(pl.col("parent").cast(rows.schema["sequence"]))
-        .join(rows.select("service", parent="sequence"), on=["parent", "service"])
-    )
-    return back(rows.filter(~pl.col("sequence").is_in(inner["inner"].implode())))
+    return back(incoming_among(rows))
 
 
 def service_map(calls: Frame, pools: Any = None) -> Frame:
@@ -281,13 +269,9 @@ def service_map(calls: Frame, pools: Any = None) -> Frame:
         require_columns(pools, "pools", ["service", "utilisation"])
         busy = pools.select("utilisation", service=pl.format("server:{}", "service"))
         result = result.join(busy, on="service", how="left")
-    return back(result.sort("caller", "service", nulls_last=False))
-
-
-def has_role(role: Role, recording: Recording | None = None) -> pl.Expr:
-    """Return whether the kind of a call has a role, in a recording or in the catalogue."""
-    kinds = kinds_with_role(recording, role)
-    return pl.col("kind").cast(pl.String).is_in(kinds).fill_null(value=False)
+    notes = (lack_of_calls(calls) or "durations are those of the successful calls",)
+    about = About("service_map", "Which service calls which", rows_text(rows, ["service"]))
+    return back(result.sort("caller", "service", nulls_last=False), replace(about, notes=notes))
 
 
 # -- private ---------------------------------------------------------------------------------------

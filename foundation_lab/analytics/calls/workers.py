@@ -7,12 +7,15 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.display import with_units
+from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import require_recording
+from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.call_roles import kinds_with_role
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
+
+_TITLE = "How busy the workers were"
 
 _SCHEMA: Final = {
     "service": pl.String,
@@ -61,14 +64,16 @@ def worker_pools(recording: Recording) -> pl.DataFrame:
     columns = ["sequence", "time", "service_id", "work", "busy", "workers"]
     served = recording.frame("server.finished", columns)
     if served.is_empty():
-        return pl.DataFrame(schema=_SCHEMA)
+        note = "no simulated Server has finished a request, and imports have no data on workers"
+        return described(pl.DataFrame(schema=_SCHEMA), About("worker_pools", _TITLE, notes=(note,)))
     waits, (begin, end) = _waits(recording), recording.horizon
     servers = served.partition_by("service_id", maintain_order=True)
     rows = pl.DataFrame([_pool(each, waits, end - begin) for each in servers], schema=_SCHEMA)
     busiest_first = rows.sort(
         "all_busy", "utilisation", descending=True, nulls_last=True, maintain_order=True
     )
-    return with_units(busiest_first, ["all_busy"])
+    about = About("worker_pools", _TITLE, count_text(len(served), "call"), seconds=["all_busy"])
+    return described(busiest_first, about)
 
 
 def _waits(recording: Recording) -> pl.DataFrame:

@@ -22,7 +22,7 @@ from foundation_lab.recording.calls import OUTCOMES
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.field_names import is_private
 from foundation_lab.recording.traces import routes
-from foundation_lab.recording.traces.attributes import requests_of, with_attribute_columns
+from foundation_lab.recording.traces.attributes import with_attribute_columns
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -114,7 +114,7 @@ def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
 def _rows(source: Any, name: str) -> pl.DataFrame:
     """Return one side in order of time, with `time` and `duration` in seconds."""
     if isinstance(source, Recording):
-        rows = with_attribute_columns(source, requests_of(source))
+        rows = with_attribute_columns(source, source.requests)
         if source.clock.start is not None:  # each recording counts its seconds from 0
             rows = rows.with_columns(pl.col("time") + source.clock.start.timestamp())
     else:

@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.calls.call_trees import IS_SPAN, has_role, self_times
+from foundation_lab.analytics.calls.call_trees import IS_SPAN, self_times
+from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.traces.peers import peers_of
 
 if TYPE_CHECKING:

@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING, Any, Final
 import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns
-from foundation_lab.analytics.display import with_units
+from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import as_polars
+from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.dataframes import in_seconds
 from foundation_lab.recording.recording import Recording
 
@@ -112,7 +113,15 @@ def resource_usage(recording: Any, *, start: float | None = None, end: float | N
         still_waiting=pl.col("waiting").last(),
     )
     usage = _without_lost(usage.with_columns(pl.col("utilisation").fill_nan(None)), changes)
-    return with_units(back(usage), seconds=())
+    return described(back(usage), _about(usage, first, last))
+
+
+def _about(usage: pl.DataFrame, first: float, last: float) -> About:
+    rows = f"{count_text(len(usage), 'resource')} from time {first:,g} to {last:,g}"
+    note = "times are in the model's own unit"
+    if usage.is_empty():
+        rows, note = "", "there are no resources of a SimPy model; lab.record records them"
+    return About("resource_usage", "Utilisation, queues and waits", rows, notes=(note,))
 
 
 def has_first_states(changes: pl.DataFrame) -> bool:

@@ -10,6 +10,7 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns, require_numbers
 from foundation_lab.analytics.frames import Timed, as_polars
+from foundation_lab.analytics.subjects import require_calls, warn_of_rows
 from foundation_lab.recording.dataframes import column_name, sample_rate_of
 from foundation_lab.recording.overview import warn_of_sample
 
@@ -71,6 +72,8 @@ def littles_law(
         >>> law.mean_number, round(law.arrival_rate, 6), law.mean_time
         (1.0, 0.333333, 3.0)
     """
+    require_calls(frame)
+    warn_of_rows(frame)
     rows, _ = as_polars(frame)
     warn_of_sample(sample_rate_of(frame))
     start, end = column_name(start), column_name(end)

@@ -308,6 +308,7 @@ def steady_state(
     timed = Timed.of(frame, time, column)
     column = timed.column
     groups = group_columns(timed.rows, by, reserved=[*_SCHEMA, "value"], given=frame)
+    timed = timed.used_by("steady_state", "Mean of {} after the warm-up", groups)
     rows = finite_rows(timed.rows, column, groups).sort("time", maintain_order=True)
     found = [
         (*key, *_judged(part, precision, confidence))

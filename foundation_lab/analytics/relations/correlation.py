@@ -106,7 +106,9 @@ def lag_correlation(
         for step in range(-steps, steps + 1)
     ]
     schema = {"lag": pl.Float64, "pearson": pl.Float64, "spearman": pl.Float64, "pairs": pl.Int64}
-    return timed.converted(pl.DataFrame(lags, schema=schema, orient="row"))
+    timed = timed.used_by("lag_correlation", f"Correlation of {first} and {second}", window=length)
+    timed = timed.noting(f"at a positive lag, {second} follows {first}")
+    return timed.converted(pl.DataFrame(lags, schema=schema, orient="row"), seconds=["lag"])
 
 
 def best_lag(correlations: Any, method: Literal["pearson", "spearman"] = "pearson") -> BestLag:
@@ -129,6 +131,11 @@ def best_lag(correlations: Any, method: Literal["pearson", "spearman"] = "pearso
         BestLag(lag=0.0, correlation=-0.9, pairs=21)
     """
     lags, _ = as_polars(correlations)
+    if not {"lag", "pairs"} <= set(lags.columns):
+        raise ValueError(
+            "these are not the correlations of two series at several lags; give the result of "
+            "lag_correlation, or use correlations, which finds the best lag of each pair"
+        )
     require_columns(lags, "method", [method])
     known = lags.filter(pl.col(method).cast(pl.Float64).is_not_nan())
     if known.is_empty():

@@ -13,18 +13,31 @@ from foundation_lab.analytics.arguments import (
     require_columns,
     require_not_negative,
 )
+from foundation_lab.analytics.calls.call_trees import TREE
 from foundation_lab.analytics.floats import usual_step
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.relations.correlation import EQUAL_STRENGTH, pearson, shifted
 from foundation_lab.analytics.relations.correlation_significance import Pair, deviations, p_values
-from foundation_lab.analytics.series.windows import align, every_window, numbered
+from foundation_lab.analytics.series.windows import (
+    align,
+    every_window,
+    numbered,
+    red_metrics,
+    round_window,
+)
+from foundation_lab.analytics.subjects import measures_of, require_calls, unmixed, warn
+from foundation_lab.analytics.wording import count_text
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics.floats import Numbers
+
+SIGNIFICANT = 0.05
+"""The p-value below which two series are said to move together."""
 
 _LAGS = 60
 _MIN_VALUES = 10  # pairs: a few points correlate by chance
@@ -54,6 +67,9 @@ def correlations(
     column of the frame. Each series is first averaged over time windows, starting with the window
     that contains the first row. Windows without a value are ignored.
 
+    Of a recording or its calls, the series are the mean durations of the services; those of a
+    single service are its rate, its error ratio and the mean duration of its successful calls.
+
     The p-value is that of Pearson's correlation, using the effective sample size to account for
     autocorrelation (Bartlett, Journal of the Royal Statistical Society 98, 1935). It is multiplied
     by the number of lags and the number of series pairs tried (Bonferroni), because even two random
@@ -63,11 +79,12 @@ def correlations(
 
     Args:
         frame: Rows in any order; a frame of polars or pandas.
-        column: With `by`, the numeric column to average; if omitted, events are counted. Without
-            `by`, the columns to compare; if omitted, all with numbers or durations.
+        column: With `by`, the numeric column to average. If it is omitted, rows are counted in the
+            given `window`; without one, `value` or `duration` is averaged. Without `by`, the
+            columns to compare; if omitted, all with numbers or durations, except identifiers.
         by: Column whose values name the series.
-        window: Length of a window and step between lags, in seconds or as text: ``"5m"``. Without
-            `by`, the usual distance between two rows is the default.
+        window: Length of a window and step between lags, in seconds or as text: ``"5m"``. The
+            default is that of `tumbling`, or for columns the usual distance between two rows.
         max_lag: Largest lag, likewise; by default 60 windows, and at most a quarter of the series.
         time: Time column: seconds, dates, durations, or dates as text.
 
@@ -77,7 +94,7 @@ def correlations(
         compared) and `p_value`. The last four are null if a series is constant or too short.
 
     Raises:
-        ValueError: A column is unknown or not numeric, `window` is missing or not above 0, or
+        ValueError: A column is unknown or not numeric, `window` is not above 0, or
             `max_lag` is negative.
 
     Examples:
@@ -87,23 +104,14 @@ def correlations(
         >>> correlations(load, max_lag=5).select("first", "second", "lag", "pairs").rows()
         [('web', 'db', 2.0, 62)]
     """
-    timed = Timed.of(frame, time)
+    require_calls(frame)
+    if by is not None and not (column is None or isinstance(column, str)):
+        raise ValueError(f"column={column!r}: with `by`, give one column")
     if by is None:
-        names = _names(timed.rows, column, [timed.name, *dataframes.index_columns(frame)])
-        series, length = _averaged(timed.with_numbers(frame, "column", *names).rows, names, window)
+        timed, series, length = _without_groups(frame, column, window, time)
     else:
-        if window is None:
-            raise ValueError("window=None: give the length of a window, such as '1m'")
-        if not (column is None or isinstance(column, str)):
-            raise ValueError(f"column={column!r}: with `by`, give one column")
-        length = seconds(window, "window")
-        if column := column or dataframes.series_name(frame):
-            timed = timed.with_numbers(frame, "column", column)
-        needed = dict.fromkeys(["time", by, *([column] if column else [])])
-        require_columns(timed.rows, "column", needed)
-        windows = align(timed.rows.select(*needed), length, column, by)
-        numbers, _ = numbered(timed.rows.drop_nulls(by)["time"].cast(pl.Float64), length)
-        series = windows.filter(pl.int_range(pl.len()) >= pl.lit(numbers).min()).drop("time")
+        source = unmixed(frame, by) if window is None else frame
+        timed, series, length = _of_groups(source, column, by, window, time)
     columns = [values.cast(pl.Float64).to_numpy() for values in series]
     values = np.array(columns).reshape(series.width, series.height)
     values = np.where(np.isfinite(values), values, np.nan)
@@ -119,27 +127,84 @@ def correlations(
     ]
     found = pl.DataFrame(rows, schema=_SCHEMA, orient="row").fill_nan(None)
     by_strength = ["p_value", pl.col("correlation").abs()]
-    return timed.converted(
-        found.sort(by_strength, descending=[False, True], nulls_last=True, maintain_order=True)
+    found = found.sort(by_strength, descending=[False, True], nulls_last=True, maintain_order=True)
+    return timed.noting(_finding(found)).converted(found, seconds=["lag"])
+
+
+def _finding(pairs: pl.DataFrame) -> str:
+    """Return the strongest of the significant correlations in words, or why there is none."""
+    if pairs.is_empty():
+        return "there are fewer than two series to compare"
+    if not pairs["correlation"].count():
+        return f"no two series vary and have {_MIN_VALUES} windows in common"
+    significant = pairs.filter(pl.col("p_value") < SIGNIFICANT)
+    if significant.is_empty():
+        return "no pair moves together more than by chance"
+    best = significant.sort(pl.col("correlation").abs(), maintain_order=True).row(-1, named=True)
+    return (
+        f"significant: {len(significant):,} of {count_text(len(pairs), 'pair')}; the strongest is "
+        f"{best['first']} with {best['second']} ({best['correlation']:.2f})"
     )
 
 
 # -- series ----------------------------------------------------------------------------------------
 
 
-def _names(
-    rows: pl.DataFrame, column: str | Sequence[str] | None, keys: Sequence[str]
-) -> list[str]:
-    """Return the given columns, or those with numbers or durations that are not among the keys."""
-    if column is None:
-        return [
-            name
-            for name, dtype in rows.schema.items()
-            if dtype.is_numeric() or (dtype == pl.Duration and name not in {"start", "end"})
-            if name not in {"time", *keys} and not name.startswith("__")
-        ]
-    labels = [column] if isinstance(column, (str, int)) else column
-    return [dataframes.column_name(label) for label in labels]
+def _without_groups(
+    frame: Frame, column: str | Sequence[str] | None, window: float | str | None, time: str
+) -> tuple[Timed[Frame], pl.DataFrame, float]:
+    """Return the input, a column for each series with a row for each window, and their length."""
+    timed = Timed.of(frame, time)
+    if column is not None:
+        labels = [column] if isinstance(column, (str, int)) else column
+        names = [dataframes.column_name(label) for label in labels]
+    else:
+        keys = {timed.name, *dataframes.index_columns(frame)}
+        names = [name for name in measures_of(timed.rows) if name not in keys]
+    are_calls = {*TREE, "outcome", "duration"} <= set(timed.rows.columns)
+    if are_calls and names == ["duration"]:
+        if timed.rows["service"].n_unique() > 1:
+            return _of_groups(unmixed(frame, "service"), "duration", "service", window, time)
+        return _of_one_service(unmixed(frame), window, time)
+    series, length = _averaged(timed.with_numbers(frame, "column", *names).rows, names, window)
+    return timed.used_by("correlations", "Correlations", window=length), series, length
+
+
+def _of_groups(
+    frame: Frame, column: Any, by: str, window: float | str | None, time: str
+) -> tuple[Timed[Frame], pl.DataFrame, float]:
+    """Return what `_without_groups` returns, with a series for each value of `by`."""
+    timed = Timed.of(frame, time, column or dataframes.series_name(frame))
+    if not timed.column and window is None:
+        usual = [name for name in ("value", "duration") if name in timed.rows.columns]
+        timed = Timed.of(frame, time, usual[0]) if usual else timed
+    require_columns(timed.rows, "by", [by])
+    length = round_window(timed.rows, by) if window is None else seconds(window, "window")
+    needed = dict.fromkeys(filter(None, ["time", by, timed.column]))
+    windows = align(timed.rows.select(*needed), length, timed.column or None, by)
+    numbers, _ = numbered(timed.rows.drop_nulls(by)["time"].cast(pl.Float64), length)
+    series = windows.filter(pl.int_range(pl.len()) >= pl.lit(numbers).min()).drop("time")
+    if not timed.column and isinstance(frame, Recording):
+        warn(
+            "these are correlations of the numbers of calls, which all follow the load; for those "
+            "of their durations, give column='duration'"
+        )
+    title = "Correlations of mean {}" if timed.column else "Correlations of counts"
+    return timed.used_by("correlations", title, [by], window=length), series, length
+
+
+def _of_one_service(
+    calls: Frame, window: float | str | None, time: str
+) -> tuple[Timed[Frame], pl.DataFrame, float]:
+    """Return what `_without_groups` returns, for the load, the errors and the durations."""
+    timed = Timed.of(calls, time, "duration")
+    length = round_window(timed.rows) if window is None else positive_seconds("window", window)
+    windows = red_metrics(timed.rows.select("time", "duration", "outcome"), window=length)
+    # The calls may cover the first and the last window only in part.
+    whole = windows.filter(pl.col("count").cum_sum() > 0)[1:-1]
+    series = whole.select("rate", "error_ratio", duration="mean")
+    title = "Correlations of rate, errors and mean duration"
+    return timed.used_by("correlations", title, window=length), series, length
 
 
 def _averaged(

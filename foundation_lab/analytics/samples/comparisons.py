@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -17,6 +18,7 @@ from foundation_lab.analytics.floats import tolerance
 from foundation_lab.analytics.frames import (
     Frame,
     Timed,
+    describe,
     finite_rows,
     has_time,
     parts,
@@ -30,6 +32,7 @@ from foundation_lab.analytics.samples.differences import (
     statistic,
 )
 from foundation_lab.analytics.samples.percentiles import quantile_names
+from foundation_lab.analytics.subjects import rows_text, warn_of_rows
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -98,7 +101,8 @@ def compare_samples(
     else:
         timed = Timed.of(first, time, column)
         before, after = _periods(timed, positive_seconds("window", window))
-        earlier, later, back = timed.column, timed.column, timed.summary
+        _, earlier, back = values_of(first, column)
+        later = earlier
     groups = group_columns(before, by, reserved=["statistic", *_RESULTS, "value"], given=first)
     group_columns(after, by)
     if time != "time":
@@ -118,7 +122,13 @@ def compare_samples(
     schema: dict[str, Any] = {name: named.schema[name] for name in groups}
     schema |= {"statistic": pl.String, **dict.fromkeys(_RESULTS, pl.Float64)}
     schema["is_significant"] = pl.Boolean
-    return back(pl.DataFrame(rows, schema=schema, orient="row"))
+    about = describe("compare_samples", "Change of {}", first, before, earlier, groups=groups)
+    about = replace(
+        about,
+        rows=f"from {about.rows} to {rows_text(after, groups)}",
+        notes=about.notes or warn_of_rows(second, groups),
+    )
+    return back(pl.DataFrame(rows, schema=schema, orient="row"), about)
 
 
 compare = compare_samples

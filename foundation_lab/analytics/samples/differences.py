@@ -10,10 +10,18 @@ import numpy as np
 
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.autocorrelation import correlation_time
+from foundation_lab.analytics.display import About, Described, described
 from foundation_lab.analytics.floats import magnitude
-from foundation_lab.analytics.frames import has_time, sorted_by_time, values_of
+from foundation_lab.analytics.frames import (
+    as_polars,
+    has_time,
+    holds_seconds,
+    sorted_by_time,
+    values_of,
+)
 from foundation_lab.analytics.samples.intervals import clustered_interval, mean_error
 from foundation_lab.analytics.samples.percentiles import measured
+from foundation_lab.analytics.subjects import require_calls, rows_text, warn_of_rows
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.floats import Numbers
@@ -23,7 +31,7 @@ _NEGLIGIBLE = 1e-15  # weight of a value that is too far from the quantile to co
 
 
 @dataclass(frozen=True, slots=True)
-class QuantileDifference:
+class QuantileDifference(Described):
     """Result of `quantile_difference`.
 
     Attributes:
@@ -98,7 +106,17 @@ def quantile_difference(
     )
     old, new = statistic(before, q), statistic(after, q)
     low, high = difference_interval(before, after, q, confidence, is_series=is_series)
-    return QuantileDifference(old, new, new - old, low, high, _superiority(before, after))
+    found = QuantileDifference(old, new, new - old, low, high, _superiority(before, after))
+    rows, column, _ = values_of(first, column)
+    about = About(
+        "quantile_difference",
+        f"Change of p{100 * q:g} of {column}",
+        f"from {rows_text(rows)} to {rows_text(as_polars(second)[0])}",
+        column=column,
+        is_seconds=holds_seconds(rows, first, column),
+        notes=warn_of_rows(first) or warn_of_rows(second),
+    )
+    return described(found, about)
 
 
 def effect_size(first: Any, second: Any, column: str = "duration") -> float:
@@ -126,6 +144,8 @@ def effect_size(first: Any, second: Any, column: str = "duration") -> float:
         1.0
     """
     before, after = _values("first", first, column, 1), _values("second", second, column, 1)
+    if not warn_of_rows(first):
+        warn_of_rows(second)
     return cliffs_delta(before, after)
 
 
@@ -203,6 +223,7 @@ def _margins(
 
 
 def _values(argument: str, frame: Any, column: str, needed: int) -> Numbers:
+    require_calls(frame)
     rows, column, _ = values_of(frame, column)
     known = measured(sorted_by_time(rows), column).drop_nulls()
     values = known.filter(known.is_finite()).to_numpy()

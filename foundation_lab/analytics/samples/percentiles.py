@@ -10,6 +10,7 @@ import polars as pl
 from foundation_lab.analytics.arguments import group_columns, require_confidence
 from foundation_lab.analytics.frames import (
     Frame,
+    describe,
     has_time,
     in_order,
     sorted_by_time,
@@ -98,7 +99,9 @@ def percentiles(
         found = _with_intervals(found, q, confidence)
         if is_series:
             found = in_order(_widened(found, lists[VALUE], q, confidence), original, groups)
-    return back(found)
+    return back(
+        found, describe("percentiles", "Percentiles of {}", frame, rows, column, groups=groups)
+    )
 
 
 _SORTED: Final = "__sorted"

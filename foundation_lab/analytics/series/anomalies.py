@@ -132,7 +132,9 @@ def anomalies(
         _with_episodes(judged(part, selects=window is None).filter(unusual), gap) for part in parts
     ]
     empty = _with_episodes(judged(rows.clear(), selects=False), gap)
-    return timed.restored(pl.concat([empty, *flagged]).sort(_ROW).drop(_ROW, _TICK))
+    found = pl.concat([empty, *flagged]).sort(_ROW).drop(_ROW, _TICK)
+    timed = timed.used_by("anomalies", "Anomalies of {}", groups, keeps_series=True)
+    return timed.restored(found, "baseline", "spread")
 
 
 def _default_window(rows: pl.DataFrame, groups: Sequence[str], min_points: int) -> float:

@@ -99,7 +99,8 @@ def anomaly_scores(
         places = part["row"].to_numpy()
         results[places] = _scores(numbers[places])
     found = pl.DataFrame(results, schema=list(_RESULTS), orient="row").fill_nan(None)
-    return timed.restored(rows.hstack(found))
+    timed = timed.used_by("anomaly_scores", "Anomaly scores of {}", groups)
+    return timed.restored(rows.hstack(found), "expected", "low", "high")
 
 
 def may_be_anomalies(values: Numbers) -> Numbers:

@@ -14,6 +14,8 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.samples.percentiles import VALUE, measured
+from foundation_lab.analytics.subjects import unmixed
+from foundation_lab.analytics.wording import length_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -39,7 +41,7 @@ def baseline(
 
     Args:
         frame: Rows in any order; a frame of polars or pandas.
-        column: Numeric column. Null and NaN are ignored.
+        column: Numeric column; as in `trends`, a recording needs none. Null and NaN are ignored.
         window: Length of a window in seconds, or as text: ``"15m"``.
         by: Columns to group by; each group has its own band.
         period: What repeats: ``"7d"`` for a weekly, ``"1d"`` for a daily baseline.
@@ -62,7 +64,7 @@ def baseline(
         >>> bands.filter(pl.col("value") < pl.col("low")).select("time", "value", "expected").rows()
         [(302400, 2, 9.0)]
     """
-    timed = Timed.of(frame, time, column)
+    timed = Timed.of(unmixed(frame, by) if column == "value" else frame, time, column)
     column = timed.column
     rows = timed.rows
     require_unused_names(rows, ["expected", "low", "high"], frame)
@@ -103,4 +105,11 @@ def baseline(
         nulls_equal=True,
         maintain_order="left",
     )
-    return timed.restored(rows.hstack(found.select("expected", "low", "high")))
+    timed = timed.used_by("baseline", "Usual range of {}", groups, window=length)
+    if len(rows) and not found["expected"].count():
+        timed = timed.noting(
+            f"no window has values in two periods of {length_text(cycle)}, so there is no range; "
+            "give a shorter period, or use anomalies"
+        )
+    bounds = found.select("expected", "low", "high")
+    return timed.restored(rows.hstack(bounds), *bounds.columns)

@@ -19,6 +19,7 @@ from foundation_lab.analytics.series.segmentation import (
     significant_changes,
     without_spikes,
 )
+from foundation_lab.analytics.subjects import unmixed
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.floats import Numbers
@@ -79,7 +80,8 @@ def change_points(
         >>> change_points(load).select("time", "before", "after").rows()
         [(20, 5.5, 8.5)]
     """
-    timed = Timed.of(frame, time, column).in_time_order()
+    timed = Timed.of(unmixed(frame) if column == "value" else frame, time, column).in_time_order()
+    timed = timed.used_by("change_points", "Changes in the level of {}", keeps_series=True)
     column = timed.column
     least = require_count("least", least, least=2)
     strictness = require_positive("strictness", strictness)

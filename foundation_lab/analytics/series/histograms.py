@@ -16,6 +16,7 @@ from foundation_lab.analytics.frames import (
     Frame,
     Timed,
     as_floats,
+    describe,
     finite_rows,
     in_order,
     values_of,
@@ -81,7 +82,8 @@ def histogram(
         .with_columns(share=pl.col("count") / (total.over(groups) if groups else total))
         .select(*groups, "low", "high", "count", "share")
     )
-    return back(in_order(filled, given, groups))
+    about = describe("histogram", "Histogram of {}", frame, given, column, groups=groups)
+    return back(in_order(filled, given, groups), about)
 
 
 def bin_edges(
@@ -164,7 +166,8 @@ def cdf(frame: Frame, column: str = "duration", by: str | Sequence[str] = ()) ->
     counted = values.group_by([*groups, "value"]).agg(count=pl.len()).sort("value")
     share = pl.col("count").cum_sum() / pl.col("count").sum()
     result = counted.select(*groups, "value", share=share.over(groups) if groups else share)
-    return back(in_order(result, given, groups))
+    about = describe("cdf", "Cumulative distribution of {}", frame, given, column, groups=groups)
+    return back(in_order(result, given, groups), about)
 
 
 # -- Heat map --------------------------------------------------------------------------------------
@@ -214,6 +217,7 @@ def heat_map(
         reserved=["time", "low", "high", "count", "value", "window", "bin"],
         given=frame,
     )
+    timed = timed.used_by("heat_map", "Distribution of {} over time", groups, window=length)
     rows = finite_rows(timed.rows, column, groups)
     windows, start = numbered(rows["time"], length)
     edges = bin_edges(rows["value"].to_numpy(), bins, scale)

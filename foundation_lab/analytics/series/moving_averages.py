@@ -15,6 +15,7 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.floats import tick_count, ticks
 from foundation_lab.analytics.frames import Frame, Timed
+from foundation_lab.analytics.wording import count_text, length_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -79,7 +80,9 @@ def moving_average(
     else:
         raise ValueError(f"unit={unit!r} is unknown; give 'seconds' or 'rows'")
     rows = rows.with_columns(_over(average, groups).alias("moving_average"))
-    return timed.restored(rows.drop(_TICK, strict=False))
+    length = length_text(window) if unit == "seconds" else count_text(int(window), "row")
+    timed = timed.used_by("moving_average", f"Moving average of {{}} over {length}", groups)
+    return timed.restored(rows.drop(_TICK, strict=False), "moving_average")
 
 
 def ewma(
@@ -141,7 +144,9 @@ def ewma(
 
     inputs = [pl.col("time").cast(pl.Float64), pl.col(column).cast(pl.Float64).fill_nan(None)]
     average = pl.map_batches(inputs, decayed, return_dtype=pl.Float64)
-    return timed.restored(rows.with_columns(_over(average, groups).alias("ewma")))
+    title = f"Weighted average of {{}} (half-life {length_text(half)})"
+    rows = rows.with_columns(_over(average, groups).alias("ewma"))
+    return timed.used_by("ewma", title, groups).restored(rows, "ewma")
 
 
 def _over(expression: pl.Expr, groups: Sequence[str]) -> pl.Expr:

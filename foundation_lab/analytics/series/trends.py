@@ -13,7 +13,9 @@ from foundation_lab.analytics.arguments import (
     require_confidence,
 )
 from foundation_lab.analytics.autocorrelation import autocorrelations, summed
+from foundation_lab.analytics.display import Described, described
 from foundation_lab.analytics.frames import Frame, Timed, finite_rows, parts
+from foundation_lab.analytics.subjects import require_calls, unmixed
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -25,7 +27,7 @@ _MAX_PAIRED = 3_000  # Theil-Sen holds all pairs in memory: about 300 MB for 3 0
 
 
 @dataclass(frozen=True, slots=True)
-class Trend:
+class Trend(Described):
     """Result of `trend`.
 
     Attributes:
@@ -68,7 +70,8 @@ def trend(
     Args:
         frame: Rows in any order; a frame of polars or pandas. Null, NaN and infinite values in
             `column` are ignored.
-        column: Numeric column to test.
+        column: Numeric column to test; without a column `value`, the default is `duration`. Of a
+            recording, the default is the duration of its requests.
         confidence: Confidence level of the slope's interval; the significance level of the test is
             1 - `confidence`.
         time: Time column: seconds, dates, durations, or dates as text.
@@ -85,11 +88,12 @@ def trend(
         ('increasing', 1.0, 0.2)
     """
     confidence = require_confidence(confidence)
-    timed = Timed.of(frame, time, column)
-    rows, column = timed.rows, timed.column
-    points = _points(rows, column, ())
-    _require_enough(points, column)
-    return _tested(points, confidence)
+    require_calls(frame)
+    timed = Timed.of(unmixed(frame) if column == "value" else frame, time, column)
+    points = _points(timed.rows, timed.column, ())
+    _require_enough(points, timed.column)
+    about = timed.used_by("trend", "Trend of {}", keeps_series=True).about
+    return described(_tested(points, confidence), about)
 
 
 def trends(
@@ -107,7 +111,8 @@ def trends(
 
     Args:
         frame: Rows in any order; a frame of polars or pandas.
-        column: Numeric column to test.
+        column: Numeric column to test, as in `trend`. Of a recording by service, the default is the
+            duration of the calls that each service received.
         by: Columns to group by; without any, the whole frame is one group.
         confidence: Confidence level of the slopes' intervals and of the tests.
         time: Time column: seconds, dates, durations, or dates as text.
@@ -130,10 +135,11 @@ def trends(
         [('a', 'increasing', 1.0), ('b', 'none', 0.0)]
     """
     confidence = require_confidence(confidence)
-    timed = Timed.of(frame, time, column)
+    timed = Timed.of(unmixed(frame, by) if column == "value" else frame, time, column)
     column = timed.column
     names = [each.name for each in fields(Trend)]
     groups = group_columns(timed.rows, by, reserved=[*names, "time", "value"], given=frame)
+    timed = timed.used_by("trends", "Trend of {}", groups)
     found = []
     for key, part in parts(_points(timed.rows, column, groups), timed.rows, groups):
         is_enough = part.height >= _MIN_VALUES and part["time"].n_unique() > 1

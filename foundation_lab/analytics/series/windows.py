@@ -17,12 +17,14 @@ from foundation_lab.analytics.arguments import (
     warn_of_mixed_events,
     window_length,
 )
-from foundation_lab.analytics.calls.call_trees import TREE, has_role, incoming
+from foundation_lab.analytics.calls.call_trees import TREE, incoming
 from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.samples.percentiles import VALUE, measured, quantiles
+from foundation_lab.analytics.subjects import unmixed
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.overview import warn_of_sample
 
 if TYPE_CHECKING:
@@ -32,6 +34,12 @@ if TYPE_CHECKING:
 
 
 _FAR = 100_000
+
+_MOST_WINDOWS: Final = 120  # as in the charts of recordings
+_FEWEST_WINDOWS: Final = 20  # a correlation needs 10 pairs of windows at each lag
+_ROWS_IN_WINDOW: Final = 5  # with fewer on average, more than one window in 100 is empty
+_ROUND_WINDOWS: Final = (15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 10_800, 21_600, 86_400)
+"""The round lengths from 15 s to a day; all others are 1, 2 or 5 times a power of ten."""
 
 
 def tumbling(
@@ -55,7 +63,9 @@ def tumbling(
 
     Args:
         frame: Rows in any order; a frame of polars or pandas.
-        window: Length of a window in seconds, or as text: ``"5m"``.
+        window: Length of a window in seconds, or as text: ``"5m"``. The default is a round length
+            that gives at most 120 windows; a recording then stands for its requests, or by service
+            for the calls that each service received.
         column: Numeric column to summarise; by default, rows are only counted, but a series is
             summarised.
         by: Columns to group by; without any, the whole frame is one group.
@@ -90,14 +100,41 @@ def tumbling(
         >>> windows.select("start", "count", "rate", "mean").rows()
         [(0.0, 2, 0.2, 3.0), (10.0, 1, 0.1, 5.0), (20.0, 0, 0.0, None), (30.0, 1, 0.1, 7.0)]
     """
-    length = window_length(window, width)
-    timed = Timed.of(frame, time, _column_or_series(frame, column))
+    chooses = window is None and width is None
+    timed = Timed.of(
+        unmixed(frame, by) if chooses else frame, time, _column_or_series(frame, column)
+    )
+    length = round_window(timed.rows, by) if chooses else window_length(window, width)
     start, end = timed.seconds(start, "start"), timed.seconds(end, "end")
     windows = tumbled(
         timed.rows, length, timed.column or None, by, start=start, end=end, q=q, given=frame
     )
     windows = windows if fill else windows.filter(pl.col("count") > 0)
+    title = "Rate and {} over time" if timed.column else "Rate over time"
+    timed = timed.used_by("tumbling", title, group_columns(timed.rows, by), window=length)
     return timed.summary(windows, "start", "end")
+
+
+def round_window(rows: pl.DataFrame, by: str | Sequence[str] = ()) -> float:
+    """Return a round length in seconds that gives at most 120 windows, with several rows in each.
+
+    >>> round_window(pl.DataFrame({"time": range(3600)}))
+    30.0
+    """
+    times = rows["time"].cast(pl.Float64).to_numpy()
+    times = times[np.isfinite(times)]
+    span = float(np.ptp(times)) if len(times) else 0.0
+    if not span:
+        return 1.0
+    groups = group_columns(rows, by)
+    usual = np.median(rows.group_by(groups).agg(__rows=pl.len())["__rows"]) if groups else len(rows)
+    least = span / float(np.clip(usual / _ROWS_IN_WINDOW, _FEWEST_WINDOWS, _MOST_WINDOWS))
+    if 10 < least <= _ROUND_WINDOWS[-1]:
+        return float(next(each for each in _ROUND_WINDOWS if each >= least))
+    unit = _ROUND_WINDOWS[-1] if least > 10 else 1
+    power = math.floor(math.log10(least / unit))
+    lengths = (float(f"{step}e{power}") * unit for step in (1, 2, 5, 10, 20))
+    return next(each for each in lengths if each >= least)
 
 
 def _column_or_series(frame: Any, column: str | None) -> str | None:
@@ -232,7 +269,7 @@ def align(
 
     Args:
         frame: Rows with the columns `by` and `column`; a frame of polars or pandas.
-        window: Length of a window in seconds, or as text: ``"5m"``.
+        window: Length of a window in seconds, or as text: ``"5m"``; by default as in `tumbling`.
         column: Numeric column to average in each window; by default, events are counted.
         by: Column whose values become the columns of the result; rows with null are ignored.
         start: Start of the first window, as in `tumbling`.
@@ -254,8 +291,11 @@ def align(
         >>> align(events, window=1.0).rows()
         [(0.0, 1, 1), (1.0, 1, 0), (2.0, 1, 0)]
     """
-    length = window_length(window, width)
-    timed = Timed.of(frame, time, _column_or_series(frame, column))
+    chooses = window is None and width is None
+    timed = Timed.of(
+        unmixed(frame, by) if chooses else frame, time, _column_or_series(frame, column)
+    )
+    length = round_window(timed.rows, by) if chooses else window_length(window, width)
     column, by = timed.column or None, dataframes.column_name(by)
     require_columns(timed.rows, "by", [by])
     known = timed.rows
@@ -270,7 +310,11 @@ def align(
         pl.col("start").alias("time"),
         pl.col("count" if column is None else "mean").alias("value"),
     ).pivot(on=by, index="time", values="value")
-    return timed.converted(series, "time")
+    title = "Mean of {}" if column else "Count"
+    timed = timed.used_by("align", title, [by], window=length)
+    return timed.converted(
+        series, "time", seconds=series.columns[1:] if timed.about.is_seconds else ()
+    )
 
 
 # -- Rate, errors and durations of calls -----------------------------------------------------------
@@ -335,6 +379,8 @@ def red_metrics(
     if is_trace and not {"kind", "operation"} & {*groups}:
         calls = incoming(calls)
     is_success = _equal(calls[outcome], success)
+    timed = timed.of_rows(calls) if "service" in groups and len(calls) else timed
+    timed = timed.used_by("red_metrics", "Rate, errors and {}", groups, window=length)
     rows = calls.select("time", *groups, pl.col(column).alias(_LENGTH)).with_columns(
         is_success.cast(pl.Float64).alias(_SUCCESS)
     )

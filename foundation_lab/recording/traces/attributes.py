@@ -43,7 +43,7 @@ _ROUTES: Final[WeakKeyDictionary[Recording, pl.Series]] = WeakKeyDictionary()
 def with_attributes(recording: Recording, calls: pl.DataFrame | None = None) -> pl.DataFrame:
     """Return calls with `route`, `node` and their attributes; see `Recording.with_attributes`."""
     if calls is None:
-        calls = requests_of(recording)
+        calls = recording.requests
     if "sequence" not in calls.columns:
         raise ValueError("calls has no column 'sequence'; give rows of Recording.calls")
     known = with_routes(recording).select("sequence", "route")
@@ -54,14 +54,6 @@ def with_attribute_columns(recording: Recording, calls: pl.DataFrame) -> pl.Data
     """Return calls with `node`, their attributes, and the operation that gives their route."""
     known = recording.calls.select("sequence", operation=_operations(recording.calls))
     return _with_columns(recording, _joined(calls.drop("operation"), known))
-
-
-def requests_of(recording: Recording) -> pl.DataFrame:
-    """Return the calls that are requests of clients, or that no imported call encloses."""
-    ends = recording.lazy_frame(_REQUEST).select("sequence").collect().to_series()
-    if len(ends) == len(recording.calls):
-        return recording.calls
-    return recording.calls.filter(pl.col("sequence").is_in(ends.implode()))
 
 
 def with_routes(recording: Recording) -> pl.DataFrame:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.recording.calls import SCHEMA
-from foundation_lab.recording.traces.attributes import attribute_texts, requests_of, with_routes
+from foundation_lab.recording.traces.attributes import attribute_texts, with_routes
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -112,7 +112,7 @@ def filters_of(recording: Recording, requests: pl.DataFrame) -> Filters:
 
 
 def _source(recording: Recording, requests: pl.DataFrame) -> str:
-    if requests_of(recording)["sequence"].equals(requests["sequence"]):
+    if recording.requests["sequence"].equals(requests["sequence"]):
         return _REQUESTS
     return "recording.with_attributes(analytics.requests(recording.calls))"
 

@@ -68,7 +68,7 @@ def test_a_constant_has_no_correlation():
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ({"by": "s0"}, "window=None: give the length of a window"),
+        ({"by": "s0", "window": 0}, "window=0 must be finite and above 0"),
         ({"by": "s0", "window": 1, "column": ["s1"]}, "with `by`, give one column"),
         ({"column": ["s9"]}, "column='s9' is not a column"),
         ({"max_lag": -1}, "max_lag=-1 must be finite and at least 0"),

@@ -1,0 +1,180 @@
+"""The rows that an analysis is about: which ones a recording stands for, and how they are named.
+
+A recording stands for its calls. They may be nested, so that a request counts several times, and
+some recordings have none. An analysis warns of both, and names the call that gives a useful result.
+"""
+
+from __future__ import annotations
+
+import inspect
+import re
+import warnings
+from typing import TYPE_CHECKING, Any, Final
+
+import polars as pl
+
+from foundation_lab.analytics.wording import count_text
+from foundation_lab.recording.calls import incoming_among
+from foundation_lab.recording.dataframes import like
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.telemetry.event import NAMESPACE
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+_LEVELS: Final = frozenset({"kind", "operation"})
+"""Groups by these columns separate the calls that a service received from those that it made."""
+
+_ELSEWHERE: Final = {
+    "foundation.simpy.resource": (
+        "analytics.resource_usage(recording) gives the waits and the utilisation of its resources, "
+        "and recording.frame('simpy.resource').filter(change='granted') has each wait as duration"
+    ),
+    "foundation.mabeam.coordination.message_sent": (
+        "analytics.messages(recording) gives the messages of its agents"
+    ),
+    SAMPLE: (
+        "its metrics are in recording.frame('metric.sample'); analyse its column 'value', with "
+        "by=['metric', 'labels']"
+    ),
+}
+"""Where the data of a recording without calls are, by an event that it has."""
+
+_IDENTIFIER: Final = re.compile(
+    r"(?i)sequence|parent|cause|pid|(.*[\W_])?(id|port|status|status_code)"
+)
+"""The names of columns whose numbers stand for something, and do not measure it."""
+
+_SEARCHED: Final = 100
+"""The number of calls, evenly spread, whose parents are looked for to see if calls are nested."""
+
+
+def rows_of(recording: Recording) -> pl.DataFrame:
+    """Return the rows that a recording stands for: its calls, or without calls its requests."""
+    return recording.requests if recording.calls.is_empty() else recording.calls
+
+
+def unmixed(source: Any, by: str | Sequence[str] = ()) -> Any:
+    """Return the calls of a recording of which none is part of another one in its group.
+
+    These are the requests, or by service the calls that each service received. An analysis takes
+    them when it also chooses its column or its window. A frame is returned as it is.
+
+    Raises:
+        ValueError: The recording has no calls.
+    """
+    if not isinstance(source, Recording):
+        return source
+    require_calls(source)
+    groups = {by} if isinstance(by, (str, int)) else set(by)
+    if groups & _LEVELS:
+        return rows_of(source)
+    if "service" in groups:
+        return like(source, incoming_among(rows_of(source)))
+    return source if source.requests.is_empty() else source.requests
+
+
+def require_calls(source: object) -> None:
+    """Raise a `ValueError` for a recording without calls, which says where its data are."""
+    if note := lack_of_calls(source):
+        raise ValueError(note)
+
+
+def lack_of_calls(source: object) -> str | None:
+    """Return where the data of a recording without calls are; ``None`` for anything else."""
+    if not isinstance(source, Recording) or not rows_of(source).is_empty():
+        return None
+    counts = source.counts
+    remedies = [text for event, text in _ELSEWHERE.items() if event in counts]
+    if counts and not remedies:
+        event = max(counts, key=counts.__getitem__).removeprefix(f"{NAMESPACE}.")
+        remedies = [f"give the frame of one of its events, such as recording.frame({event!r})"]
+    return "; ".join(["this recording has no calls that have ended", *remedies])
+
+
+def warn_of_rows(source: object, groups: Sequence[str] = ()) -> tuple[str, ...]:
+    """Warn if a recording has no calls, or if the groups mix nested calls; return the warning."""
+    if not isinstance(source, Recording):
+        return ()
+    note = lack_of_calls(source) or _mixture(source, groups)
+    if note is None:
+        return ()
+    warn(note)
+    return (note,)
+
+
+def warn(message: str) -> None:
+    """Emit a warning for the line that called the analysis."""
+    frame, level = inspect.currentframe(), 1
+    while frame is not None and frame.f_globals.get("__name__", "").startswith("foundation_lab."):
+        frame, level = frame.f_back, level + 1
+    warnings.warn(message, UserWarning, stacklevel=level)
+
+
+def rows_text(rows: pl.DataFrame, groups: Sequence[str] = ()) -> str:
+    """Return the number and the kind of some rows, and for calls how many of them failed.
+
+    >>> calls = {"sequence": [1, 2], "parent": [2, None], "outcome": ["error", "ok"]}
+    >>> rows_text(pl.DataFrame(calls)), rows_text(pl.DataFrame({"queue": [4]}))
+    ('2 nested calls, 1 failed', '1 row')
+    """
+    names = rows.columns
+    if not {"sequence", "parent", "outcome"} <= set(names):
+        return count_text(len(rows), "row")
+    if len(rows) and not rows["parent"].count():
+        noun = "request"
+    else:
+        is_split = bool({"service", *_LEVELS} & set(groups))
+        noun = "nested call" if not is_split and _are_nested(rows) else "call"
+    failed = int((rows["outcome"].cast(pl.String) != "ok").sum())
+    return count_text(len(rows), noun) + (f", {failed:,} failed" if failed else "")
+
+
+def measures_of(rows: pl.DataFrame) -> list[str]:
+    """Return the columns with numbers or durations that are neither identifiers nor times.
+
+    >>> measures_of(pl.DataFrame({"time": [0.5], "user_id": [7], "status": [200], "bytes": [90]}))
+    ['bytes']
+    """
+    names = set(rows.columns)
+    others = {"time"}
+    if names >= {"sequence", "parent"}:
+        others |= {"start", "attempt"}
+    if names >= {"window", "start", "end"}:
+        others |= {"window", "start", "end"}
+    return [
+        name
+        for name, dtype in rows.schema.items()
+        if dtype.is_numeric() or (dtype == pl.Duration and name not in {"start", "end"})
+        if name not in others and not name.startswith("__") and not _IDENTIFIER.fullmatch(name)
+    ]
+
+
+def _mixture(recording: Recording, groups: Sequence[str]) -> str | None:
+    """Return which calls of a recording the groups mix, and the remedy."""
+    calls = recording.calls
+    if _LEVELS & set(groups) or not calls["parent"].count():
+        return None
+    if "service" not in groups:
+        return (
+            f"these are {len(calls):,} nested calls of "
+            f"{count_text(len(recording.requests), 'request')}, so the figures are not those of "
+            "the requests; give recording.requests, or analyse each service with by='service'"
+        )
+    inner = len(calls) - len(incoming_among(calls))
+    if not inner:
+        return None
+    return (
+        f"{inner:,} of these {len(calls):,} calls are inner or outgoing spans of their services; "
+        "for the calls that each service received, give analytics.incoming(recording)"
+    )
+
+
+def _are_nested(calls: pl.DataFrame) -> bool:
+    """Return whether some of the calls are part of others among them."""
+    sequences, parents = calls["sequence"], calls["parent"].drop_nulls()
+    if parents.is_empty():
+        return False
+    some = parents.gather_every(len(parents) // _SEARCHED + 1).cast(sequences.dtype, strict=False)
+    return sequences.is_in(some.implode()).any()
