@@ -24,6 +24,7 @@ from foundation_lab.recording.texts.secrets import (
     may_have_secrets,
     without_secrets,
 )
+from foundation_lab.tables.agreement import agreed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
@@ -112,18 +113,14 @@ class AttributeFilter:
             self._verdicts.setdefault(name, verdict)
         return verdict == "kept"
 
-    def wants_column(self, column: pl.Series) -> bool:
-        """Return whether a field of a log or a table is kept, by its name and its values."""
-        name, values = column.name, column.drop_nulls()
-        if values.is_empty() or not self.wants_field(name):
-            return False
-        is_scalar = not (values.dtype.is_nested() or values.dtype in (pl.Object, pl.Binary))
-        searched = _searched(values)
-        if is_scalar and _matches(name, self._keep):
-            verdict = "kept"
-        else:
-            verdict = _verdict_on_values(searched) if is_scalar else "detail"
-        if verdict != "kept":
+    def wants_column(self, column: pl.Series, among: Sequence[str] = ()) -> bool:
+        """Return whether a field of a log or a table is kept, by its name and its values.
+
+        `among` are the names of the fields beside it, which tell the tables of one file apart.
+        """
+        name = column.name
+        verdict = agreed(("attribute", name, *among), self._column_verdict(column), _strictest)
+        if verdict not in {"kept", None}:
             self._verdicts.setdefault(name, verdict)
         return verdict == "kept"
 
@@ -131,7 +128,8 @@ class AttributeFilter:
         """Return whether a column holds addresses, and the user did not ask to keep it."""
         if column.dtype not in (pl.String, pl.Categorical) or _matches(column.name, self._keep):
             return False
-        return _verdict_on_values(_searched(column.drop_nulls())) == "private"
+        has_addresses = _verdict_on_values(_searched(column.drop_nulls())) == "private"
+        return agreed(("has addresses", column.name), has_addresses, any)
 
     def wants_surplus(self, name: str) -> bool:
         """Return whether a field is kept although there are already enough."""
@@ -143,7 +141,7 @@ class AttributeFilter:
     def of_columns(self, fields: pl.DataFrame) -> pl.Series | None:
         """Return the column `attributes` for rows with these further fields, if any is kept."""
         kept: list[pl.Series] = []
-        for column in filter(self.wants_column, fields.iter_columns()):
+        for column in (each for each in fields if self.wants_column(each, fields.columns)):
             if len(kept) < MAX_FIELDS or self.wants_surplus(column.name):
                 self._verdicts[column.name] = "kept"
                 kept.append(column)
@@ -180,6 +178,17 @@ class AttributeFilter:
                 if not any(_matches(key, [pattern]) for key in self._verdicts)
             ]
         return notes
+
+    def _column_verdict(self, column: pl.Series) -> str | None:
+        """Return what its values say of a field; ``None`` without any, or if its name decides."""
+        values = column.drop_nulls()
+        if values.is_empty() or not self.wants_field(column.name):
+            return None
+        if values.dtype.is_nested() or values.dtype in (pl.Object, pl.Binary):
+            return "detail"
+        return (
+            "kept" if _matches(column.name, self._keep) else _verdict_on_values(_searched(values))
+        )
 
     def _verdict(self, key: str) -> str:
         if _matches(key, self._keep):
@@ -232,6 +241,10 @@ def json_texts(objects: Sequence[Mapping[str, Any]]) -> pl.Series:
 
 def _matches(key: str, patterns: Iterable[str]) -> bool:
     return any(key == each or fnmatchcase(key.lower(), each.lower()) for each in patterns)
+
+
+def _strictest(verdicts: list[str | None]) -> str | None:
+    return next((each for each in ("private", "detail", "kept") if each in verdicts), None)
 
 
 def _searched(values: pl.Series) -> pl.Series:

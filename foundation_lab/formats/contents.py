@@ -17,6 +17,7 @@ from foundation_lab.formats.samples.joining import rows_of
 from foundation_lab.formats.samples.parts import GrowingPart, Key, pairs_of
 from foundation_lab.formats.selection import Selection
 from foundation_lab.recording.texts.secrets import column_without_secrets, without_secrets
+from foundation_lab.tables.agreement import apart
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -119,7 +120,8 @@ class Contents:
     def of_service(self, path: Path, service: str) -> Iterator[None]:
         """Give rows that are added meanwhile a service, where readers use the name of the file."""
         first = len(self.frames)
-        yield
+        with apart(service):
+            yield
         self.frames[first:] = [
             rows.with_columns(rows["service"].replace(name_of(path), without_secrets(service)))
             for rows in self.frames[first:]

@@ -54,6 +54,7 @@ from foundation_lab.formats.traces.otlp import read_otlp
 from foundation_lab.formats.traces.otlp_protobuf import is_protobuf, read_otlp_protobuf
 from foundation_lab.formats.traces.xray import read_xray, read_xray_summaries
 from foundation_lab.formats.traces.zipkin import read_zipkin
+from foundation_lab.tables.agreement import head_of_file
 from foundation_lab.tables.encodings import unicode_encoding
 from foundation_lab.tables.files import (
     BINARY_TABLES,
@@ -232,7 +233,7 @@ def read_file(path: Path, options: Options, contents: Contents) -> None:
 
 
 def _read_by_content(path: Path, options: Options, contents: Contents) -> None:
-    first = next(read_parts(path, HEAD), b"")
+    first = head_of_file() or next(read_parts(path, HEAD), b"")
     head = _utf8(first)
     if not head.strip():
         raise EmptyFile(f"{path}: the file is empty")

@@ -26,7 +26,7 @@ from foundation_lab.recording.storage.parquet_folder import (
     versions,
     write_folder,
 )
-from foundation_lab.recording.storage.parts import MemoryPart, parts_of
+from foundation_lab.recording.storage.parts import FolderPart, MemoryPart, parts_of
 from foundation_lab.recording.traces.attributes import with_attributes
 from foundation_lab.telemetry.event import catalogue, fields_of
 from foundation_lab.telemetry.events.simpy import is_simpy_model
@@ -114,7 +114,7 @@ class Recording:
         self._require_intact()
         if not self._parts:
             return pl.DataFrame(schema=SPINE).lazy()
-        return _one([part.spine() for part in self._parts])
+        return self._query([part.spine() for part in self._parts])
 
     def frame(self, event: EventName, columns: Sequence[str] | None = None) -> pl.DataFrame:
         """Return all events of one name with their typed fields.
@@ -153,7 +153,7 @@ class Recording:
             self._require_intact(name)
             # polars has no rows without columns, and parts may lack all columns except `sequence`
             read = None if columns is None else list(dict.fromkeys(("sequence", *columns)))
-            frame = _one([part.frame(name, read) for part in parts])
+            frame = self._query([part.frame(name, read) for part in parts])
         if columns is None:
             return frame
         known = frame.collect_schema().names()
@@ -187,7 +187,7 @@ class Recording:
         """Return `sequence` and the own fields of an event that occurred, as a lazy frame."""
         name = self._name_of(event)
         self._require_intact(name)
-        return _one([part.table(name) for part in self._parts if name in part.tables])
+        return self._query([part.table(name) for part in self._parts if name in part.tables])
 
     # -- Counts and digest ---------------------------------------------------------------------
 
@@ -550,6 +550,13 @@ class Recording:
             counted = batch.group_by("service", "event", maintain_order=True).len()
             yield from counted.drop_nulls().iter_rows()
 
+    def _query(self, frames: list[pl.LazyFrame]) -> pl.LazyFrame:
+        """Return the frames of parts as one, which keeps their temporary files while it exists."""
+        whole = _one(frames)
+        if self._keep_alive is None or not any(isinstance(e, FolderPart) for e in self._parts):
+            return whole
+        return whole.pipe_with_schema(_Holder(self._keep_alive))
+
     def _name_of(self, event: EventName) -> str:
         """Return the full name of an event that occurred or is in the catalogue."""
         text = dotted(event)
@@ -593,6 +600,19 @@ class Recording:
     def _digest_of(self, stored: Stored) -> str:
         tables = {name: stored[name] for name, facts in self.tables.items() if facts.deterministic}
         return digest_of(stored[None], tables)
+
+
+class _Holder:
+    """A step of a query that changes nothing, and refers to the owner of the query's files."""
+
+    def __init__(self, owner: object = None) -> None:
+        self._owner = owner
+
+    def __call__(self, frame: pl.LazyFrame, _schema: pl.Schema) -> pl.LazyFrame:
+        return frame
+
+    def __reduce__(self) -> tuple[type[_Holder], tuple[()]]:
+        return _Holder, ()  # another process cannot own the files
 
 
 @lru_cache

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.tables.agreement import agreed, in_any
 from foundation_lab.tables.headings import names_label, names_time
 
 if TYPE_CHECKING:
@@ -47,16 +48,20 @@ def decimal_mark(table: Table, text: pl.Series) -> Decimal:
     """
     point, comma = fits(text, "point"), fits(text, "comma")
     only_point, only_comma = point & ~comma, comma & ~point
-    if only_point.any() and only_comma.any():
-        rarer = min(only_comma, only_point, key=lambda rows: rows.sum())
+    shown: dict[Decimal, pl.Series] = {"comma": only_comma, "point": only_point}
+    own = {mark: rows for mark, rows in shown.items() if rows.any()}
+    certain = certain_marks(text.name, set(own))
+    if own and len(certain) > 1:
+        rarer = min(own.values(), key=lambda rows: rows.sum())
         problem = "has another decimal mark than others; write all of them alike"
         table.refuse_value(text, rarer, problem)
-    if only_comma.any():
-        return "comma"
+    if certain:
+        return min(certain)
     marked = point & text.str.contains("[.,]")
-    if only_point.any() or not marked.any():
+    if not marked.any():
         return "point"
-    evidence = _evidence(table, text.filter(marked), text.filter(point & ~marked))
+    found = _evidence(table, text.filter(marked), text.filter(point & ~marked))
+    evidence = agreed(("likely decimal marks", text.name), found, in_any)
     if len(evidence) != 1:
         value = text.filter(marked)[0].replace(",", ".")
         problem = (
@@ -64,7 +69,12 @@ def decimal_mark(table: Table, text: pl.Series) -> Decimal:
             f"{value.replace('.', '')} if it is that of thousands; set decimal to point or comma"
         )
         table.refuse_value(text, marked, problem)
-    return evidence.pop()
+    return min(evidence)
+
+
+def certain_marks(heading: str, marks: set[Decimal]) -> set[Decimal]:
+    """Return the marks that values of a column require, given those of the rows at hand."""
+    return agreed(("decimal marks", heading), marks, in_any)
 
 
 def _evidence(table: Table, marked: pl.Series, unmarked: pl.Series) -> set[Decimal]:

@@ -10,7 +10,14 @@ from typing import TYPE_CHECKING
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
-from foundation_lab.tables.decimal_marks import MARKS, SAMPLE, bare, decimal_mark, fits
+from foundation_lab.tables.decimal_marks import (
+    MARKS,
+    SAMPLE,
+    bare,
+    certain_marks,
+    decimal_mark,
+    fits,
+)
 from foundation_lab.tables.headings import DAY, HOUR, MINUTE, named_unit, unit_in
 
 if TYPE_CHECKING:
@@ -71,7 +78,8 @@ def text_as_numbers(table: Table, column: pl.Series) -> pl.Series:
         return numbers
     if not numbers.null_count():  # the usual case needs no patterns for all rows
         shows_point = decimal != "comma" and not fits(column.head(SAMPLE), "comma").all()
-        if shows_point or not column.str.contains(".", literal=True).any():
+        is_settled = shows_point and (decimal or len(certain_marks(column.name, {"point"})) == 1)
+        if is_settled or not column.str.contains(".", literal=True).any():
             return numbers
     text = bare(column)
     decimal = decimal or decimal_mark(table, text)

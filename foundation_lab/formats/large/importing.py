@@ -20,19 +20,22 @@ from foundation_lab.formats.large.chunks import chunks_of
 from foundation_lab.formats.large.estimate import bytes_text, total
 from foundation_lab.formats.large.staging import moved, stage, written
 from foundation_lab.formats.large.workers import PER_WORKER, Workers
+from foundation_lab.formats.recognition import HEAD
 from foundation_lab.output.memory import free_bytes
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.scratch import Scratch
 from foundation_lab.recording.storage.parts import scan
+from foundation_lab.tables.agreement import Knowledge
+from foundation_lab.tables.files import read_parts
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Iterable, Iterator
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
     from foundation_lab.formats.large.chunks import Chunk
     from foundation_lab.formats.large.estimate import Size
-    from foundation_lab.formats.large.staging import Staged
+    from foundation_lab.formats.large.staging import Reading, Staged
     from foundation_lab.formats.large.workers import Execution, Result
     from foundation_lab.formats.options import Options
     from foundation_lab.formats.sources import File
@@ -128,23 +131,17 @@ class LargeImport:
         """Read all chunks; return the files that were not left out, and the staged rows."""
         contents, folder = self.contents, self._folder / "staged"
         folder.mkdir()
-        steps = [
-            partial(stage, chunk, self._options, self._new, folder / str(number))
-            for number, chunk in enumerate(chunks)
-        ]
-        files, staged, problems, lines = [], [], [], 0
-        for chunk, result in zip(chunks, _with_bar(workers, steps, "read"), strict=True):
-            is_continued = chunk.span is not None and chunk.span[0] > 0
-            lines = lines if is_continued else 0
-            correct = partial(moved, lines=lines)
-            if result.problem is not None and result.is_fatal:
-                raise type(result.problem)(*(correct(str(e)) for e in result.problem.problems))
+        results = self._agreed_results(workers, chunks, folder)
+        files, staged, problems = [], [], []
+        for number, (chunk, result) in enumerate(zip(chunks, results, strict=True)):
+            if result.is_fatal:
+                _refuse(chunks, results, number)
+            correct = partial(moved, lines=_lines_above(chunks, results, number))
             contents.merge(result.contents, correct)
             staged += result.staged
-            lines += result.lines
             if result.problem is not None:
                 problems.append(result.problem)
-            elif not is_continued:
+            elif not chunk.is_continued:
                 files.append(chunk.file.path)
         if not files:
             raise problems[0]
@@ -152,6 +149,28 @@ class LargeImport:
         if len(samples := joined([contents.take_samples()])):
             staged.append(written(samples, folder / "samples.parquet"))
         return files, staged
+
+    def _agreed_results(self, workers: Workers, chunks: list[Chunk], folder: Path) -> list[Reading]:
+        """Read each chunk until it was read with what all chunks of its file have shown."""
+        known = {chunk.file: _knowledge_of(chunk) for chunk in chunks if not chunk.is_continued}
+        results: dict[int, Reading] = {}
+
+        def step(number: int) -> Callable[[], Reading]:
+            chunk, own_folder = chunks[number], folder / str(number)
+            so_far = known[chunk.file].copy()
+            return partial(stage, chunk, self._options, self._new, own_folder, so_far)
+
+        waiting, verb = list(range(len(chunks))), "read"
+        while waiting:
+            read = _with_bar(workers, map(step, waiting), verb, len(waiting))
+            for number, result in zip(waiting, read, strict=True):
+                results[number] = result
+                if result.is_fatal and result.is_final:
+                    _refuse(chunks, list(results.values()), number)
+                for exchange in result.exchanges:
+                    exchange.add_to(known[chunks[number].file])
+            waiting, verb = _outdated(chunks, list(results.values()), known), "read again"
+        return list(results.values())
 
     def _compare_readings(self) -> None:
         """Add a doubt if the chunks of a log did not agree on the meaning of its times."""
@@ -186,7 +205,7 @@ class LargeImport:
             for own, offset in zip(ordered, offsets, strict=True)
             for context in [slices.context_of(own, offset, shared)]
         ]
-        linked = list(_with_bar(workers, steps, "link"))
+        linked = list(_with_bar(workers, steps, "link", len(steps)))
         for each in linked:
             contents.merge(each.contents, str)
         tally = Tally(
@@ -206,7 +225,9 @@ class LargeImport:
             partial(slices.order, each, selection, outside, self._folder / f"{number}.parquet")
             for number, each in enumerate(slices.slices_of(staged))
         ]
-        ordered = [each for each in _with_bar(workers, steps, "sort") if each is not None]
+        ordered = [
+            each for each in _with_bar(workers, steps, "sort", len(steps)) if each is not None
+        ]
         shutil.rmtree(self._folder / "staged")
         return ordered
 
@@ -241,12 +262,49 @@ class LargeImport:
         return own
 
 
+def _knowledge_of(chunk: Chunk) -> Knowledge:
+    """Return what is known of a file before its first chunk is read."""
+    if chunk.way != "lines":
+        return Knowledge()
+    chunk.require_same_file()
+    return Knowledge(head=next(read_parts(chunk.file.path, HEAD), b""))
+
+
+def _outdated(
+    chunks: list[Chunk], results: list[Reading], known: dict[File, Knowledge]
+) -> list[int]:
+    """Tell each file where the earlier ones end; return the chunks that must be read again."""
+    numbers, last_end = [], None
+    for number, (chunk, result) in enumerate(zip(chunks, results, strict=True)):
+        if not chunk.is_continued:
+            known[chunk.file].end_before = last_end
+        if any(each.is_outdated(known[chunk.file]) for each in result.exchanges):
+            numbers.append(number)
+        last_end = last_end if result.last_end is None else result.last_end
+    return numbers
+
+
+def _lines_above(chunks: list[Chunk], results: list[Reading], number: int) -> int:
+    """Return the lines of its file that come before a chunk."""
+    first = number
+    while chunks[first].is_continued:
+        first -= 1
+    return sum(result.lines for result in results[first:number])
+
+
+def _refuse(chunks: list[Chunk], results: list[Reading], number: int) -> None:
+    """Raise the problem of a chunk, with the line that it has in the whole file."""
+    problem, lines = results[number].problem, _lines_above(chunks, results, number)
+    if problem is not None:
+        raise type(problem)(*(moved(str(each), lines) for each in problem.problems))
+
+
 def _with_bar(
-    workers: Workers, steps: Sequence[Callable[[], Result]], verb: str
+    workers: Workers, steps: Iterable[Callable[[], Result]], verb: str, count: int
 ) -> Iterator[Result]:
     with Progress(f"import: {verb}", "parts") as bar:
         for done, result in enumerate(workers.each(steps), start=1):
-            bar.update(done, len(steps))
+            bar.update(done, count)
             yield result
 
 

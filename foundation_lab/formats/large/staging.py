@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -15,9 +16,11 @@ from foundation_lab.formats.pieces import line_breaks
 from foundation_lab.formats.recognition import OTLP, read_file
 from foundation_lab.formats.traces.otlp import read_otlp
 from foundation_lab.output.scratch import disk_named
+from foundation_lab.tables.agreement import Exchange, Knowledge, reading_part
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterator, Sequence
+    from contextlib import AbstractContextManager
     from pathlib import Path
 
     import polars as pl
@@ -44,7 +47,7 @@ class Staged(NamedTuple):
     has_agents: bool
 
 
-class Result(NamedTuple):
+class Reading(NamedTuple):
     """What a chunk had.
 
     Attributes:
@@ -53,6 +56,8 @@ class Result(NamedTuple):
         lines: The number of line breaks, if the chunk is a range.
         problem: Why the file was left out, or why the import must end.
         is_fatal: Which of the two it is.
+        exchanges: What its texts found, and the answers for the whole file that they were given.
+        last_end: The end of its last row, in nanoseconds since 1970.
     """
 
     contents: Contents
@@ -60,17 +65,35 @@ class Result(NamedTuple):
     lines: int = 0
     problem: InvalidFile | None = None
     is_fatal: bool = False
+    exchanges: Sequence[Exchange] = ()
+    last_end: int | None = None
+
+    @property
+    def is_final(self) -> bool:
+        """Whether it was read without an answer that other chunks can change."""
+        return not any(each.answers for each in self.exchanges)
 
 
-def stage(chunk: Chunk, options: Options, new: Callable[[], Contents], folder: Path) -> Result:
-    """Read a chunk into contents from `new`, and write its rows into a new folder."""
+def stage(
+    chunk: Chunk, options: Options, new: Callable[[], Contents], folder: Path, known: Knowledge
+) -> Reading:
+    """Read a chunk into contents from `new`, and write its rows into an empty folder.
+
+    Raises:
+        InvalidFile: The file was replaced or truncated.
+    """
+    shutil.rmtree(folder, ignore_errors=True)  # the chunk may have been read before
     folder.mkdir()
-    stager = _Stager(chunk, options, new, folder)
+    stager = _Stager(chunk, options, new, folder, known)
+    chunk.require_same_file()
     try:
-        problem = stager.read()
+        problem, is_fatal = stager.read(), False
     except InvalidFile as error:  # only the caller knows the chunk's first line
-        return Result(stager.contents, [], problem=error, is_fatal=True)
-    return Result(stager.contents, stager.staged, stager.lines, problem)
+        problem, is_fatal = error, True
+    finally:
+        chunk.require_same_file()
+    found = stager.contents, stager.staged, stager.lines
+    return Reading(*found, problem, is_fatal, stager.exchanges, stager.last_end)
 
 
 def written(rows: pl.DataFrame, path: Path) -> Staged:
@@ -93,24 +116,32 @@ def moved(message: str, lines: int, renamed: tuple[Path, Path] | None = None) ->
 
 class _Stager:
     def __init__(
-        self, chunk: Chunk, options: Options, new: Callable[[], Contents], folder: Path
+        self,
+        chunk: Chunk,
+        options: Options,
+        new: Callable[[], Contents],
+        folder: Path,
+        known: Knowledge,
     ) -> None:
         self._chunk, self._options, self._new, self._folder = chunk, options, new, folder
+        self._known = known
         self.contents = new()
         self.staged: list[Staged] = []
+        self.exchanges: list[Exchange] = []
         self.lines = 0
+        self.last_end: int | None = None
 
     def read(self) -> InvalidFile | None:
         """Read the chunk; return the reason if its file is left out."""
         chunk, problem = self._chunk, None
         if chunk.way == "lines":
-            for text in chunk.texts():
-                self._read_copy(text)
+            self._read_texts()
             return None
         self.contents.after_spans = partial(self._write, self.contents)
         try:
             if chunk.span is None:
-                problem = chunk.file.read(self._options, self.contents)
+                with self._next_part():
+                    problem = chunk.file.read(self._options, self.contents)
             else:
                 self.contents.note(chunk.file.path, OTLP.name)
                 read_otlp(chunk.file.path, self._counted(chunk.parts()), self.contents)
@@ -119,21 +150,40 @@ class _Stager:
         self._write(self.contents)
         return problem
 
+    def _next_part(self) -> AbstractContextManager[None]:
+        span = self._chunk.span
+        self.exchanges.append(Exchange(len(self.exchanges) if span is None else span[0]))
+        return reading_part(self._known, self.exchanges[-1])
+
+    def _read_texts(self) -> None:
+        """Read all texts, also after a refusal, because a later one may show what was unclear."""
+        refusals = []
+        for headings, text in self._chunk.texts():
+            try:
+                with self._next_part():
+                    self._read_copy(headings, text)
+            except InvalidFile as error:
+                if not self.exchanges[-1].answers:
+                    raise
+                refusals.append(error)
+            finally:
+                self.lines += text.count(b"\n")
+        if refusals:
+            raise refusals[0]
+
     def _counted(self, parts: Iterator[bytes]) -> Iterator[bytes]:
         for part in parts:
             self.lines += line_breaks(part)
             yield part
 
-    def _read_copy(self, text: bytes) -> None:
+    def _read_copy(self, headings: bytes, text: bytes) -> None:
         """Read lines as a file with the original's name, which is the service of most logs."""
         chunk, own = self._chunk, self._new()
-        is_top = not self.lines and (chunk.span is None or chunk.span[0] == 0)
-        headings = b"" if is_top else chunk.headings
         copy = self._folder / "copy" / chunk.file.path.name
         copy.parent.mkdir(exist_ok=True)
         with disk_named(copy):
             copy.write_bytes(headings + text)
-        changed = chunk.file.path.stat().st_mtime  # it gives the year to lines without one
+        changed = chunk.identity.changed  # it gives the year to lines without one
         os.utime(copy, (changed, changed))
         lines_above = self.lines - headings.count(b"\n")
         correct = partial(moved, lines=lines_above, renamed=(copy, chunk.file.path))
@@ -145,11 +195,11 @@ class _Stager:
             copy.unlink()
         self._write(own)
         self.contents.merge(own, correct, chunk.file.path)
-        self.lines += text.count(b"\n")
 
     def _write(self, contents: Contents) -> None:
         if not self.staged:  # the rest of a chunk has the same form
             check_times(self._chunk.file.path, contents)
         rows = joined(contents.take_frames())
         if len(rows):
+            self.last_end = rows["end"][-1] if contents.dated == {True} else None
             self.staged.append(written(rows, self._folder / f"{len(self.staged)}.parquet"))

@@ -14,6 +14,7 @@ import polars as pl
 from foundation_lab.formats.assembly.consistency import SECOND, role_by_order
 from foundation_lab.formats.tabular.call_tables import has_number, instants_of
 from foundation_lab.formats.tabular.columns import choose
+from foundation_lab.tables.agreement import agreed, first_known
 from foundation_lab.tables.headings import named_unit
 
 if TYPE_CHECKING:
@@ -79,17 +80,22 @@ class StartOrEnd:
         is_open = self._role is None or self._is_doubtful
         if is_open and self._options.headings.keys().isdisjoint(("start", "time")):
             self._examine(dialect, table)
-        if self._role is None:
+        role = agreed("start or end", self._role, first_known)
+        if role is None:
             return dialect
         others = [each for each in dialect.columns.split() if not each.endswith("=time")]
-        return dialect._replace(columns=" ".join([f"{self._role}=time", *others]))
+        return dialect._replace(columns=" ".join([f"{role}=time", *others]))
 
     def explain(self, path: Path, contents: Contents) -> None:
         """Say what the decision rests on, if it moves any request by over a second."""
-        if self._role is not None and self._is_doubtful:
-            contents.doubt(path, _DOUBTS[self._role])
-        elif self._matters:
-            contents.note(path, _NOTES[self._role])
+        if not self._matters:
+            return
+        role = agreed("start or end", self._role, first_known)
+        is_sure = agreed("start or end is sure", bool(self._role) and not self._is_doubtful, any)
+        if role is not None and not is_sure:
+            contents.doubt(path, _DOUBTS[role])
+        else:
+            contents.note(path, _NOTES[role])
 
     def _examine(self, dialect: Dialect, table: Table) -> None:
         heading = choose(table.headings, dialect, self._options.headings).get("duration")

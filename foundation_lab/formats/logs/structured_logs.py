@@ -36,6 +36,7 @@ from foundation_lab.formats.tabular.call_tables import (
 from foundation_lab.formats.tabular.columns import HEADINGS, KNOWN, TIMES, choose, find, letters
 from foundation_lab.formats.tabular.dialects import TABLE, Dialect, dialect_of
 from foundation_lab.formats.tabular.further_columns import further_heading, further_headings
+from foundation_lab.tables.agreement import from_earlier, with_all_columns
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -162,6 +163,7 @@ def _read_objects(
     rows, keys = objects
     if rows.is_empty():
         return
+    rows = with_all_columns(rows)
     if heading := _missing_key(rows, options):
         raise InvalidFile(f"{path}: there is no key {heading!r}; the first object has: {keys}")
     rows = _with_service(path, rows, contents)
@@ -237,10 +239,17 @@ def _one_line_each(
     request = [key for key in keys if key]
     has_id = pl.col(request[0]).is_not_null()
     named = (find(rows.columns, [found[role]]) for role in ("operation", "method") if role in found)
-    completed = rows.with_columns(
-        pl.when(has_id).then(pl.col(key).forward_fill().over(request)).otherwise(key)
-        for key in set(named)
-        if key
+    filled = sorted({key for key in named if key})
+    is_open = has_id & ~pl.col("is_timed").any().over(request)
+    begun = rows.select(*request, *filled, is_timed=is_timed).filter(is_open).drop("is_timed")
+    carried = from_earlier("requests that have begun", begun)
+    completed = (
+        pl.concat([rows.clear(), carried, rows], how="diagonal")
+        .with_columns(
+            pl.when(has_id).then(pl.col(key).forward_fill().over(request)).otherwise(key)
+            for key in filled
+        )
+        .slice(len(carried))
     )
     has_operation = (
         "operation" in found and table.column(found["operation"], "operation").is_not_null()

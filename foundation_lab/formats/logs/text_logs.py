@@ -6,18 +6,20 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.errors import InvalidFile
+from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.logs.appended_fields import with_duration
 from foundation_lab.formats.logs.appended_labels import with_labels
 from foundation_lab.formats.logs.line_formats import COMMON, FORMATS
 from foundation_lab.formats.logs.lines import LINE, skip_lines, table_of
 from foundation_lab.formats.logs.start_or_end import StartOrEnd
 from foundation_lab.formats.tabular.call_tables import read_call_table
+from foundation_lab.tables.agreement import deciding_lines
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
     from pathlib import Path
 
-    from foundation_lab.formats.contents import Contents
     from foundation_lab.formats.logs.line_formats import LineFormat
     from foundation_lab.formats.options import Options
 
@@ -77,7 +79,7 @@ def read_text_log(
     # The duration may have been added to the server's format later, so each block is searched.
     is_common = seeks_duration = form is COMMON
     for lines in blocks:
-        if seeks_duration and (found := with_duration(path, lines["text"], options, contents)):
+        if seeks_duration and (found := _with_duration(path, lines["text"], options, contents)):
             form, seeks_duration = found, False
         if form.time_is_open:
             start_or_end.compare(lines["text"])
@@ -97,6 +99,21 @@ def read_text_log(
     start_or_end.explain(path, contents)
     if seeks_duration:
         contents.note(path, _NO_DURATIONS)
+
+
+def _with_duration(
+    path: Path, lines: pl.Series, options: Options, contents: Contents
+) -> LineFormat | None:
+    """Return `with_duration`; all parts of a large file get the same format."""
+
+    def outline(sample: pl.Series) -> object:
+        try:
+            form = with_duration(path, sample, options, Contents())
+        except InvalidFile:
+            return "refused"
+        return form and (form.patterns, form.dialect.columns, form.dialect.unit)
+
+    return with_duration(path, deciding_lines("duration", lines, outline), options, contents)
 
 
 def _fields(lines: pl.DataFrame, form: LineFormat) -> tuple[pl.DataFrame, pl.DataFrame]:

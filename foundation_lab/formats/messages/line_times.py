@@ -10,6 +10,7 @@ from zoneinfo import ZoneInfo
 import polars as pl
 
 from foundation_lab.recording.texts.headers import CLOCK, MONTHS
+from foundation_lab.tables.agreement import end_of_earlier_files, with_later
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -83,8 +84,9 @@ def _reference(times: pl.Series, path: Path, zone: str | None, contents: Content
     if len(own):
         return around("the lines that have one", own[-1])
     ends = [frame["end"][-1] for frame in contents.frames if len(frame)]
-    if ends and contents.dated == {True}:
-        return around("what was read before", local(ends[-1] / 1e9))
+    end = ends[-1] if ends and contents.dated == {True} else end_of_earlier_files()
+    if end is not None:
+        return around("what was read before", local(end / 1e9))
     changed = local(path.stat().st_mtime)
     source = "the time of the file's last change (if wrong, give a file with dates before this one)"
     # The writer's clock may be up to 14 hours ahead of UTC.
@@ -96,11 +98,13 @@ def _with_years(times: pl.Series, reference: _Reference) -> pl.Series:
     parts = times.str.extract_groups(_WITHOUT_YEAR).struct.unnest()
     months = parts["month"].replace(_MONTH_NUMBERS)
     days = months + "-" + parts["day"].str.zfill(2)
-    # A step of more than half a year is a shorter step across New Year.
-    steps = months.cast(pl.Int64).diff().fill_null(0)
-    new_years = ((steps < -6).cast(pl.Int64) - (steps > 6).cast(pl.Int64)).cum_sum()
     latest = reference.latest_day
-    years: pl.Series = new_years - new_years[-1] + latest.year - (str(days[-1]) > f"{latest:%m-%d}")
+    all_months = with_later("months", months.cast(pl.Int64))
+    ends_later = with_later("after the latest day", days > f"{latest:%m-%d}")[-1]
+    # A step of more than half a year is a shorter step across New Year.
+    steps = all_months.diff().fill_null(0)
+    new_years = ((steps < -6).cast(pl.Int64) - (steps > 6).cast(pl.Int64)).cum_sum()
+    years: pl.Series = new_years.head(len(times)) - new_years[-1] + latest.year - ends_later
     leap_years = years.filter(days == "02-29")
     if len(leap_years):
         years -= next(back for back in range(8) if isleap(leap_years[-1] - back))
@@ -111,6 +115,7 @@ def _with_dates(times: pl.Series, reference: _Reference) -> pl.Series:
     hours = times.str.extract("^([0-9]+)").cast(pl.Int64)
     half_days = times.str.ends_with("PM").cast(pl.Int64)
     hours = (hours % 12 + 12 * half_days).zip_with(times.str.ends_with("M"), hours)
+    hours = with_later("hours", hours)
     steps = hours.diff().fill_null(0)
     # Threads and the end of summer time set the hour back by one, also from 0 to 23.
     is_next_day, is_late_line = steps < -1, steps == 23
@@ -118,4 +123,4 @@ def _with_dates(times: pl.Series, reference: _Reference) -> pl.Series:
     latest = reference.latest_time
     last_day = latest.date() - timedelta(days=hours[-1] > latest.hour)
     dates = pl.select(pl.lit(last_day) + pl.duration(days=days - days[-1])).to_series()
-    return dates.cast(pl.String) + " " + times
+    return dates.head(len(times)).cast(pl.String) + " " + times

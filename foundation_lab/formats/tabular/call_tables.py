@@ -25,6 +25,7 @@ from foundation_lab.formats.tabular.row_outcomes import (
     completions,
     outcomes_of,
 )
+from foundation_lab.tables.agreement import agreed, in_most_rows
 from foundation_lab.tables.headings import named_unit
 from foundation_lab.tables.numbers import in_unit
 from foundation_lab.tables.times.seconds import Times
@@ -47,6 +48,8 @@ _KINDS: Final = {
     )
 } | dict.fromkeys(("Unspecified", "SPAN_KIND_UNSPECIFIED"), "internal")
 _NUMBERED_KINDS: Final = {str(n): name for n, name in enumerate(("internal", *SPAN_KINDS))}
+
+_HTTP_CODE: Final = r"^(?:[1-5]\d\d|0+)$"
 
 _SECOND: Final = 10**9
 _ROUNDING: Final = 10**6
@@ -188,7 +191,9 @@ def _without_private_clients(
 
 def _without_counts(found: dict[str, str], table: Table) -> dict[str, str]:
     """Return the headings by role, without an `ok` that holds other values than true and false."""
-    if "ok" not in found or are_verdicts(texts_of(table, found["ok"], "ok")):
+    if "ok" not in found or agreed(
+        "verdicts", are_verdicts(texts_of(table, found["ok"], "ok")), all
+    ):
         return found
     return {role: heading for role, heading in found.items() if role != "ok"}
 
@@ -210,7 +215,8 @@ def _http_statuses(table: Table) -> str | None:
     for heading in table.headings:
         if re.fullmatch(names, letters(heading)) and table.headings.count(heading) == 1:
             texts = texts_of(table, heading, "outcome").drop_nulls()
-            if texts.str.contains(r"^(?:[1-5]\d\d|0+)$").all() and (texts == "200").any():
+            are_codes = agreed(("codes", heading), texts.str.contains(_HTTP_CODE).all(), all)
+            if agreed(("has 200", heading), (texts == "200").any(), any) and are_codes:
                 return heading
     return None
 
@@ -438,7 +444,8 @@ def _with_finer_durations(
                 others = {role: each for role, each in found.items() if role != "time"}
                 rows = rows.with_columns(end=ends.fill_null(rows["end"]))
                 return rows, others | {"duration": finer["duration"]}
-    are_mostly_zero = 2 * (rows["start"] == rows["end"]).sum() > len(rows)
+    zeros = int((rows["start"] == rows["end"]).sum())
+    are_mostly_zero = agreed("durations of 0", (zeros, len(rows)), in_most_rows)
     if are_mostly_zero and len(rows) < _MANY_CALLS:
         table.note("the times are in whole seconds, so each duration may be wrong by up to 1 s")
     elif are_mostly_zero:
@@ -540,14 +547,15 @@ def _with_outcomes(
     else:
         rows = rows.with_columns(outcome=pl.lit("ok"))
     has_statuses = found.keys() & {"outcome", "success", "error", "failure", "termination", "ok"}
-    if not has_statuses and (rows["outcome"] == "ok").all():
+    if not has_statuses and agreed("only ok", (rows["outcome"] == "ok").all(), all):
         table.note("no column with statuses, so all calls are ok (set outcome if there is one)")
     unknown = rows["outcome"].is_null()
+    are_all_unknown = agreed("only unknown statuses", unknown.all(), all)
     if not unknown.any():
         return rows
     statuses = texts["outcome"].fill_null("").alias(heading)
     remedy = "set unknown_outcome to ok, error, timeout, rejected, cancelled or skip"
-    if choice == "refuse" or (choice is None and dialect is TABLE and unknown.all()):
+    if choice == "refuse" or (choice is None and dialect is TABLE and are_all_unknown):
         table.refuse_value(
             statuses, unknown, f"is not an outcome; name another column, or {remedy}"
         )

@@ -26,6 +26,7 @@ from foundation_lab.formats.outcomes import (
     of_span,
 )
 from foundation_lab.formats.tabular.flags import ANY_FLAG, OF_WINDOWS, of_flags, of_termination
+from foundation_lab.tables.agreement import agreed
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -96,7 +97,8 @@ def completions(given: pl.Series) -> pl.Series:
     It is null in lines that lack the field, and in all if none has ``OK``, as with ``post_action``.
     """
     is_complete = given.str.strip_chars() == "OK"
-    return (is_complete if is_complete.any() else is_complete.clear(len(given))).cast(pl.String)
+    is_logged = agreed("completions", is_complete.any(), any)
+    return (is_complete if is_logged else is_complete.clear(len(given))).cast(pl.String)
 
 
 def outcomes_of(texts: pl.DataFrame, names: pl.DataFrame, rules: Rules) -> pl.DataFrame:

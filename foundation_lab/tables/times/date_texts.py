@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab.tables.agreement import agreed, in_all
 from foundation_lab.tables.times.zone_names import named_offsets
 
 if TYPE_CHECKING:
@@ -154,7 +155,7 @@ def _with_others(table: Table, dates: Dates, column: pl.Series) -> Dates:
         text = _respelled(text)
         dates = _with_clear(dates, text)
         dates = _completed(dates, _short_months(_unparsed(text, dates)))
-    order = _order(table, _unparsed(text, dates))
+    order = _order(table, _unparsed(text, dates), column.name)
     if order is not None:
         dates = _completed(dates, _parsed(_unparsed(text, dates), _full_pattern(order)))
     return _completed(dates, _iso(_unparsed(column, dates)))
@@ -192,7 +193,7 @@ def _full_pattern(order: DateOrder) -> str:
     return f"{_BEGINNING}{_NUMBERS[order]}{_AFTER}{_END}"
 
 
-def _order(table: Table, text: pl.Series) -> DateOrder | None:
+def _order(table: Table, text: pl.Series, column: str) -> DateOrder | None:
     """Return the order of day, month and year in numeric dates; ``None`` if there are none.
 
     Raises:
@@ -204,7 +205,9 @@ def _order(table: Table, text: pl.Series) -> DateOrder | None:
     read = {order: _parsed(text, _full_pattern(order)).clock for order in _NUMBERS}
     dated = pl.DataFrame(read).select(pl.any_horizontal(pl.all().is_not_null())).to_series()
     missing = {order: clock.is_null() & dated for order, clock in read.items()}
-    usual = min(missing, key=lambda order: int(missing[order].sum()))
+    own = {order for order, wrong in missing.items() if not wrong.any()}
+    of_file = agreed(("orders of dates", tuple(table.headings), column), own, in_all)
+    usual = min(missing, key=lambda order: (order not in of_file, int(missing[order].sum())))
     best = given or usual
     problem = (
         f"is not a date in the order {given}; correct it, or change date_order"
@@ -212,10 +215,13 @@ def _order(table: Table, text: pl.Series) -> DateOrder | None:
         else "has day and month in another order than most rows; write all dates alike"
     )
     table.refuse_value(text, missing[best], problem)
+    if not given and not of_file:  # only another part of the file contradicts these rows
+        problem = "has day and month in another order than other rows; write all dates alike"
+        table.refuse_value(text, dated, problem)
     dotted = text.str.contains(r"^\s*\d+\.\d+\.\d").any()
     if given or (dotted and best == "dmy"):  # dates with points always start with the day
         return best
-    fitting = [order for order, wrong in missing.items() if not wrong.any()]
+    fitting = [order for order in _NUMBERS if order in of_file]
     differs = pl.select(pl.any_horizontal(read[each] != read[best] for each in fitting)).to_series()
     if differs.any():
         meanings = " or ".join(f"{read[order].filter(differs)[0]:%Y-%m-%d}" for order in fitting)

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from datetime import datetime, time, timedelta
 from functools import cache
-from itertools import pairwise
+from itertools import chain, pairwise
 from typing import TYPE_CHECKING, Literal
 from zoneinfo import ZoneInfo, available_timezones
+
+from foundation_lab.tables.agreement import neighbours
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -83,10 +85,13 @@ def _in_repeated_hour(table: Table, clock: pl.Series, twice: pl.Series) -> list[
     second: list[int] = []
     for night in _nights(clock, twice.arg_true().to_list()[:: -1 if direction < 0 else 1]):
         times = clock.gather(night).to_list()
-        if len(night) == 2 and times[0] == times[1]:
+        before, after = _in_other_parts(times, direction)
+        if len(night) == 2 and times[0] == times[1] and not (before or after):
             later = [1] if _hourly(clock, max(night)) else []
         else:
             later = _after_change(times) if direction else []
+        if not later and (before or after):
+            later = [n - len(before) for n in _after_change([*before, *times, *after])]
         if not later:
             message = (
                 f"{times[0]} occurred twice in {table.parse_options.time_zone}, whose clocks went "
@@ -94,8 +99,22 @@ def _in_repeated_hour(table: Table, clock: pl.Series, twice: pl.Series) -> list[
                 "meant; give times with their offset"
             )
             table.refuse(night[0], message)
-        second += [night[n] for n in later]
+        second += [night[n] for n in later if 0 <= n < len(night)]
     return second
+
+
+def _in_other_parts(times: list[datetime], direction: int) -> tuple[list[datetime], list[datetime]]:
+    """Return what other parts of a large file have of a night, before and after some times.
+
+    Each part gives its first and last time, and those around each step back.
+    """
+    steps = (pair for pair in pairwise(times) if pair[0] - pair[1] > JITTER)
+    outline = [times[0], *chain(*steps), times[-1]]
+    key = ("repeated hour", times[0].date())
+    if direction >= 0:
+        return neighbours(key, outline)
+    above, below = neighbours(key, outline[::-1])
+    return below[::-1], above[::-1]
 
 
 def _nights(clock: pl.Series, rows: list[int]) -> Iterator[list[int]]:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab.tables.agreement import agreed
 from foundation_lab.tables.headings import (
     DAY,
     HOUR,
@@ -200,7 +201,7 @@ CHANCE = 1e-3
 def _may_be_days(numbers: pl.Series) -> bool:
     """Return whether all numbers are those of days from 1970 to 2099."""
     low, high = extremes(numbers)
-    return low >= YEAR_1970 and high < YEAR_2100
+    return agreed(("may be days", numbers.name), low >= YEAR_1970 and high < YEAR_2100, all)
 
 
 def _must_be_days(numbers: pl.Series) -> bool:

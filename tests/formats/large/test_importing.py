@@ -143,13 +143,17 @@ def test_each_executor_gives_the_same_recording(tmp_path, in_parts):
         assert_same(in_parts(path, executor=client), whole)
 
 
-def test_the_parts_last_as_long_as_the_recording_and_can_be_saved(tmp_path, in_parts):
+def test_the_parts_last_as_long_as_the_recording_or_a_query_and_can_be_saved(tmp_path, in_parts):
     (scratch := tmp_path / "scratch").mkdir()
     path = traces(tmp_path, 0)
     recording = in_parts(path, scratch=scratch)
     saved = Recording.load(recording.save(tmp_path / "saved"))
     assert list(scratch.rglob("spine.parquet"))
+    query, count = recording.lazy_calls().select("duration"), len(recording.calls)
     del recording
+    gc.collect()
+    assert query.collect(engine="streaming").height == count
+    del query
     gc.collect()
     assert not list(scratch.iterdir())
     saved.verify()
