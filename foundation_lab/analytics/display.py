@@ -91,12 +91,12 @@ def described(result: Result, about: About) -> Result:
         now = shown()
         return about if now is None or now.equals(computed) else None
 
-    def as_html() -> str | None:
+    def as_html(**options: int) -> str | None:
         if if_unchanged() is None:
             plain: str | None = type(computed)._repr_html_(shown())
             return plain
         rows = dataframes.to_polars(computed)
-        return str(overview.cells().frame_cell(rows, kinds, sample, about.caption))
+        return str(overview.cells().frame_cell(rows, kinds, sample, about.caption, **options))
 
     # Unlike a subclass, an attribute changes neither the type nor what is pickled or derived.
     object.__setattr__(frame, "_about", if_unchanged)

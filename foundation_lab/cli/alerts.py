@@ -19,6 +19,7 @@ from foundation_lab.cli.app import (
     print_table,
     refuse,
     say,
+    warnings_said,
 )
 from foundation_lab.cli.importing import Last
 from foundation_lab.cli.output_files import load_recording
@@ -285,11 +286,12 @@ def _has_intervals(route: Route) -> bool:
 
 def _draw(found: Assessment, file: Path) -> None:
     from foundation_lab.output.ownership import ALERT_SETTINGS
+    from foundation_lab.output.pages import write_page
     from foundation_lab.output.reservation import reserved
     from foundation_lab.reporting.charts import alert_settings
 
-    with reserved(file, ALERT_SETTINGS, cli=True) as output, output.written() as page:
-        page.write_text(alert_settings(found).to_html(div_id="alert-settings"), encoding="utf-8")
+    with reserved(file, ALERT_SETTINGS, cli=True) as output, warnings_said():
+        write_page(output, lambda: alert_settings(found).to_html(div_id="alert-settings"))
     say(f"figure   {output.path}")
 
 

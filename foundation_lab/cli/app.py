@@ -353,6 +353,18 @@ def say(message: str) -> None:
     print(escaped(message), file=sys.stderr)
 
 
+@contextmanager
+def warnings_said() -> Iterator[None]:
+    """Print the warnings about a page that is written in the block, without a line of code."""
+    import warnings
+
+    from foundation_lab.output.pages import WrittenAsHtml
+
+    with warnings.catch_warnings(action="always", category=WrittenAsHtml):
+        warnings.showwarning = lambda message, *_, **__: say(f"warning: {message}")
+        yield
+
+
 def refuse(message: str) -> NoReturn:
     """Print an error and end the command with the exit code for unusable input."""
     say(f"error: {message}")

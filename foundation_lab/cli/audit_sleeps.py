@@ -17,6 +17,7 @@ from foundation_lab.cli.app import (
     refuse,
     say,
     show,
+    warnings_said,
 )
 
 
@@ -97,10 +98,11 @@ def _audit(
 
 def _write_page(page: Path, text: str) -> None:
     from foundation_lab.output.ownership import AUDIT
+    from foundation_lab.output.pages import write_page
     from foundation_lab.output.reservation import reserved
 
-    with reserved(page, AUDIT) as output, output.written() as file:
-        file.write_text(text, encoding="utf-8", errors="backslashreplace")
+    with reserved(page, AUDIT) as output, warnings_said():
+        write_page(output, lambda: text)
 
 
 def _fix(paths: list[Path], *, write: bool) -> None:

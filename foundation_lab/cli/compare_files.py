@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import typer
 
-from foundation_lab.cli.app import MISSED, print_json, refuse, say, show
+from foundation_lab.cli.app import MISSED, print_json, refuse, say, show, warnings_said
 from foundation_lab.cli.output_files import load_recording, refuse_aggregates
 
 if TYPE_CHECKING:
@@ -58,8 +58,11 @@ def compare_files(context: typer.Context, before: Path, after: Path, output: Out
     if not {"latency", "errors"} & set(result.measures):  # a gate must not pass without evidence
         refuse(" ".join(result.notes))
     if output is not None:
-        with output.written() as file:
-            file.write_bytes(_page(result, f"{before.name} and {after.name}").encode())
+        from foundation_lab.reporting.documents.comparison import comparison
+        from foundation_lab.reporting.views.view import write_view
+
+        with warnings_said():
+            write_view(comparison(result, f"{before.name} and {after.name}: what changed?"), output)
     if as_json:
         print_json({**_plain(result), "figure": None if output is None else str(output.path)})
     else:
@@ -114,13 +117,3 @@ def _plain(result: Changes) -> dict[str, Any]:
         for each in result.undecided
     ]
     return {"findings": findings, "undecided": undecided, **basis}
-
-
-def _page(result: Changes, subject: str) -> str:
-    from foundation_lab.reporting.of_results.change_plots import changes
-    from foundation_lab.reporting.picture.page import picture
-    from foundation_lab.reporting.views.view import View
-
-    chart = changes(result)
-    body = f'<p>{result._repr_html_()}</p><div class="scroll">{picture(chart)}</div>'
-    return View(f"{subject}: what changed?", body, chart.height).page()

@@ -21,6 +21,7 @@ from foundation_lab.cli.app import (
     refuse,
     say,
     show,
+    warnings_said,
 )
 from foundation_lab.cli.output_files import load_recording
 
@@ -36,16 +37,17 @@ def report(
         typer.Option(
             "--out",
             metavar="FILE",
-            help="The HTML file, by default report.html in DIR. Only earlier reports are replaced.",
+            help="A .html, .pdf or .xlsx file; by default report.html in DIR.",
         ),
     ] = None,
 ) -> None:
-    """Write the report of a recording: one HTML file that works offline."""
+    """Write the report of a recording: one file that works offline."""
     from foundation_lab.reporting import write_report
 
     folder, recording = load_recording(folder)
     target = folder / "report.html" if out is None else out
-    show(write_report(recording, target))
+    with warnings_said():
+        show(write_report(recording, target))
 
 
 @app.command(epilog=examples("export first_run --format csv"))

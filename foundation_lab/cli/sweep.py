@@ -29,6 +29,7 @@ from foundation_lab.cli.app import (
     print_table,
     refuse,
     say,
+    warnings_said,
 )
 
 if TYPE_CHECKING:
@@ -402,10 +403,10 @@ def write_comparison(
 ) -> str:
     """Write the page of `Results.view`, marked as the table of `tabulated`; return its path."""
     from foundation_lab.experiments.comparison.page import comparison
+    from foundation_lab.reporting.views.view import write_view
 
-    page = comparison(results, (), client, tabulated).page()
-    with output.written() as file:
-        file.write_bytes(page.encode())
+    with warnings_said():
+        write_view(comparison(results, (), client, tabulated), output)
     return str(output.path)
 
 

@@ -6,4 +6,5 @@
 3. An output is reserved before the work starts; a second process fails at once. Writes are atomic.
 4. A recording is replaced together with its report and its unchanged exports. Other files in its
    folder are kept.
+5. A page is what the ending of its file says, or a warning explains why not (`pages`, `browser`).
 """

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import re
+from datetime import UTC, datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -19,6 +21,13 @@ REPORT_NAME: Final = "report.html"
 EXPORT_SUFFIXES: Final = (".parquet", ".csv", ".ndjson", ".json", ".jsonl", ".xlsx")
 GATE_MARK: Final = "<!-- foundation-lab gate -->"
 """One of the first two lines of a gate's summary, in Markdown and in XML."""
+
+DOCUMENT_DATE: Final = datetime(2000, 1, 1, tzinfo=UTC)
+"""The date of workbooks and PDF files, which is fixed so that equal content gives equal bytes."""
+
+REPORT_AUTHOR: Final = "foundation-lab"
+PDF_MARK: Final = b"% foundation-lab\n"
+"""A comment at the end of a PDF file. A program that edits the file removes or buries it."""
 
 SEARCHED_BYTES: Final = 16_000_000
 """The number of bytes of a page that are searched for its mark, which may follow plotly.js."""
@@ -106,7 +115,32 @@ def _no_page(file: Path, what: str, mark: bytes) -> str | None:
     with file.open("rb") as opened:
         text = opened.read(SEARCHED_BYTES)
     is_page = text[:5].lower() in {b"<!doc", b"<html"} and mark in text
-    return None if is_page or not text else objection
+    is_document = _is_unedited_pdf(file, text) or _is_unedited_workbook(file, text)
+    return None if is_page or is_document or not text else objection
+
+
+def _is_unedited_pdf(file: Path, beginning: bytes) -> bool:
+    if not beginning.startswith(b"%PDF"):
+        return False
+    with file.open("rb") as opened:
+        opened.seek(max(file.stat().st_size - 100, 0))
+        return re.search(PDF_MARK + rb"startxref\s+\d+\s+%%EOF\s*\Z", opened.read()) is not None
+
+
+def _is_unedited_workbook(file: Path, beginning: bytes) -> bool:
+    """Return whether a file is a report for Excel; a program that saves it sets a new date."""
+    if not beginning.startswith(b"PK"):
+        return False
+    import zipfile  # noqa: PLC0415  (rarely needed)
+    import zlib  # noqa: PLC0415
+
+    try:
+        with zipfile.ZipFile(file) as archive, archive.open("docProps/core.xml") as part:
+            properties = part.read(SEARCHED_BYTES).decode()
+    except (zipfile.BadZipFile, zlib.error, KeyError, ValueError, RuntimeError):
+        return False
+    has_our_date = f">{DOCUMENT_DATE:%Y-%m-%dT%H:%M:%SZ}</dcterms:modified>" in properties
+    return has_our_date and f">{REPORT_AUTHOR}</cp:lastModifiedBy>" in properties
 
 
 def _no_gate_summary(file: Path) -> str | None:

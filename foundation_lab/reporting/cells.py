@@ -80,7 +80,12 @@ def recording_cell(recording: Recording) -> str:
 
 
 def frame_cell(
-    frame: pl.DataFrame, kinds: Mapping[str, Kind], sample: str | None = None, caption: str = ""
+    frame: pl.DataFrame,
+    kinds: Mapping[str, Kind],
+    sample: str | None = None,
+    caption: str = "",
+    *,
+    most_rows: int = _MOST_ROWS,
 ) -> str:
     """Return a frame as an HTML table; `kinds` has the columns with seconds and with shares.
 
@@ -90,9 +95,9 @@ def frame_cell(
         Column(name, kinds.get(name, "number") if _is_measure(name, dtype) else "text")
         for name, dtype in frame.schema.items()
     ]
-    rows: list[Sequence[Any] | None] = [*frame.head(_MOST_ROWS).rows()]
-    if len(frame) > _MOST_ROWS:
-        half = _MOST_ROWS // 2
+    rows: list[Sequence[Any] | None] = [*frame.head(most_rows).rows()]
+    if len(frame) > most_rows:
+        half = most_rows // 2
         rows = [*rows[:half], None, *frame.tail(half).rows()]
     held = {"seconds": "durations in seconds", "share": "shares from 0 to 1"}
     units = [text for kind, text in held.items() if any(each.kind == kind for each in columns)]

@@ -15,24 +15,23 @@ text, and an apostrophe precedes text that a spreadsheet would interpret as a fo
 
 from __future__ import annotations
 
-import io
 from collections import deque
-from datetime import UTC, datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any, Literal, get_args
+from typing import TYPE_CHECKING, Literal, get_args
 
 import msgspec
 import polars as pl
 
-from foundation_lab.errors import MissingExtra
 from foundation_lab.output.ownership import export_of, mark_unchanged
 from foundation_lab.output.reservation import reserved
 from foundation_lab.recording.storage.batches import written
 from foundation_lab.reporting.summary.summary import summarise
 from foundation_lab.reporting.tables import Table, tables
+from foundation_lab.reporting.workbook import workbook
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+    from datetime import datetime
     from pathlib import Path
 
     from foundation_lab.recording.recording import Recording
@@ -41,9 +40,6 @@ Format = Literal["parquet", "csv", "xlsx", "json", "otlp", "chrome"]
 
 FORMATS: tuple[Format, ...] = get_args(Format)
 """The formats to which a recording can be exported."""
-
-SHEET_ROWS = 1_048_575
-"""The largest number of rows in a sheet, without the heading."""
 
 FORMULA = r"^[=+\-@\t\r\n]"
 """Matches text that a spreadsheet may interpret as a formula.
@@ -139,25 +135,10 @@ def _write_chrome(recording: Recording, folder: Path) -> None:
 
 
 def _write_xlsx(recording: Recording, folder: Path) -> None:
-    try:
-        import xlsxwriter  # noqa: PLC0415  (an optional extra)
-    except ImportError as error:
-        raise MissingExtra.of("xlsxwriter", "excel") from error
     summary = summarise(recording)
-    content = io.BytesIO()  # XlsxWriter would hide errors of the disk in exceptions of its own
-    with xlsxwriter.Workbook(content, {"nan_inf_to_errors": True, "in_memory": True}) as workbook:
-        # A fixed date makes exports of the same recording identical.
-        workbook.set_properties({"created": datetime(2000, 1, 1, tzinfo=UTC)})
-        heading = workbook.add_format({"bold": True, "text_wrap": True, "valign": "top"})
-        styles = {
-            kind: workbook.add_format({"num_format": number_format})
-            for kind, number_format in _NUMBER_FORMATS.items()
-        }
-        run = msgspec.to_builtins(summary.run)
-        _write_run(workbook.add_worksheet("run"), run, heading)
-        for table in tables(summary):
-            _write_table(workbook.add_worksheet(table.name), _as_released(table), heading, styles)
-    (folder / "summary.xlsx").write_bytes(content.getvalue())
+    run = list(msgspec.to_builtins(summary.run).items())
+    sheets = [_as_released(table) for table in tables(summary)]
+    (folder / "summary.xlsx").write_bytes(workbook({"run": run}, sheets, is_report=False))
 
 
 _OLDER_COLUMNS = {"backends": ("places", "concurrency")}
@@ -172,33 +153,6 @@ def _as_released(table: Table) -> Table:
     place = [column.name for column in table.columns].index(current)
     columns = (*table.columns, table.columns[place]._replace(name=older))
     return table._replace(columns=columns, rows=tuple((*row, row[place]) for row in table.rows))
-
-
-def _write_run(sheet: Any, run: dict[str, Any], heading: Any) -> None:
-    sheet.set_column(0, 0, 12)
-    sheet.set_column(1, 1, 70)
-    for row, (name, value) in enumerate(run.items()):
-        sheet.write_string(row, 0, name, heading)
-        _write_cell(sheet, row, 1, value, None)
-
-
-def _write_table(sheet: Any, table: Table, heading: Any, styles: dict[str, Any]) -> None:
-    for place, column in enumerate(table.columns):
-        unit = " (s)" if column.kind in ("seconds", "time") else ""
-        sheet.write_string(0, place, f"{column.name}{unit}", heading)
-        sheet.set_column(place, place, 28 if column.kind == "text" else 12)
-    for row, values in enumerate(table.rows[:SHEET_ROWS], start=1):
-        for place, (value, column) in enumerate(zip(values, table.columns, strict=True)):
-            _write_cell(sheet, row, place, value, styles.get(column.kind))
-    sheet.freeze_panes(1, 1)
-
-
-def _write_cell(sheet: Any, row: int, place: int, value: Any, style: Any) -> None:
-    """Write text with write_string, so that it becomes neither a formula nor a link."""
-    if isinstance(value, str):
-        sheet.write_string(row, place, value[:_LONGEST_CELL], style)
-    elif value is not None:
-        sheet.write_number(row, place, value, style)
 
 
 def _tables(recording: Recording) -> Iterator[tuple[str, Iterator[pl.DataFrame]]]:
@@ -236,11 +190,3 @@ _WRITERS: dict[str, Callable[[Recording, Path], None]] = {
     "otlp": _write_otlp,
     "chrome": _write_chrome,
 }
-_NUMBER_FORMATS = {
-    "count": "#,##0",
-    "number": "0.000",
-    "seconds": "0.000000",
-    "time": "0.000000",
-    "share": "0.00%",
-}
-_LONGEST_CELL = 32_767

@@ -9,35 +9,40 @@ from __future__ import annotations
 
 import math
 import re
-from typing import TYPE_CHECKING, Any, NamedTuple
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 import msgspec
 
 from foundation_lab.clock import Clock
 from foundation_lab.output.memory import free_bytes
 from foundation_lab.output.ownership import REPORT
+from foundation_lab.output.pages import write_page
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.overview import sample_text
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.answer import USUAL_FAILURES, answer, reasons
 from foundation_lab.reporting.imported_tables import for_imports
 from foundation_lab.reporting.summary.objectives import LEAST_SUCCESS
-from foundation_lab.reporting.summary.summary import summarise
-from foundation_lab.reporting.tables import cell_text, tables
+from foundation_lab.reporting.summary.summary import service_kinds, summarise
+from foundation_lab.reporting.tables import MAX_ROWS, cell_text, tables
 from foundation_lab.reporting.units import duration_text, event_text, number_text, share_text
+from foundation_lab.reporting.workbook import workbook
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
 
-    from foundation_lab.recording.recording import Recording
+    from foundation_lab.analytics import Changes
+    from foundation_lab.reporting.documents.sections import Sections
     from foundation_lab.reporting.evidence import Evidence
     from foundation_lab.reporting.summary.description import Kind
     from foundation_lab.reporting.summary.summary import Summary
+    from foundation_lab.reporting.tables import Table
+    from foundation_lab.reporting.views.view import View
     from foundation_lab.telemetry.metrics import Metric
-
-MAX_ROWS = 200
-"""The largest number of rows that a report shows of a table."""
 
 _MOST_BYTES = 2e9
 _BYTES_OF_REQUEST, _BYTES_OF_CALL = 400, 1500
@@ -49,14 +54,24 @@ FIRST_ROUTES = 12
 _KEY_FIGURES = ("chart-latency", "chart-throughput")
 """The charts that stand above the routes and the views."""
 
+_GENERATOR = "foundation-lab"
+
 MAX_EMBEDDED = 1_000
 """The largest number of entries of a list in the embedded summary."""
 
 
+class Sweep(Protocol):
+    """The results of `lab.sweep`, which this package cannot import."""
+
+    def view(self) -> View:
+        """Return which change helped."""
+
+
 def write_report(
-    recording: Recording,
+    recording: Recording | Sweep | Changes | View,
     path: str | Path,
     *,
+    sections: object = (),
     title: str | None = None,
     command: str | None = None,
     wall_clock: bool | None = None,
@@ -64,10 +79,12 @@ def write_report(
     summary: Summary | None = None,
     evidence: Evidence | None = None,
 ) -> Path:
-    """Write a report on a complete, partial or empty recording.
+    """Write a report on a recording, a sweep or a comparison, as HTML, as PDF or for Excel.
 
-    The report opens with its findings: changes, failures, hanging requests, failed agent sessions,
-    services that are down, missed objectives and alerts. If there are none, it begins with "Nothing
+    The report of a sweep, or of the result of `analytics.what_changed`, begins with a verdict in
+    plain words. That of a recording, which may be partial or empty, opens with its findings:
+    changes, a steady rise of latency, failures, hanging requests, failed agent sessions, services
+    that are down, missed objectives and alerts. If there are none, it begins with "Nothing
     unusual". It says "No period stands out" instead if faults were injected, and "Too few requests"
     if there were too few to detect a change.
 
@@ -85,11 +102,20 @@ def write_report(
     above 1.5 million calls, the calls between services come from such a sample, too. Above 5
     million imported requests, the whole report is that of a sample.
 
+    The ending of `path` selects the format. ``.html`` is one page that works offline. ``.pdf`` is
+    that page, printed by a Chrome, Edge or Chromium on this machine. ``.xlsx`` has the answer on
+    its first sheet and a sheet for each table; it needs the extra ``excel``. If the format cannot
+    be written, the file holds HTML, and a warning names the remedy.
+
     The file is replaced atomically. Only an earlier report is overwritten, no other file.
 
     Args:
-        recording: The recording.
+        recording: The subject: a recording, the results of a sweep, a comparison or a view.
         path: The file to write, such as ``report.html``; ``~`` is the home folder.
+        sections: Your own content, which follows the answer and the key figures: a list of
+            whatever a notebook shows, or a dict of such content by heading. Text is Markdown, in
+            which HTML stays text; a heading begins a new section. Frames of polars and pandas,
+            results, views, and figures of plotly and matplotlib appear as in a notebook.
         title: The title of the page; by default the name of the recording.
         command: The command that reproduces the recording, shown on the page; by default
             ``foundation-lab reproduce``.
@@ -105,7 +131,9 @@ def write_report(
         IsADirectoryError: `path` is a folder.
         FileExistsError: The file exists and is not a report, or another process is writing it.
         OSError: The file cannot be written; `DiskFull` if the disk is full.
-        ValueError: `wall_clock` is set and the recording has no wall-clock start.
+        ValueError: `wall_clock` is set and the recording has no wall-clock start, or an option
+            for recordings is given with another subject.
+        TypeError: There is no report on such a subject.
 
     Examples:
         >>> from tempfile import TemporaryDirectory
@@ -119,24 +147,30 @@ def write_report(
     target = expanded(path)
     if target.is_dir():
         raise IsADirectoryError(f"{target} is a folder; give a file such as {target}/report.html")
+    from foundation_lab.reporting.documents.sections import Sections
+    from foundation_lab.reporting.views.view import workbook_of
+
+    own = Sections(sections)
+    options: dict[str, Any] = {"title": title, "summary": summary, "evidence": evidence}
+    for_page: dict[str, Any] = {"command": command, "wall_clock": wall_clock, "metrics": metrics}
     with reserved(target, REPORT) as output:
-        page = render(
-            recording,
-            title=title,
-            command=command,
-            wall_clock=wall_clock,
-            metrics=metrics,
-            summary=summary,
-            evidence=evidence,
+        if isinstance(recording, Recording):
+            page = partial(render, recording, sections=own, **options, **for_page)
+            write_page(output, page, partial(_workbook, recording, own, **options))
+            return target
+        view = _view_of(recording, title)
+        if unused := [name for name, value in for_page.items() if value not in (None, (), [])]:
+            raise ValueError(f"{unused[0]} applies only to the report of a recording; leave it out")
+        write_page(
+            output, partial(_page_of, view, own), lambda: workbook_of(view, *own.for_workbook())
         )
-        with output.written() as file:
-            file.write_bytes(page.encode())
     return target
 
 
 def render(
     recording: Recording,
     *,
+    sections: Sections | None = None,
     title: str | None = None,
     command: str | None = None,
     wall_clock: bool | None = None,
@@ -147,7 +181,6 @@ def render(
     """Return the HTML page that `write_report` writes; see there for arguments and errors."""
     from jinja2 import Environment, PackageLoader, StrictUndefined
 
-    from foundation_lab.reporting.evidence import Evidence
     from foundation_lab.reporting.picture.elements import theme_rules
     from foundation_lab.reporting.template_cache import template_cache
     from foundation_lab.reporting.views.view import in_script, page
@@ -155,11 +188,10 @@ def render(
     if wall_clock:
         recording.clock.origin("wall_clock=True")
     clock = Clock() if wall_clock is False else recording.clock
-    if summary is None and evidence is None:
-        recording = _within_memory(recording)
-    summary = summarise(recording) if summary is None else summary
+    summary, evidence = _basis(recording, summary, evidence)
+    recording = evidence.recording
     figures, missing = _figures(recording, metrics, clock)
-    evidence = Evidence(recording) if evidence is None else evidence
+    main_tables, appendix = _tables(recording, summary)
 
     def cell(value: Any, kind: Kind) -> str:
         return clock.text(value) if kind == "time" and value is not None else cell_text(value, kind)
@@ -190,12 +222,14 @@ def render(
         answer=answer(evidence, summary),
         reasons=reasons(evidence, summary),
         cards=_cards(evidence, summary),
+        own="" if sections is None else sections.html(),
         views=_resources(recording, summary) + _views(evidence),
         key_figures=[each for each in figures if each.id in _KEY_FIGURES],
         figures=[each for each in figures if each.id not in _KEY_FIGURES],
         chart_colours=theme_rules(),
         missing=missing,
-        tables=for_imports(tables(summary), summary) if facts.files else tables(summary),
+        tables=main_tables,
+        appendix=appendix,
         most_rows=MAX_ROWS,
         first_routes=FIRST_ROUTES,
         command="foundation-lab reproduce RECORDING" if command is None else command,
@@ -209,7 +243,60 @@ def render(
         versions=recording.versions,
         summary_json=in_script(_embedded(summary)),
     )
-    return page(title, body, "foundation-lab")
+    return page(title, body, _GENERATOR, () if sections is None else tuple(sections.scripts))
+
+
+def _workbook(
+    recording: Recording,
+    sections: Sections,
+    *,
+    title: str | None,
+    summary: Summary | None,
+    evidence: Evidence | None,
+) -> bytes:
+    """Return the report for Excel: the answer, the user's own tables, and those of the summary."""
+    summary, evidence = _basis(recording, summary, evidence)
+    recording, found = evidence.recording, answer(evidence, summary)
+    facts, (texts, own_tables) = recording.facts, sections.for_workbook()
+    cautions = [*facts.doubts, *facts.unread[:1], *filter(None, [sample_text(facts)])]
+    if summary.run.status != "complete":
+        cautions.append("This recording is partial.")
+    rows = [
+        ("What went wrong" if found.is_trouble else "What happened", found.sentence),
+        *(("Caution", text) for text in cautions),
+        *reasons(evidence, summary),
+        *((each.name, f"{each.value} ({each.detail})") for each in _cards(evidence, summary)),
+        *texts,
+        ("Report", f"{facts.name if title is None else title}, {_period(recording)}"),
+    ]
+    main_tables, appendix = _tables(recording, summary)
+    lists = {"answer": rows, "run": list(msgspec.to_builtins(summary.run).items())}
+    return workbook(lists, [*own_tables, *main_tables, *appendix], is_report=True)
+
+
+def _view_of(subject: object, title: str | None) -> View:
+    """Return the view that is the report on a subject other than a recording."""
+    from foundation_lab.analytics import Changes
+    from foundation_lab.reporting.documents.comparison import comparison
+    from foundation_lab.reporting.views.view import View
+
+    view = comparison(subject) if isinstance(subject, Changes) else subject
+    if hasattr(subject, "runs") and hasattr(subject, "view"):
+        view = subject.view()
+    if not isinstance(view, View):
+        hint = "; give its .recording" if hasattr(subject, "recording") else ""
+        raise TypeError(
+            "a report is about a recording, a sweep or the result of what_changed, not about "
+            f"a {type(subject).__name__}{hint or '; other results go into sections=[...]'}"
+        )
+    return view if title is None else replace(view, title=title)
+
+
+def _page_of(view: View, sections: Sections) -> str:
+    from foundation_lab.reporting.views.view import page, page_body
+
+    body = page_body(view, sections.html())
+    return page(view.title, body, _GENERATOR, tuple(dict.fromkeys(view.scripts) | sections.scripts))
 
 
 class Card(NamedTuple):
@@ -228,6 +315,30 @@ class Section(NamedTuple):
     title: str
     html: str
     subtitle: str = ""
+
+
+def _basis(
+    recording: Recording, summary: Summary | None, evidence: Evidence | None
+) -> tuple[Summary, Evidence]:
+    """Return the summary and the evidence; those that the caller lacks are computed."""
+    from foundation_lab.reporting.evidence import Evidence
+
+    if summary is None and evidence is None:
+        recording = _within_memory(recording)
+    return (
+        summarise(recording) if summary is None else summary,
+        Evidence(recording) if evidence is None else evidence,
+    )
+
+
+def _tables(recording: Recording, summary: Summary) -> tuple[list[Table], list[Table]]:
+    """Return the main tables, and those of components and events, which form the appendix."""
+    every = for_imports(tables(summary), summary) if recording.facts.files else tables(summary)
+    folded = {"services", *service_kinds(), "notifiers", "events"}
+    return (
+        [each for each in every if each.name not in folded],
+        [each for each in every if each.name in folded],
+    )
 
 
 def _period(recording: Recording) -> str:

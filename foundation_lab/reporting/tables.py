@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from foundation_lab.recording.dataframes import is_pandas
 from foundation_lab.reporting.summary.description import Column, cell_text, columns_of, figures
 from foundation_lab.reporting.summary.incidents import fault_plans
 from foundation_lab.reporting.summary.summary import service_kinds
@@ -11,7 +12,10 @@ from foundation_lab.reporting.summary.summary import service_kinds
 if TYPE_CHECKING:
     from foundation_lab.reporting.summary.summary import Summary
 
-__all__ = ["Column", "Table", "cell_text", "descriptions", "tables"]
+__all__ = ["Column", "Table", "cell_text", "descriptions", "table_of", "tables"]
+
+MAX_ROWS = 200
+"""The largest number of rows that a page shows of a table."""
 
 
 class Table(NamedTuple):
@@ -70,6 +74,21 @@ def tables(summary: Summary) -> tuple[Table, ...]:
         columns = (Column("event", "text"), Column("count", "count"))
         found.append(Table("events", "Events", columns, tuple(summary.events.items())))
     return tuple(found)
+
+
+def table_of(frame: Any, name: str) -> Table:
+    """Return a frame of polars or pandas as a table, with the index unless it counts the rows."""
+    if is_pandas(frame):
+        counts_rows = frame.index.names == [None] and frame.index.dtype.kind == "i"
+        frame = frame.reset_index(drop=counts_rows, allow_duplicates=True)
+        values = frame.astype(object).where(frame.notna(), None)
+        rows = tuple(values.itertuples(index=False, name=None))
+    else:
+        rows = tuple(frame.rows())
+    labels = [
+        " ".join(map(str, each)) if isinstance(each, tuple) else each for each in frame.columns
+    ]
+    return Table(name, name, tuple(Column(str(each).strip(), "text") for each in labels), rows)
 
 
 def _table(name: str, entries: tuple[Any, ...]) -> Table:

@@ -127,7 +127,7 @@ def test_long_table_is_truncated_to_the_size_of_a_sheet(
     recording: Recording, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pytest.importorskip("xlsxwriter")
-    monkeypatch.setattr(sys.modules["foundation_lab.reporting.export"], "SHEET_ROWS", 2)
+    monkeypatch.setattr("foundation_lab.reporting.workbook.SHEET_ROWS", 2)
     folder = export(recording, tmp_path / "out", "xlsx")
     with zipfile.ZipFile(folder / "summary.xlsx") as book:
         sheets = [book.read(n).decode() for n in book.namelist() if "worksheets/" in n]

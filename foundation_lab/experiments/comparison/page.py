@@ -10,6 +10,7 @@ import numpy as np
 
 from foundation_lab.clock import Clock
 from foundation_lab.errors import UnknownName
+from foundation_lab.experiments.comparison.conclusion import conclusion
 from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.comparison.sliders import MOST_SETTINGS, SCRIPT, Sliders
 from foundation_lab.experiments.comparison.verdicts import (
@@ -23,9 +24,10 @@ from foundation_lab.experiments.forecasts.ranges import MEANING
 from foundation_lab.experiments.forecasts.trust import COLLAPSE_MEANS
 from foundation_lab.experiments.outcome import WINDOWS
 from foundation_lab.experiments.settings import VARIANT
+from foundation_lab.reporting.tables import table_of
 from foundation_lab.reporting.units import count_text, duration_text
 from foundation_lab.reporting.views.drawing import Windows, area, legend, safe, stretched
-from foundation_lab.reporting.views.view import View
+from foundation_lab.reporting.views.view import Opening, View
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -102,7 +104,11 @@ def comparison(
     parts.append(f'<p class="soft">{_method(results, has_rows=has_rows)}</p>')
 
     subject = f"{results.name}, requests of {client}" if client else results.name
-    return View(f"{subject}: which change helped?", "".join(parts), height, data, tuple(scripts))
+    summary = results.summary(*(tabulated or names))
+    tables = [table_of(summary, "settings"), table_of(results.frame, "runs")]
+    opening = Opening(*conclusion(results, columns, headings), tables=tables)
+    title = f"{subject}: which change helped?"
+    return View(title, "".join(parts), height, data, tuple(scripts), opening)
 
 
 def _rows(results: Results, columns: list[Judged], headings: list[str], charts: _Charts) -> str:

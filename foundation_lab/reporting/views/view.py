@@ -5,19 +5,25 @@ from __future__ import annotations
 import hashlib
 import os
 from base64 import b64encode
-from dataclasses import dataclass, field
-from functools import cache
+from dataclasses import dataclass, field, replace
+from functools import cache, partial
 from importlib.resources import files
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
 from foundation_lab.output.ownership import VIEW
+from foundation_lab.output.pages import write_page
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.reporting.views.drawing import safe
+from foundation_lab.reporting.workbook import workbook
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
     from pathlib import Path
+
+    from foundation_lab.output.reservation import Output
+    from foundation_lab.reporting.tables import Table
 
 PICTURE_WIDTH: Final = 900
 """The pixels of a picture, which is about the width of a notebook's cell."""
@@ -25,7 +31,43 @@ PICTURE_WIDTH: Final = 900
 MESSAGE_HEIGHT: Final = 50
 """The pixels of a view that has one sentence instead of a figure."""
 
+PLOTLY: Final = ("plotly.min.js", "plotly_figures.js")
+"""The scripts of a page with figures that only plotly can draw."""
+
 _SVG: Final = '<svg xmlns="http://www.w3.org/2000/svg" '
+_LONGEST_TEXT: Final = 10_000
+_OPENING_LINE, _OPENING_CHARACTERS = 26, 90
+"""The pixels and the characters of a line of an opening, in a picture."""
+
+
+class Opening(NamedTuple):
+    """The answer with which a view begins.
+
+    Attributes:
+        sentence: The answer in plain words.
+        is_trouble: Whether it reports that something became worse.
+        reasons: Its evidence, as headings and texts.
+        tables: The figures behind it, for a workbook.
+    """
+
+    sentence: str
+    is_trouble: bool
+    reasons: Sequence[tuple[str, str]] = ()
+    tables: Sequence[Table] = ()
+
+    @property
+    def height(self) -> int:
+        """The pixels that it takes in a picture."""
+        lines = "\n".join([self.sentence, *(text for _, text in self.reasons)]).splitlines()
+        return _OPENING_LINE * sum(len(line) // _OPENING_CHARACTERS + 1 for line in ["", *lines])
+
+    def html(self) -> str:
+        """Return the sentence and its evidence."""
+        reasons = "".join(
+            f"<dt>{safe(heading)}</dt><dd>{'<br/>'.join(_safe_lines(text))}</dd>"
+            for heading, text in self.reasons
+        )
+        return f"<p>{safe(self.sentence, _LONGEST_TEXT)}</p><dl>{reasons}</dl>"
 
 
 @dataclass(frozen=True, repr=False)
@@ -38,6 +80,7 @@ class View:
         height: The height of its picture in pixels.
         data: What the script needs.
         scripts: The names of further scripts, which run after that of all views.
+        opening: The answer that stands above the body, if the view has one.
 
     Examples:
         >>> from foundation_lab import lab
@@ -52,29 +95,34 @@ class View:
     height: int
     data: dict[str, Any] = field(default_factory=dict)
     scripts: tuple[str, ...] = ()
+    opening: Opening | None = None
 
     def save(self, path: str | Path) -> Path:
-        """Write the view as one HTML file that works offline, and return its path.
+        """Write the view as one file that works offline, and return its path.
+
+        The ending selects the format, as for `write_report`. Only the views of sweeps and
+        comparisons have a workbook.
 
         Raises:
             FileExistsError: The file exists and is not a saved view.
             OSError: The file cannot be written.
         """
-        with reserved(path, VIEW) as output, output.written() as file:
-            file.write_bytes(self.page().encode())
+        with reserved(path, VIEW) as output:
+            write_view(self, output)
         return expanded(path)
 
     def page(self) -> str:
         """Return the page that `save` writes."""
-        body = f"<main><h1>{safe(self.title)}</h1><section>{self.fragment()}</section></main>"
-        return page(self.title, body, "foundation-lab view", self.scripts)
+        return page(self.title, page_body(self), "foundation-lab view", self.scripts)
 
     def svg(self) -> str:
         """Return a picture without controls. It contains HTML, so only browsers can show it."""
-        size = f'width="{PICTURE_WIDTH}" height="{self.height}"'
-        body = self.body.replace("<svg ", _SVG)  # in XML, each inner picture needs its namespace
+        height = self.height + (0 if self.opening is None else self.opening.height)
+        size = f'width="{PICTURE_WIDTH}" height="{height}"'
+        # In XML, each inner picture needs its namespace.
+        body = self._whole_body().replace(_SVG, "<svg ").replace("<svg ", _SVG)
         return (
-            f'{_SVG}{size} viewBox="0 0 {PICTURE_WIDTH} {self.height}">'
+            f'{_SVG}{size} viewBox="0 0 {PICTURE_WIDTH} {height}">'
             f"<foreignObject {size}>"
             '<div xmlns="http://www.w3.org/1999/xhtml" class="fl picture">'
             f"<style>{asset('view.css')}</style>{body}</div>"
@@ -83,7 +131,7 @@ class View:
 
     def fragment(self) -> str:
         """Return the HTML for a page that has the styles and the script."""
-        return self._with_data(f'<div class="fl">{self.body}</div>')
+        return self._with_data(f'<div class="fl">{self._whole_body()}</div>')
 
     def output(self) -> str:
         """Return the HTML for a notebook: the picture, and the script that unpacks it.
@@ -103,9 +151,40 @@ class View:
     def _repr_svg_(self) -> str | None:
         return self.svg() if _wants_pictures() else None
 
+    def _whole_body(self) -> str:
+        if self.opening is None:
+            return self.body
+        style = "opening trouble" if self.opening.is_trouble else "opening"
+        return f'<div class="{style}">{self.opening.html()}</div>{self.body}'
+
     def _with_data(self, content: str) -> str:
         script = f'<script type="application/json">{_json(self.data)}</script>'
         return f'<div class="fl-view">{content}{script}</div>'
+
+
+def write_view(view: View, output: Output) -> None:
+    """Write a view in the format that the ending of a reserved file names."""
+    write_page(output, view.page, None if view.opening is None else partial(workbook_of, view))
+
+
+def page_body(view: View, sections: str = "") -> str:
+    """Return a view for a page of its own; the HTML of `sections` follows its answer."""
+    answer, opening = "", view.opening
+    if opening is not None:
+        style = ' class="trouble"' if opening.is_trouble else ""
+        answer = f'<section id="answer"{style}><h2>Verdict</h2>{opening.html()}</section>'
+    figure = replace(view, opening=None).fragment()
+    rest = f'<section id="view">{figure}</section>' if view.body else ""
+    return f"<main><h1>{safe(view.title)}</h1>{answer}{sections}{rest}</main>"
+
+
+def workbook_of(
+    view: View, texts: Sequence[tuple[str, str]] = (), tables: Sequence[Table] = ()
+) -> bytes:
+    """Return the answer and the tables of a view, with further texts and tables between them."""
+    opening = view.opening or Opening("", is_trouble=False)
+    rows = [("Verdict", opening.sentence), *opening.reasons, *texts, ("Report", view.title)]
+    return workbook({"answer": rows}, [*tables, *opening.tables], is_report=True)
 
 
 def page(title: str, body: str, generator: str, scripts: tuple[str, ...] = ()) -> str:
@@ -114,7 +193,7 @@ def page(title: str, body: str, generator: str, scripts: tuple[str, ...] = ()) -
     digest = _base64(hashlib.sha256(script.encode()).digest())
     policy = (
         f"default-src 'none'; script-src 'sha256-{digest}'; style-src 'unsafe-inline'; "
-        "base-uri 'none'; form-action 'none'"
+        "img-src data:; base-uri 'none'; form-action 'none'"
     )
     return f"""<!DOCTYPE html>
 <html lang="en">
@@ -138,6 +217,8 @@ def page(title: str, body: str, generator: str, scripts: tuple[str, ...] = ()) -
 def asset(name: str) -> str:
     """Return a style sheet or script, with the line ends that browsers use when they hash it."""
     file = files("foundation_lab.reporting") / "templates" / name
+    if name == PLOTLY[0]:
+        file = files("plotly") / "package_data" / name
     return file.read_text(encoding="utf-8")
 
 
@@ -167,6 +248,10 @@ def require_recording(recording: object) -> None:
             f"recording is a {type(recording).__name__}; give the result of lab.run, "
             "formats.read or Recording.load, or sim.recording"
         )
+
+
+def _safe_lines(text: str) -> list[str]:
+    return [safe(line, _LONGEST_TEXT) for line in text.splitlines()]
 
 
 def _script(further: tuple[str, ...]) -> str:

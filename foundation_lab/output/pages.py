@@ -1,0 +1,81 @@
+"""Writing a page in the format that the ending of its file names."""
+
+from __future__ import annotations
+
+import warnings
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.errors import MissingExtra
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from foundation_lab.output.reservation import Output
+
+FOLDED: Final = '<details class="appendix">'
+"""The start of a part that is folded on the screen, and open on paper."""
+
+_OF_PAGES: Final = frozenset({".html", ".htm", ""})
+_PACKAGE: Final = str(Path(__file__).parents[1])
+
+
+class WrittenAsHtml(UserWarning):
+    """A file holds HTML although its ending names another format; the message has the remedy."""
+
+
+def write_page(
+    output: Output, page: Callable[[], str], workbook: Callable[[], bytes] | None = None
+) -> None:
+    """Write a page as HTML, as PDF or as its workbook; if that is impossible, as HTML.
+
+    Warns:
+        WrittenAsHtml: The file is not what its ending says.
+    """
+    content, reason = _content(output, page, workbook)
+    with output.written() as file:
+        file.write_bytes(content)
+    if reason is not None:
+        message = f"{output.path} holds HTML, because {reason}"
+        warnings.warn(message, WrittenAsHtml, stacklevel=_level_of_user())
+
+
+def _content(
+    output: Output, page: Callable[[], str], workbook: Callable[[], bytes] | None
+) -> tuple[bytes, str | None]:
+    """Return the bytes of the file and, if they are HTML against its ending, the reason."""
+    ending = output.path.suffix.lower()
+    if ending == ".xlsx" and workbook is not None:
+        try:
+            return workbook(), None
+        except MissingExtra as error:
+            return _encoded(page()), str(error).replace("this needs", "a workbook needs", 1)
+    text = page()
+    if ending in _OF_PAGES:
+        return _encoded(text), None
+    if ending != ".pdf":
+        endings = ".html or .pdf" if workbook is None else ".html, .pdf or .xlsx"
+        return _encoded(text), f"it cannot be written as {ending}; let its name end in {endings}"
+    from foundation_lab.output import browser  # noqa: PLC0415  (rarely needed)
+
+    try:
+        unfolded = text.replace(FOLDED, FOLDED.replace(">", " open>"))
+        return browser.printed(_encoded(unfolded).decode(), output.new.parent), None
+    except browser.NotPrinted as error:
+        return _encoded(text), (
+            f"{error}; install one of these browsers or set {browser.BROWSER} to its path, or "
+            "rename the file to .html, open it and print it to PDF"
+        )
+
+
+def _encoded(page: str) -> bytes:
+    return page.encode(errors="backslashreplace")  # file names may have lone surrogates
+
+
+def _level_of_user() -> int:
+    """Return the `stacklevel` of the first caller outside this package."""
+    import inspect  # noqa: PLC0415  (rarely needed)
+
+    callers = inspect.stack(context=0)[1:]
+    outside = (n for n, each in enumerate(callers, 1) if not each.filename.startswith(_PACKAGE))
+    return next(outside, 1)

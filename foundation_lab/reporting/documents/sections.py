@@ -1,0 +1,278 @@
+"""A user's own sections of a report: whatever a notebook shows, as HTML and as tables."""
+
+# ruff: noqa: PLC0415  (each library is loaded only if a section needs it)
+from __future__ import annotations
+
+import html
+import inspect
+import io
+import re
+import sys
+import warnings
+from base64 import b64encode
+from collections.abc import Iterator, Mapping, ValuesView
+from dataclasses import dataclass, field
+from itertools import pairwise
+from typing import TYPE_CHECKING, Any, Final
+
+import polars as pl
+
+from foundation_lab.analytics.changes.result import Changes
+from foundation_lab.analytics.display import about_of
+from foundation_lab.recording import dataframes
+from foundation_lab.reporting.cells import frame_cell
+from foundation_lab.reporting.documents.comparison import comparison
+from foundation_lab.reporting.documents.foreign_html import inert
+from foundation_lab.reporting.tables import MAX_ROWS, Table, table_of
+from foundation_lab.reporting.views.view import PLOTLY, View, in_script
+
+if TYPE_CHECKING:
+    from markdown_it import MarkdownIt
+
+_IMAGES: Final = {"svg": "image/svg+xml", "png": "image/png", "jpeg": "image/jpeg"}
+_FORMS: Final = {"html": "text/html", "markdown": "text/markdown", **_IMAGES}
+"""The forms that objects offer to a notebook, in the order in which JupyterLab prefers them."""
+
+_DOTS_PER_INCH: Final = 150
+"""The resolution of a matplotlib figure, which is then sharp in print."""
+
+
+@dataclass
+class Section:
+    """A heading, if it has one, and what follows it up to the next heading."""
+
+    title: str = ""
+    contents: list[Any] = field(default_factory=list)
+
+
+class Sections:
+    """The sections that the argument of `write_report` describes.
+
+    Raises:
+        TypeError: An item is ``None``.
+    """
+
+    def __init__(self, given: object) -> None:
+        self._sections: list[Section] = []
+        self.scripts: dict[str, None] = {}
+        """The names of the scripts that the result of `html` needs."""
+        for item in () if given is None else _flattened(given):
+            if isinstance(item, Section):
+                self._sections.append(item)
+                continue
+            if not self._sections:
+                self._sections.append(Section())
+            self._sections[-1].contents.append(item)
+
+    def html(self) -> str:
+        """Return the sections for a page."""
+        parts = []
+        for number, section in enumerate(self._sections, start=1):
+            anchor = f"own-{number}"
+            heading = f"<h2>{html.escape(section.title)}</h2>" if section.title else ""
+            contents = "".join(
+                f'<div class="part">{self._shown(each, f"#{anchor}")}</div>'
+                for each in section.contents
+            )
+            parts.append(f'<section id="{anchor}" class="own">{heading}{contents}</section>\n')
+        return "".join(parts)
+
+    def for_workbook(self) -> tuple[list[tuple[str, str]], list[Table]]:
+        """Return the texts with their headings, and the tables; a text marks each figure."""
+        texts, tables = [], []
+        for section in self._sections:
+            lines = []
+            for each in section.contents:
+                text, own_tables = _in_cells(each, section.title or "table")
+                lines.append(text)
+                tables += own_tables
+            texts.append((section.title, "\n".join(filter(None, lines))))
+        return [each for each in texts if each[1]], tables
+
+    def _shown(self, item: Any, scope: str) -> str:
+        if isinstance(item, str):
+            return _from_markdown(item)
+        if isinstance(item, Changes):
+            item = comparison(item)
+        if isinstance(item, View):
+            self.scripts |= dict.fromkeys(item.scripts)
+            return item.fragment()
+        if _is_plotly(item):
+            return self._figure(item)
+        if (figure := _matplotlib_figure(item)) is not None:
+            content = io.BytesIO()
+            figure.savefig(content, format="png", dpi=_DOTS_PER_INCH, bbox_inches="tight")
+            return _image("image/png", content.getvalue())
+        keeps_styles = _is_styler(item) and "<" not in item.data.to_csv()  # it escapes nothing
+        frame = None if keeps_styles else _frame(item)
+        return _as_in_notebook(item, scope) if frame is None else _table(frame, scope)
+
+    def _figure(self, figure: Any) -> str:
+        """Return a figure as SVG or, if it has other traces than ours, for plotly's script."""
+        from foundation_lab.reporting.figures.figure import Figure
+
+        try:
+            return (figure if isinstance(figure, Figure) else Figure(figure)).svg()
+        except (ValueError, TypeError, KeyError):
+            self.scripts |= dict.fromkeys(PLOTLY)
+            data = f'<script type="application/json">{in_script(figure.to_json())}</script>'
+            return f'<div class="plotly-figure">{data}</div>'
+
+
+def _flattened(given: Any) -> Iterator[Any]:
+    """Yield the items in order, and an empty `Section` for each heading."""
+    if given is None:
+        raise TypeError("a section is None; give the figure or table itself, without .show()")
+    if isinstance(given, Mapping):
+        for title, content in given.items():
+            yield Section(str(title))
+            yield from _flattened(content)
+    elif type(given) in {list, tuple} or isinstance(given, Iterator | ValuesView):
+        for each in given:  # a named tuple is a result, and not a list of sections
+            yield from _flattened(each)
+    elif isinstance(given, str):
+        yield from _split_at_headings(given)
+    else:
+        yield given
+
+
+# -- Text ------------------------------------------------------------------------------------------
+
+
+def _markdown() -> MarkdownIt:
+    """Return a reader of CommonMark with tables, for which HTML is text."""
+    from markdown_it import MarkdownIt
+
+    return MarkdownIt("commonmark", {"html": False}).enable(["table", "strikethrough"])
+
+
+def _split_at_headings(text: str) -> Iterator[Section | str]:
+    """Yield a section for each heading of the first two levels, and the texts between them."""
+    text = inspect.cleandoc(text)  # the indentation of a program would make a block of code
+    lines, tokens = re.split(r"\r\n?|\n", text), _markdown().parse(text)
+    done = 0
+    for token, content in pairwise(tokens):
+        if token.type == "heading_open" and token.tag in {"h1", "h2"} and not token.level:
+            start, end = token.map or (done, done)
+            if before := "\n".join(lines[done:start]).strip("\n"):
+                yield before
+            yield Section("".join(each.content for each in content.children or ()))
+            done = end
+    if rest := "\n".join(lines[done:]).strip("\n"):
+        yield rest
+
+
+def _from_markdown(text: str) -> str:
+    page: str = _markdown().render(text)
+    for address in re.findall(r'<img src="(?!data:)([^"]*)"', page):
+        message = (
+            f"a report loads no other files, so it lacks the image {html.unescape(address)}; "
+            "give IPython.display.Image(path) as a section"
+        )
+        warnings.warn(message, stacklevel=2)
+    return inert(page, "")
+
+
+# -- Tables ----------------------------------------------------------------------------------------
+
+
+def _frame(item: Any) -> Any:
+    """Return the frame of polars or pandas that an item is or holds; otherwise ``None``."""
+    if isinstance(item, pl.LazyFrame):
+        return item.collect()
+    if _is_styler(item):
+        return item.data
+    if isinstance(item, pl.DataFrame | pl.Series) or dataframes.is_pandas(item):
+        return item if hasattr(type(item), "columns") else item.to_frame()
+    return None
+
+
+def _is_styler(item: object) -> bool:
+    module = sys.modules.get("pandas.io.formats.style")
+    return module is not None and isinstance(item, module.Styler)
+
+
+def _table(frame: Any, scope: str) -> str:
+    if about_of(frame) is not None:  # a result has a caption and units
+        return str(frame._repr_html_(most_rows=MAX_ROWS))
+    if isinstance(frame, pl.DataFrame):
+        return frame_cell(frame, {}, most_rows=MAX_ROWS)
+    return inert(frame.to_html(max_rows=MAX_ROWS, border=0, show_dimensions="truncate"), scope)
+
+
+def _in_cells(item: Any, title: str) -> tuple[str, list[Table]]:
+    """Return what a workbook has of an item: a text, and tables."""
+    if isinstance(item, Changes):
+        item = comparison(item)
+    if isinstance(item, View) and item.opening is not None:
+        return item.opening.sentence, list(item.opening.tables)
+    if (frame := _frame(item)) is not None:
+        about = about_of(frame)
+        if about is None or not about.title:
+            return "", [table_of(frame, title)]
+        return about.caption, [table_of(frame, about.title)]
+    is_figure = isinstance(item, View) or _is_plotly(item) or _matplotlib_figure(item) is not None
+    page = "<img" if is_figure else Sections(item).html()
+    note = "\n(A figure, which the report has as .html or .pdf.)" if "<img" in page else ""
+    return (_visible_text("" if is_figure else page) + note).strip(), []
+
+
+def _visible_text(page: str) -> str:
+    lines = re.sub(r"(?s)<style>.*?</style>|</(p|div|li|tr|h\d)>|<br>", "\n", page)
+    text = re.sub(r"<[^>]*>", "", re.sub(r"</t[dh]>\s*", "  ", lines))
+    return html.unescape("\n".join(filter(None, map(str.strip, text.splitlines()))))
+
+
+# -- Figures and other objects ---------------------------------------------------------------------
+
+
+def _is_plotly(item: object) -> bool:
+    module = sys.modules.get("plotly.basedatatypes")
+    return module is not None and isinstance(item, module.BaseFigure)
+
+
+def _matplotlib_figure(item: Any) -> Any:
+    """Return the figure of matplotlib's axes or seaborn's grid, or the figure itself."""
+    module = sys.modules.get("matplotlib.figure")
+    figure = getattr(item, "figure", None)
+    return figure if module is not None and isinstance(figure, module.Figure) else None
+
+
+def _as_in_notebook(item: Any, scope: str) -> str:
+    """Return the first form of an object that shows something without a script."""
+    for kind, content in _forms(item):
+        if kind == "text/markdown":
+            return _from_markdown(content)
+        if kind != "text/html":
+            return _image(kind, content)
+        shown = inert(content, scope)
+        if _visible_text(shown) or "<svg" in shown or ' src="' in shown:
+            return shown
+        name = type(item).__name__
+        message = (
+            f"a report runs no scripts of others, which this {name} needs; give an image of it"
+        )
+        warnings.warn(message, stacklevel=2)
+    return f"<pre>{html.escape(repr(item))}</pre>"
+
+
+def _forms(item: Any) -> Iterator[tuple[str, Any]]:
+    """Yield the media types and contents that an object offers, by IPython's protocol."""
+
+    def offered(form: str, **options: None) -> Any:
+        method = getattr(item, f"_repr_{form}_", None)
+        result = method(**options) if callable(method) else None
+        return result[0] if isinstance(result, tuple) else result  # the second part is metadata
+
+    bundle = offered("mimebundle", include=None, exclude=None) or {}
+    for form, kind in _FORMS.items():
+        if content := bundle.get(kind) or offered(form):
+            yield kind, content
+
+
+def _image(kind: str, content: str | bytes) -> str:
+    """Return an image element; as text, the content is SVG or else in base64."""
+    if isinstance(content, str) and kind == _IMAGES["svg"]:
+        content = content.encode()
+    encoded = content if isinstance(content, str) else b64encode(content).decode()
+    return f'<img alt="A figure" src="data:{kind};base64,{html.escape(encoded.strip())}">'

@@ -1,0 +1,122 @@
+"""Tables as a workbook for Excel. Text stays text: it becomes neither a formula nor a link."""
+
+from __future__ import annotations
+
+import io
+import math
+import re
+from datetime import date, datetime
+from decimal import Decimal
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.errors import MissingExtra
+from foundation_lab.output.ownership import DOCUMENT_DATE, REPORT_AUTHOR
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from foundation_lab.reporting.tables import Table
+
+SHEET_ROWS = 1_048_575
+"""The largest number of rows in a sheet, without the heading."""
+
+# Limits of Excel
+_LONGEST_CELL: Final = 32_767
+_LONGEST_NAME: Final = 31
+_HIGHEST_ROW: Final = 409
+_NOT_IN_NAMES: Final = re.compile(r"[\[\]:*?/\\'\x00-\x1f]")
+
+_HEADING_WIDTH, _TEXT_WIDTH = 24, 100
+"""The characters of the two columns of the first sheet."""
+
+_LINE_POINTS: Final = 15
+_STYLES: Final[dict[str, dict[str, Any]]] = {
+    "heading": {"bold": True, "text_wrap": True, "valign": "top"},
+    "prose": {"text_wrap": True, "valign": "top", "align": "left"},
+    "date": {"num_format": "yyyy-mm-dd hh:mm:ss"},
+    "count": {"num_format": "#,##0"},
+    "number": {"num_format": "0.000"},
+    "seconds": {"num_format": "0.000000"},
+    "time": {"num_format": "0.000000"},
+    "share": {"num_format": "0.00%"},
+}
+
+
+def workbook(
+    lists: Mapping[str, Sequence[tuple[str, Any]]], tables: Sequence[Table], *, is_report: bool
+) -> bytes:
+    """Return a workbook; the same content gives the same bytes.
+
+    Args:
+        lists: The first sheets by name, each with headings and their values.
+        tables: The further sheets.
+        is_report: Whether a later report may replace the file, as long as nobody has edited it.
+
+    Raises:
+        MissingExtra: XlsxWriter is not installed.
+    """
+    try:
+        import xlsxwriter  # noqa: PLC0415  (an optional extra)
+    except ImportError as error:
+        raise MissingExtra.of("xlsxwriter", "excel") from error
+    content = io.BytesIO()  # XlsxWriter would hide errors of the disk in exceptions of its own
+    options = {"nan_inf_to_errors": True, "in_memory": True, "remove_timezone": True}
+    names = iter(_sheet_names([*lists, *(table.name for table in tables)]))
+    with xlsxwriter.Workbook(content, options) as book:
+        book.set_properties({"created": DOCUMENT_DATE, "author": REPORT_AUTHOR * is_report})
+        styles = {name: book.add_format(style) for name, style in _STYLES.items()}
+        for rows in lists.values():
+            _write_list(book.add_worksheet(next(names)), rows, styles)
+        for table in tables:
+            _write_table(book.add_worksheet(next(names)), table, styles)
+    return content.getvalue()
+
+
+def _sheet_names(wanted: list[str]) -> list[str]:
+    """Return names that Excel allows; it tells them apart regardless of case."""
+    names: dict[str, str] = {}
+    for text in wanted:
+        name = stem = _NOT_IN_NAMES.sub(" ", text).strip()[:_LONGEST_NAME] or "table"
+        number = 1
+        while name.lower() in names or name.lower() == "history":  # Excel reserves that name
+            number += 1
+            suffix = f" {number}"
+            name = stem[: _LONGEST_NAME - len(suffix)] + suffix
+        names[name.lower()] = name
+    return list(names.values())
+
+
+def _write_list(sheet: Any, rows: Sequence[tuple[str, Any]], styles: dict[str, Any]) -> None:
+    sheet.set_column(0, 0, _HEADING_WIDTH)
+    sheet.set_column(1, 1, _TEXT_WIDTH)
+    sheet.fit_to_pages(1, 0)
+    for row, (heading, value) in enumerate(rows):
+        _write_cell(sheet, row, 0, heading, styles["heading"])
+        _write_cell(sheet, row, 1, value, styles["prose"])
+        lines = max(_lines(heading, _HEADING_WIDTH), _lines(str(value), _TEXT_WIDTH))
+        sheet.set_row(row, min(lines * _LINE_POINTS, _HIGHEST_ROW))
+
+
+def _lines(text: str, width: int) -> int:
+    return sum(max(math.ceil(len(line) / width), 1) for line in text.split("\n"))
+
+
+def _write_table(sheet: Any, table: Table, styles: dict[str, Any]) -> None:
+    for place, column in enumerate(table.columns):
+        unit = " (s)" if column.kind in ("seconds", "time") else ""
+        sheet.write_string(0, place, f"{column.name}{unit}", styles["heading"])
+        sheet.set_column(place, place, 28 if column.kind == "text" else 12)
+    for row, values in enumerate(table.rows[:SHEET_ROWS], start=1):
+        for place, (value, column) in enumerate(zip(values, table.columns, strict=True)):
+            kind = "date" if isinstance(value, date) else column.kind
+            _write_cell(sheet, row, place, value, styles.get(kind))
+    sheet.freeze_panes(1, 1)
+
+
+def _write_cell(sheet: Any, row: int, place: int, value: Any, style: Any) -> None:
+    if isinstance(value, int | float | Decimal):
+        sheet.write_number(row, place, value, style)
+    elif isinstance(value, date | datetime):
+        sheet.write_datetime(row, place, value, style)
+    elif value is not None:
+        sheet.write_string(row, place, str(value)[:_LONGEST_CELL], style)

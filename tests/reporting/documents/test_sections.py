@@ -1,0 +1,155 @@
+"""A user's own sections of a report. Seed 3."""
+
+import base64
+from typing import NamedTuple
+
+import pandas as pd
+import plotly.graph_objects as go
+import polars as pl
+import pytest
+from bs4 import BeautifulSoup
+from IPython.display import HTML, SVG, Image, Markdown
+
+from foundation_lab import analytics, lab
+from foundation_lab.reporting import charts, views, write_report
+from foundation_lab.reporting.documents.foreign_html import inert
+from foundation_lab.reporting.documents.sections import Sections
+
+MARKUP = '</td></section><marquee onstart="go()">x</marquee><a href="https://a.test">y</a>'
+PNG = b"\x89PNG\r\n\x1a\n" + bytes(16)
+
+
+@pytest.fixture(scope="module")
+def run():
+    return lab.run("first_run", until=5, seed=3)
+
+
+def shown(sections):
+    return BeautifulSoup(Sections(sections).html(), "html.parser")
+
+
+def cells(page):
+    return [[cell.text for cell in row.select("th, td")] for row in page.select("tr")]
+
+
+def test_sections_follow_the_key_figures_in_the_given_order(run, tmp_path):
+    table = analytics.percentiles(run, by="service")
+    figure = charts.plot(table).update_layout(title_text="My own figure")
+    own = ["## Advice\nBuy **three** more.", table, "## Picture", figure, views.explore(run)]
+    page = write_report(run, tmp_path / "r.html", sections=own).read_text(encoding="utf-8")
+    marks = ['id="answer"', "Success rate", "<h2>Advice</h2>", "<strong>three</strong>", ">p90<"]
+    marks += ["<h2>Picture</h2>", "My own figure", "Slowest requests", 'id="chart-latency"']
+    places = [page.index(mark, page.index("<main>")) for mark in marks]
+    assert places == sorted(places)
+
+
+def test_each_heading_begins_a_section_also_in_indented_text():
+    text = """
+        Before.
+
+        # One
+        - a
+
+        ```
+        # no heading
+        ```
+        ## Two
+        ### Detail
+        """
+    sections = shown(text).select("section")
+    assert [each.h2 and each.h2.text for each in sections] == [None, "One", "Two"]
+    assert sections[1].code.text == "# no heading\n"
+    assert sections[2].h3.text == "Detail"
+
+
+def test_dict_gives_the_headings():
+    page = shown({"<i>A</i>": "text", "B": [pl.Series("n", [1]), "more"]})
+    assert [each.text for each in page.select("h2")] == ["<i>A</i>", "B"]
+    assert cells(page.select("section")[1]) == [["n"], ["1"]]
+
+
+@pytest.mark.parametrize(
+    "make",
+    [
+        lambda: MARKUP,
+        lambda: f"## {MARKUP}",
+        lambda: pl.DataFrame({MARKUP: [MARKUP]}),
+        lambda: pl.DataFrame({"n": [[MARKUP]]}).lazy(),
+        lambda: pd.DataFrame({MARKUP: [MARKUP]}, index=pd.Index([MARKUP], name=MARKUP)),
+        lambda: pd.Series([MARKUP], name=MARKUP),
+        lambda: pd.DataFrame({"n": [MARKUP]}).style,
+        lambda: pd.DataFrame({"n": [1]}, index=[MARKUP]).style,
+        lambda: analytics.percentiles(pl.DataFrame({"duration": [1.0], "k": [MARKUP]}), by="k"),
+        lambda: {MARKUP},
+    ],
+    ids=range(10),
+)
+def test_markup_in_text_and_frames_stays_text(make):
+    page = shown([make()])
+    assert not page.select("marquee, a")
+    assert len(page.select("section")) == 1
+    assert "<marquee" in page.text
+
+
+def test_link_cannot_run_a_script_and_a_missing_image_is_reported():
+    assert not shown("[x](javascript:alert(1))").select("a")
+    with pytest.warns(UserWarning, match=r"lacks the image plot\.png"):
+        assert not shown("![plot](plot.png)").select("img[src]")
+
+
+def test_frames_show_more_rows_than_a_notebook_and_keep_index_and_styles():
+    assert len(cells(shown(pl.DataFrame({"n": range(150)})))) == 151
+    frame = pd.DataFrame({"p": [0.25]}, index=pd.Index(["db"], name="service"))
+    assert cells(shown(frame))[-1] == ["db", "0.25"]
+    page = shown(frame.style.format("{:.0%}").highlight_max(color="gold"))
+    assert cells(page)[-1] == ["db", "25%"]
+    assert page.style.string.startswith("#own-1{")
+    assert "gold" in page.style.string
+
+
+def test_objects_appear_in_the_form_that_they_offer():
+    class Result(NamedTuple):
+        slope: float
+
+    page = shown([Image(PNG), SVG("<svg><g/></svg>"), Markdown("*a*"), HTML("<u>b"), Result(2)])
+    png, svg = (each["src"] for each in page.select("img"))
+    assert png == f"data:image/png;base64,{base64.b64encode(PNG).decode()}"
+    assert svg.startswith("data:image/svg+xml;base64,")
+    assert (page.em.text, page.u.text, page.pre.text) == ("a", "b", "Result(slope=2)")
+
+
+def test_figure_of_matplotlib_becomes_an_image():
+    axes = pytest.importorskip("matplotlib.figure").Figure(figsize=(1, 1)).subplots()
+    assert shown(axes).img["src"].startswith("data:image/png;base64,iVBOR")
+
+
+def test_only_a_figure_that_we_cannot_draw_brings_the_script_of_plotly():
+    line, pie = Sections(go.Figure(go.Scatter(y=[1, 2]))), Sections(go.Figure(go.Pie(values=[1])))
+    assert "<svg" in line.html()
+    assert '"type":"pie"' in pie.html()
+    assert (list(line.scripts), next(iter(pie.scripts))) == ([], "plotly.min.js")
+
+
+def test_object_that_needs_a_script_is_reported():
+    with pytest.warns(UserWarning, match="runs no scripts"):
+        shown(HTML('<div id="chart"></div><script>draw()</script>'))
+
+
+def test_none_is_refused_before_a_file_is_written(run, tmp_path):
+    with pytest.raises(TypeError, match=r"without \.show"):
+        write_report(run, tmp_path / "r.html", sections=["text", None])
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize(
+    ("markup", "kept"),
+    [
+        ('<meta http-equiv="refresh" content="0;url=https://a.test">a', "a"),
+        ('<a href=" javascript:go()" onclick="go()">a', "<a>a</a>"),
+        ('<img src="https://a.test/x.png"><iframe src="x"></iframe>', "<img>"),
+        ("<div><b>a</div></div></main>b<!-- ", "<div><b>a</b></div>b"),
+        ("<style>}body{display:none</style>", ""),
+    ],
+)
+def test_foreign_html_loads_nothing_and_leaves_the_page_whole(markup, kept):
+    assert inert(markup, "#own").removesuffix("&lt;!-- ") == kept

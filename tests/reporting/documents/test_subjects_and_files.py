@@ -1,0 +1,207 @@
+"""Reports on sweeps and comparisons, and the formats of their files. Seeds 0 to 3."""
+
+import os
+import shutil
+import subprocess
+import sys
+import zipfile
+from pathlib import Path
+
+import pandas as pd
+import polars as pl
+import pytest
+from bs4 import BeautifulSoup
+from python_calamine import CalamineWorkbook
+
+from foundation_lab import Backend, Simulation, Workload, analytics, exponential, lab, poisson
+from foundation_lab.output import browser
+from foundation_lab.output.pages import WrittenAsHtml
+from foundation_lab.reporting import views, write_report
+
+PDF = b"%PDF-1.4\n<</CreationDate (D:20260102030405+00'00')>>\nstartxref\n9\n%%EOF\n"
+
+
+def shop(seed=1, mean=0.05, colour="red"):
+    sim = Simulation(seed=seed, name="shop")
+    db = Backend(sim, "db", concurrency=50, service_time=exponential(mean=mean))
+    Workload(sim, "users", poisson(rate=20), db.request)
+    sim.run(until=30)
+    return sim.recording
+
+
+@pytest.fixture(scope="module")
+def run():
+    return shop()
+
+
+@pytest.fixture(scope="module")
+def sweep():
+    return lab.sweep(shop, {"mean": [0.1, 0.05, 0.02, 0.5]}, seeds=4, workers=0)
+
+
+def verdict(subject, folder, **options):
+    text = write_report(subject, folder / "r.html", **options).read_text(encoding="utf-8")
+    page = BeautifulSoup(text, "html.parser")
+    assert page.section["id"] == "answer"
+    return page.section.p.text, page
+
+
+def sheets(path):
+    book = CalamineWorkbook.from_path(path)
+    return {name: book.get_sheet_by_name(name).to_python() for name in book.sheet_names}
+
+
+@pytest.fixture
+def commands(monkeypatch):
+    """The commands that a stand-in for the browser gets."""
+    given = []
+
+    def print_it(command, **_):
+        given.append(command)
+        Path(command[-2].removeprefix("--print-to-pdf=")).write_bytes(PDF)
+
+    monkeypatch.setenv(browser.BROWSER, "some-browser")
+    monkeypatch.setattr(subprocess, "run", print_it)
+    return given
+
+
+def test_sweep_opens_with_the_best_and_the_worst_setting(sweep, tmp_path):
+    text, page = verdict(sweep, tmp_path, sections="## Advice\nBuy.", title="Disks")
+    assert text.startswith("mean=0.02 is better than mean=0.1: mean of successes is 19.6 ms")
+    assert "So is 1 other setting. mean=0.5 is worse than mean=0.1: " in text
+    assert [each["id"] for each in page.select("section")] == ["answer", "own-1", "view"]
+    assert page.h1.text == "Disks"
+    assert text in sweep.view().svg()
+
+
+def test_sweep_without_a_difference_says_so(tmp_path):
+    same = lab.sweep(shop, {"colour": ["red", "blue"]}, seeds=2, workers=0)
+    assert verdict(same, tmp_path)[0].startswith(
+        "colour=blue does not differ clearly from colour=red."
+    )
+
+
+def test_comparison_opens_in_plain_words(run, tmp_path):
+    text, page = verdict(analytics.what_changed(run, shop(mean=0.2)), tmp_path)
+    assert text.startswith("Requests became slower: the median latency is 1")
+    assert page.section["class"] == ["trouble"]
+    text, page = verdict(analytics.what_changed(shop(mean=0.2), run), tmp_path)
+    assert text.startswith("Requests became faster")
+    assert not page.select(".trouble")
+    assert verdict(analytics.what_changed(run, shop(2)), tmp_path)[0].startswith("Nothing changed")
+
+
+def test_other_subjects_and_options_without_effect_are_refused(sweep, tmp_path):
+    with pytest.raises(TypeError, match="not about a DataFrame; other results go into sections"):
+        write_report(pl.DataFrame(), tmp_path / "r.html")
+    with pytest.raises(ValueError, match="wall_clock applies only to the report of a recording"):
+        write_report(sweep, tmp_path / "r.html", wall_clock=False)
+
+
+def test_tables_of_components_are_in_a_folded_appendix(run, tmp_path):
+    appendix = verdict(run, tmp_path)[1].select_one("details.appendix:not([open])")
+    assert [each["id"] for each in appendix.select("section")] == ["services", "backends", "events"]
+
+
+def test_workbook_opens_with_the_answer_and_has_own_tables(run, tmp_path):
+    frame = pd.DataFrame({"cost": [1.5, None]}, index=pd.Index(["=1+1", "b"], name="plan"))
+    own = {"Advice": "Buy **more**.", "Costs/year": [frame, pl.DataFrame({"n": [[1]]})]}
+    found = sheets(write_report(run, tmp_path / "r.XLSX", sections=own))
+    assert list(found)[:5] == ["answer", "run", "Costs year", "Costs year 2", "clients"]
+    sentence = verdict(run, tmp_path)[0].replace("\u00a0", " ")
+    assert found["answer"][0] == ["What happened", sentence]
+    assert ["Advice", "Buy more."] in found["answer"]
+    assert found["Costs year"] == [["plan", "cost"], ["=1+1", 1.5], ["b", ""]]
+
+
+def test_view_of_a_sweep_has_a_workbook(sweep, tmp_path):
+    found = sheets(sweep.view().save(tmp_path / "r.xlsx"))
+    assert found["answer"][0][1].startswith("mean=0.02 is better")
+    assert len(found["runs"]) == 1 + 16
+
+
+def test_workbook_is_replaced_only_until_it_is_edited(run, tmp_path):
+    path = write_report(run, tmp_path / "r.xlsx")
+    first = path.read_bytes()
+    assert write_report(run, path).read_bytes() == first
+    with zipfile.ZipFile(path) as archive:
+        parts = {name: archive.read(name) for name in archive.namelist()}
+    with zipfile.ZipFile(path, "w") as archive:
+        for name, part in parts.items():
+            archive.writestr(name, part.replace(b"2000-01-01", b"2026-01-01"))
+    with pytest.raises(FileExistsError, match="is not a report"):
+        write_report(run, path)
+
+
+def test_pdf_is_replaced_only_until_it_is_edited(run, tmp_path, commands):
+    path = views.explore(run).save(tmp_path / "r.pdf")
+    assert b"D:20000101000000+" in views.explore(run).save(path).read_bytes()
+    assert [each.name for each in tmp_path.iterdir()] == ["r.pdf"]
+    for content in (path.read_bytes() + b"(a note)\nstartxref\n99\n%%EOF\n", PDF):
+        path.write_bytes(content)
+        with pytest.raises(FileExistsError):
+            views.explore(run).save(path)
+
+
+@pytest.mark.parametrize("user", [0, 1000])
+def test_browser_has_no_network_and_keeps_its_sandbox_unless_root(
+    commands, monkeypatch, tmp_path, user
+):
+    monkeypatch.setattr(os, "geteuid", lambda: user, raising=False)
+    browser.printed("page", tmp_path)
+    assert ("--no-sandbox" in commands[0]) == (user == 0)
+    assert "--host-resolver-rules=MAP * ~NOTFOUND" in commands[0]
+
+
+@pytest.mark.parametrize(
+    ("platform", "program"),
+    [
+        ("win32", "Microsoft/Edge/Application/msedge.exe"),
+        ("darwin", "Applications/Google Chrome.app/Contents/MacOS/Google Chrome"),
+    ],
+)
+def test_browser_is_found_at_its_usual_place(monkeypatch, tmp_path, platform, program):
+    (tmp_path / program).parent.mkdir(parents=True)
+    (tmp_path / program).touch()
+    for name in ("PROGRAMFILES(X86)", "HOME", "USERPROFILE"):
+        monkeypatch.setenv(name, str(tmp_path))
+    monkeypatch.delenv(browser.BROWSER, raising=False)
+    monkeypatch.setattr("shutil.which", lambda name: None)
+    monkeypatch.setattr(sys, "platform", platform)
+    assert str(tmp_path / program) in browser.browsers()
+
+
+@pytest.mark.parametrize(
+    ("name", "found", "remedy"),
+    [
+        ("r.pdf", [], "no Chrome, Edge or Chromium was found; install one"),
+        ("r.pdf", ["missing-browser"], "missing-browser could not be started"),
+        ("r.xlsx", [], "a workbook needs .*excel"),
+        ("r.md", [], r"let its name end in \.html, \.pdf or \.xlsx"),
+    ],
+)
+def test_format_that_cannot_be_written_gives_html_and_a_remedy(
+    sweep, monkeypatch, tmp_path, *, name, found, remedy
+):
+    monkeypatch.setattr(browser, "browsers", lambda: found)
+    monkeypatch.setitem(sys.modules, "xlsxwriter", None)
+    with pytest.warns(WrittenAsHtml, match=remedy) as caught:
+        assert write_report(sweep, tmp_path / name).read_bytes().startswith(b"<!DOCTYPE html>")
+    assert caught[0].filename == __file__
+
+
+@pytest.mark.browser
+@pytest.mark.skipif(not browser.browsers(), reason="no browser is installed")
+def test_pdf_is_printed_with_the_answer_and_the_appendix(run, tmp_path):
+    path = write_report(run, tmp_path / "r.pdf", sections="Buy three more places.")
+    assert path.read_bytes().startswith(b"%PDF")
+    if not shutil.which("pdftotext"):
+        pytest.skip("pdftotext is not installed: apt install poppler-utils")
+    text = subprocess.run(
+        ["pdftotext", path, "-"], capture_output=True, text=True, check=True
+    ).stdout
+    assert (
+        text.index("Nothing unusual")
+        < text.index("Buy three")
+        < text.index("backend.served\n", text.index("Appendix"))
+    )
