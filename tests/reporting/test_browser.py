@@ -259,6 +259,20 @@ def test_exported_notebook_is_interactive_and_follows_its_theme(page):
     assert [each.evaluate(BRIGHTNESS) < 128 for each in page.locator(".ready").all()] == [True] * 2
 
 
+def test_chart_of_an_exported_notebook_shrinks_to_the_printed_page(page):
+    from nbconvert import HTMLExporter
+
+    bundles = [{"image/svg+xml": charts.latency(incident()).svg()}, {"text/html": notebook_style()}]
+    outputs = [nbformat.v4.new_output("display_data", each) for each in bundles]
+    notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(outputs=outputs)])
+    exporter = HTMLExporter(require_js_url="", mathjax_url="")
+    page.set_viewport_size({"width": 700, "height": 1000})
+    page.emulate_media(media="print")
+    page.set_content(exporter.from_notebook_node(notebook)[0])
+    picture, cell = (page.locator(css).bounding_box() for css in ("img", ".jp-RenderedSVG"))
+    assert 400 < picture["width"] <= cell["width"] < 700
+
+
 def is_bright(element):
     """Return whether an element of SVG is filled with a bright colour."""
     fill = element.evaluate("(e) => getComputedStyle(e).fill")

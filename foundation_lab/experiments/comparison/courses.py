@@ -7,12 +7,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.clock import Clock
-from foundation_lab.experiments.comparison.paths import Scale
+from foundation_lab.experiments.comparison.paths import Paths
 from foundation_lab.experiments.comparison.verdicts import Course
 from foundation_lab.experiments.metrics import Metric
 from foundation_lab.experiments.outcome import LATENCY, WINDOWS
+from foundation_lab.reporting.picture.scales import Tick
 from foundation_lab.reporting.units import number_text, share_text
-from foundation_lab.reporting.views.drawing import Windows, ticks
+from foundation_lab.reporting.views.drawing import Windows, x_axis
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -69,10 +70,10 @@ def _percentiles(results: Results, client: str | None) -> list[Chart]:
         [(x, each.estimate(runs.finished).estimate) for x, each in zip(xs, metrics, strict=True)]
         for runs in results.runs
     ]
-    scale = Scale((value for curve in curves for _, value in curve), metrics[0].text)
-    axis = ticks((100 * x / WIDTH, each.name) for x, each in zip(xs, metrics, strict=True))
-    lines = [scale.line(curve) for curve in curves]
-    return [Chart(f"{title} by percentile", scale.html(), axis, lines, [""] * len(lines))]
+    paths = Paths((value for curve in curves for _, value in curve), metrics[0].text)
+    axis = x_axis(Tick(x / WIDTH, each.name) for x, each in zip(xs, metrics, strict=True))
+    lines = [paths.line(curve) for curve in curves]
+    return [Chart(f"{title} by percentile", paths.axis, axis, lines, [""] * len(lines))]
 
 
 def _over_time(results: Results, client: str | None) -> list[Chart]:
@@ -86,8 +87,8 @@ def _over_time(results: Results, client: str | None) -> list[Chart]:
     def chart(title: str, values_of: Callable[[Course], Floats], kind: Kind) -> Chart:
         curves = [[] if own is None else _points(own, values_of(own), end) for own in courses]
         values = [0.0, *(value for curve in curves for _, value in curve)]
-        scale = Scale(values, share_text if kind == "shares" else number_text, kind)
-        return Chart(title, scale.html(), axis, [scale.line(each) for each in curves], faults)
+        paths = Paths(values, share_text if kind == "shares" else number_text, kind)
+        return Chart(title, paths.axis, axis, [paths.line(each) for each in curves], faults)
 
     return [
         chart("failed requests", lambda course: course.failed_share, "shares"),

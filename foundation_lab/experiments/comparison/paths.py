@@ -6,25 +6,25 @@ import math
 from itertools import groupby, pairwise
 from typing import TYPE_CHECKING, Final, Literal, TypeAlias
 
+import numpy as np
+
+from foundation_lab.reporting.picture.scales import Scale, Tick, multiples
 from foundation_lab.reporting.units import nice_width
-from foundation_lab.reporting.views.drawing import safe, scale
+from foundation_lab.reporting.views.drawing import y_axis
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Sequence
 
 Point: TypeAlias = tuple[float, float | None]
 """A horizontal position, and a value or ``None`` for a gap."""
 
 Kind: TypeAlias = Literal["shares", "rates", "any"]
 
-_MARGIN: Final = 6
-"""The room above and below a scale in percent of a panel, so that dots and labels fit."""
+_MARGIN: Final = 0.06
+"""The room above and below a scale as a share of a panel, so that dots and labels fit."""
 
 _MOST_STEPS: Final = 4
 """The steps between labels that fit into a small panel."""
-
-_DIGITS: Final = 6
-"""The decimals of a number of steps that count, so that a rounding error adds no step."""
 
 _LOGARITHMIC_FROM: Final = 30
 """The ratio of the largest to the smallest value from which a linear scale hides the small ones."""
@@ -36,14 +36,17 @@ _LEAST_SHARES: Final = 0.01
 """The least extent of a scale of shares, so that a few failures do not look like an outage."""
 
 
-class Scale:
-    """A vertical scale between round values.
+class Paths:
+    """Draws values on a vertical scale between round values.
 
     Args:
         values: All values that are drawn on it.
         text: Returns a value with its unit.
         kind: ``shares`` need not begin at 0; ``rates`` do; ``any`` is logarithmic if the values
             differ greatly and none is negative. Then 0 has a step of its own below the others.
+
+    Attributes:
+        axis: The HTML of the labels.
     """
 
     def __init__(
@@ -52,29 +55,25 @@ class Scale:
         known = [value for value in values if value is not None and _is_known(value)]
         low, high = min(known, default=0.0), max(known, default=0.0)
         least_positive = min((value for value in known if value > 0), default=math.inf)
-        self._text = text
-        self._is_logarithmic = (
-            kind == "any" and low >= 0 and high >= _LOGARITHMIC_FROM * least_positive
-        )
-        if self._is_logarithmic:
-            self._low, self._high, self._ticks = _powers(least_positive, high, with_zero=low == 0)
+        is_wide = low >= 0 and high >= _LOGARITHMIC_FROM * least_positive
+        if kind == "any" and is_wide:
+            self._scale, labelled = _logarithmic(least_positive, high, with_zero=low == 0)
         elif kind == "shares":
-            low, high = max(min(low, high - _LEAST_SHARES), 0), max(high, _LEAST_SHARES)
-            self._low, self._high, self._ticks = _multiples(low, high)
+            bottom = max(min(low, high - _LEAST_SHARES), 0)
+            self._scale, labelled = _linear(bottom, max(high, _LEAST_SHARES))
         else:
-            self._low, self._high, self._ticks = _multiples(min(low, 0), max(high, 0))
-
-    def html(self) -> str:
-        """Return the labels."""
-        return scale((100 - self._y(value), safe(self._text(value))) for value in self._ticks)
+            self._scale, labelled = _linear(min(low, 0), max(high, 0))
+        heights = zip(self._heights(labelled), labelled, strict=True)
+        self.axis = y_axis([Tick(height / 100, text(value)) for height, value in heights])
 
     def line(self, points: Iterable[Point]) -> str:
         """Return a path through points; a point between two gaps becomes a dot."""
         path = ""
         for is_known, part in groupby(points, key=lambda point: _is_known(point[1])):
             if is_known:
-                corners = _corners([(x, self._y(value)) for x, value in part if value is not None])
-                path += _through(corners)
+                xs, values = zip(*part, strict=True)
+                ys = [100 - height for height in self._heights(values)]
+                path += _through(_corners(list(zip(xs, ys, strict=True))))
         return path
 
     def dots(self, points: Iterable[Point]) -> str:
@@ -89,31 +88,30 @@ class Scale:
             if _is_known(low) and _is_known(high)
         )
 
-    def _y(self, value: float) -> int:
-        """Return the distance from the top in percent; a value beyond the panel is at its edge."""
-        if self._is_logarithmic:
-            value = max(math.log10(value), self._low) if value > 0 else self._low
-        share = (value - self._low) / (self._high - self._low)
-        y = 100 - _MARGIN - share * (100 - 2 * _MARGIN)
-        return round(min(max(y, 0), 100))
+    def _heights(self, values: Sequence[float]) -> list[int]:
+        """Return the percent above the bottom; a value beyond the panel is at its edge."""
+        shares = self._scale.shares(np.array(values))
+        if self._scale.axis.scale == "log":
+            shares = np.nan_to_num(shares).clip(0)
+        in_panel = _MARGIN + shares * (1 - 2 * _MARGIN)
+        return [round(100 * share) for share in in_panel.clip(0, 1).tolist()]
 
 
-def _multiples(low: float, high: float) -> tuple[float, float, list[float]]:
-    """Return the ends and the labelled values of a linear scale."""
+def _linear(low: float, high: float) -> tuple[Scale, list[float]]:
+    """Return a linear scale and its labelled values."""
     step = nice_width(high - low, _MOST_STEPS - 1)  # round ends may add a step
-    first = math.floor(round(low / step, _DIGITS))
-    last = max(math.ceil(round(high / step, _DIGITS)), first + 1)
-    return first * step, last * step, [number * step for number in range(first, last + 1)]
+    labelled = multiples(low, max(high, low + step), step, outward=True)
+    return Scale.between(labelled[0], labelled[-1]), labelled
 
 
-def _powers(low: float, high: float, *, with_zero: bool) -> tuple[float, float, list[float]]:
-    """Return the exponents at the ends of a logarithmic scale, and its labelled values."""
+def _logarithmic(low: float, high: float, *, with_zero: bool) -> tuple[Scale, list[float]]:
+    """Return a logarithmic scale and its labelled values."""
     first, last = math.floor(math.log10(low)), math.ceil(math.log10(high))
     if with_zero:
-        first = max(first, last - _MOST_STEPS + 1)
-        return first - 1, last, [0.0, *(10.0**power for power in range(first, last + 1))]
+        first = max(first - 1, last - _MOST_STEPS)
     decades = math.ceil((last - first) / _MOST_STEPS)
-    return first, last, [10.0**power for power in range(first, last + 1, decades)]
+    powers = [10.0**power for power in range(first, last + 1, decades)]
+    return Scale.between(powers[0], 10.0**last, "log"), [0.0, *powers[1:]] if with_zero else powers
 
 
 def _is_known(value: float | None) -> bool:

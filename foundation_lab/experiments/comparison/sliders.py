@@ -11,10 +11,12 @@ import math
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from foundation_lab.experiments.comparison.courses import WIDTH, charts_of
-from foundation_lab.experiments.comparison.paths import Scale
+from foundation_lab.experiments.comparison.paths import Paths
 from foundation_lab.experiments.comparison.tables import difference_text, estimate_text
+from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.picture.scales import Tick
 from foundation_lab.reporting.units import count_text
-from foundation_lab.reporting.views.drawing import legend, safe, stretched, ticks
+from foundation_lab.reporting.views.drawing import legend, safe, stretched, x_axis
 from foundation_lab.reporting.views.view import asset
 
 if TYPE_CHECKING:
@@ -175,7 +177,7 @@ class _Tile:
         metric = column.metric
         estimates = (row["estimate"] for row in column.rows)
         is_share = metric.kind in {"share", "flag"}
-        self._scale = Scale(estimates, metric.text, "shares" if is_share else "any")
+        self._paths = Paths(estimates, metric.text, "shares" if is_share else "any")
 
     def texts(self, place: int) -> list[_Text]:
         """Return the estimate, its mark, its interval, and its difference from the baseline."""
@@ -204,16 +206,16 @@ class _Tile:
         rows = {_middle(at, dimension): self.column.rows[place] for at, place in enumerate(line)}
         points = [(x, row["estimate"]) for x, row in rows.items()]
         return [
-            self._scale.whiskers((x, row["low"], row["high"]) for x, row in rows.items()),
-            self._scale.line(points) if dimension.is_numeric else "",
-            self._scale.dots(points),
+            self._paths.whiskers((x, row["low"], row["high"]) for x, row in rows.items()),
+            self._paths.line(points) if dimension.is_numeric else "",
+            self._paths.dots(points),
         ]
 
     def html(self, line: Sequence[int], dimensions: Sequence[Dimension]) -> str:
         """Return the tile at the baseline, with the curve of a line along the first dimension."""
         value, mark, details, difference = self.texts(0)
         baseline = self.column.rows[0]["estimate"]
-        shapes = f'<path class="before" d="{self._scale.line([(0, baseline), (100, baseline)])}"/>'
+        shapes = f'<path class="before" d="{self._paths.line([(0, baseline), (100, baseline)])}"/>'
         paths = self.curve(line, dimensions[0])
         for style, path in zip(("whiskers", "joined", "dots"), paths, strict=True):
             shapes += f'<path data-curve="" class="{style}" d="{path}"/>'
@@ -225,7 +227,7 @@ class _Tile:
             f"<div>{value.html('strong')} {mark.html('em')}{details.html('small')}"
             f"<small>baseline {safe(value.text)}</small>"
             f"<small>difference {difference.html('span')}</small></div>"
-            f'<div class="chart">{self._scale.html()}{panel}{axes}</div></div>'
+            f'<div class="chart">{self._paths.axis}{panel}{axes}</div></div>'
         )
 
 
@@ -251,8 +253,8 @@ def _axis(dimension: Dimension, *, is_shown: bool) -> str:
     count = len(dimension.values)
     longest = min(max(map(len, dimension.values)), _AXIS_CHARACTERS // 2 - 1)
     step = math.ceil(count * (longest + 1) / _AXIS_CHARACTERS)
-    labels = ticks(
-        (_middle(at, dimension), safe(dimension.values[at], longest))
+    labels = x_axis(
+        Tick(_middle(at, dimension) / 100, shortened(dimension.values[at], longest))
         for at in range(0, count, step)
     )
     name = safe(dimension.name.rpartition(".")[2], _LONGEST_VALUE)

@@ -1,8 +1,9 @@
-"""Names and tooltips in charts, as plain text."""
+"""Names and tooltips in charts, as plain text, and the room that a text needs."""
 
 from __future__ import annotations
 
-from typing import Final
+import unicodedata
+from typing import Any, Final
 
 from foundation_lab.reporting.units import duration_text, moment_text
 
@@ -18,6 +19,12 @@ LONGEST_TITLE: Final = 80
 LONGEST_TOOLTIP: Final = 400
 """A limit that only keeps absurd names from filling the screen."""
 
+_USUAL_CHARACTER: Final = 0.64
+"""The width of a digit in DejaVu Sans, the widest of the usual fonts, as a share of its size."""
+
+_LINE_HEIGHT: Final = 1.35
+"""The height of a line as a share of the font's size; plotly's is 1.3."""
+
 
 def shortened(text: str, longest: int = LONGEST_NAME) -> str:
     """Return a text in one line, with at most `longest` characters.
@@ -29,7 +36,37 @@ def shortened(text: str, longest: int = LONGEST_NAME) -> str:
     return line if len(line) <= longest else f"{line[: longest - 1]}…"
 
 
+def call_name(call: dict[str, Any], longest: int = 44, *, with_kind: bool = True) -> str:
+    """Return the service of a call with its operation, or else with its kind, as a label."""
+    operation = call.get("operation")
+    if not operation or operation == call["service"]:
+        return shortened(f"{call['kind']} {call['service']}" if with_kind else call["service"])
+    if len(operation) > longest:  # paths and methods differ at their ends
+        operation = f"{operation[: longest // 3]}…{operation[longest // 3 - longest + 1 :]}"
+    return f"{shortened(call['service'])}: {shortened(operation, longest)}"
+
+
 def span_text(what: str, start: float, duration: float) -> str:
     """Return the tooltip of a span."""
     text = f"{what}, from {moment_text(start)}, for {duration_text(duration)}"
     return shortened(text, LONGEST_TOOLTIP)
+
+
+def text_width(text: str, size: float = 12) -> float:
+    """Return the pixels that the longest line of a text takes at most."""
+    lines = text.split("\n")
+    return size * max(sum(map(_character_width, line)) for line in lines)
+
+
+def text_height(text: str, size: float = 12) -> float:
+    """Return the pixels that the lines of a text take at most."""
+    return _LINE_HEIGHT * size * len(text.split("\n"))
+
+
+def _character_width(character: str) -> float:
+    if unicodedata.east_asian_width(character) in {"W", "F"}:
+        return 2 * _USUAL_CHARACTER
+    if character in " .,:·":
+        return _USUAL_CHARACTER / 2
+    is_wide = character.isupper() or character in "mw%@#&" or not character.isascii()
+    return 1 if is_wide else _USUAL_CHARACTER

@@ -1,7 +1,8 @@
 """The style sheet that makes a figure follow the theme of JupyterLab or of an exported notebook.
 
 The kernel does not know the theme, and the theme can change while a figure is shown. So the figure
-keeps its light colours, and a hidden output after it replaces them in the browser.
+keeps its light colours, and a hidden output after it replaces them in the browser. It also lets the
+picture shrink to the width of a printed page, which nbconvert's own styles do not.
 """
 
 from __future__ import annotations
@@ -31,6 +32,7 @@ def notebook_style() -> str:
             dark.append(f"{written_by_plotly}{{{paint}:{replacement}!important}}")
     return (
         f'<style class="{_MARK}">{_STYLE_OUTPUT}{{display:none}}'
+        f"{_FIGURE_OUTPUT} img{{max-width:100%;height:auto}}"
         f"[data-jp-theme-light=true] {_FIGURE_OUTPUT}{{color-scheme:only light}}"
         f"[data-jp-theme-light=false] {_FIGURE_OUTPUT}{{{''.join(dark)}}}</style>"
     )

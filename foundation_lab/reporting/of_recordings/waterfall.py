@@ -1,4 +1,7 @@
-"""The waterfall of a request: its calls as bars, each below the call that made it."""
+"""The waterfall of a request: its calls as bars, each below the call that made it.
+
+The order, the choice and the names of the calls are those of the waterfalls in `views.explore`.
+"""
 
 from __future__ import annotations
 
@@ -11,13 +14,13 @@ from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Bars
-from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.drawing.texts import call_name
 from foundation_lab.reporting.palette import OUTCOME_COLOURS
 from foundation_lab.reporting.units import duration_text, moment_text, unit_of
+from foundation_lab.reporting.views.examples import Example, in_tree_order
+from foundation_lab.reporting.views.waterfalls import by_importance
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.units import Unit
 
@@ -31,7 +34,8 @@ _PATH_WIDTH = 0.8
 def waterfall(recording: Calls, correlation_id: str | None = None) -> Chart:
     """Return the calls of one request over time, coloured by outcome.
 
-    Thick parts are the critical path: what the request waited for.
+    Thick parts are the critical path: what the request waited for. Of more than 200 calls, those
+    that failed or were waited for longest are shown, with their callers.
 
     Args:
         recording: The recording.
@@ -55,8 +59,11 @@ def waterfall(recording: Calls, correlation_id: str | None = None) -> Chart:
     path = critical_path(calls, calls["correlation_id"][0])
     if path.is_empty():
         return empty_chart(title, "The request took no time, or its duration is unknown.")
-    rows = list(_in_tree_order(calls.with_columns(pl.col("duration").fill_null(0))))
-    shown = rows[:MAX_CALLS]
+    calls = calls.with_columns(pl.col("duration").fill_null(0))
+    children = by_parent(calls.sort("start", "sequence", descending=[False, True]))
+    rows = [call for root in children.get(None, []) for call in in_tree_order(root, children)]
+    ranking = by_importance(Example(calls.row(0, named=True), rows, path.to_dicts(), []))
+    shown = [rows[row] for row in sorted(ranking[:MAX_CALLS])]
     place = {call["sequence"]: row for row, call in enumerate(shown)}
     begin = min(call["start"] for call in rows)
     unit = unit_of(max(call["time"] for call in rows) - begin)
@@ -75,28 +82,8 @@ def waterfall(recording: Calls, correlation_id: str | None = None) -> Chart:
     moment = f"{clock.text(begin)} {clock.zone}".rstrip() if clock.start else moment_text(begin)
     canvas.notes += [f"began at {moment}", "thick: what the request waited for"]
     if len(shown) < len(rows):
-        canvas.notes.append(f"the first {len(shown)} of {len(rows)} calls")
+        canvas.notes.append(f"the main {len(shown)} of {len(rows):,} calls")
     return canvas.finish(bars="overlay")
-
-
-def call_name(call: dict[str, Any], longest: int = 44) -> str:
-    """Return the service of a call with its operation, or else with its kind, as a label."""
-    operation = call.get("operation")
-    if not operation or operation == call["service"]:
-        return shortened(f"{call['kind']} {call['service']}")
-    if len(operation) > longest:  # paths and methods differ at their ends
-        operation = f"{operation[: longest // 3]}…{operation[longest // 3 - longest + 1 :]}"
-    return f"{shortened(call['service'])}: {shortened(operation, longest)}"
-
-
-def _in_tree_order(calls: pl.DataFrame) -> Iterator[dict[str, Any]]:
-    """Yield each call after the call that made it."""
-    inside = by_parent(calls.sort("start", "sequence", descending=[False, True]))
-    left = inside.get(None, [])[::-1]
-    while left:
-        call = left.pop()
-        yield call
-        left += inside.get(call["sequence"], [])[::-1]
 
 
 def _panel_height(rows: int) -> int:

@@ -16,9 +16,8 @@ from foundation_lab.reporting.drawing.marks import (
     Marker,
     Points,
 )
-from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.drawing.texts import call_name, shortened
 from foundation_lab.reporting.drawing.timeline import TimeColumn
-from foundation_lab.reporting.of_recordings.waterfall import call_name
 from foundation_lab.reporting.of_results.parts import MOST_ROWS, PANEL_HEIGHT, floats, in_rows
 from foundation_lab.reporting.palette import (
     BLUE,

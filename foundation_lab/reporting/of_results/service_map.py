@@ -1,33 +1,39 @@
 """The map of services, in which no line crosses a text.
 
-Columns of services alternate with columns for the figures of calls. Every line has a place of its
-own in each column that it passes, and is level there; it rises or falls only in the gaps between
-columns, which have no text. Texts keep their size in pixels, so the map has a fixed width.
+Layers of services alternate with layers for the figures of calls. Texts keep their size in pixels,
+so the map has a fixed width. It fits a notebook's cell by running from top to bottom if that is
+narrower, and then by smaller texts.
 """
 
 from __future__ import annotations
 
+import math
 import re
-import unicodedata
-from dataclasses import dataclass, field, replace
-from itertools import accumulate, pairwise
-from statistics import fmean
-from typing import TYPE_CHECKING, Any, Final
+from dataclasses import replace
+from itertools import chain
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 import polars as pl
 
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Margins
-from foundation_lab.reporting.drawing.marks import Arrow, Label, Marker, Points, Position, Rule
-from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.drawing.layout import Layout, Room, layers
+from foundation_lab.reporting.drawing.marks import Arrow, Label, Line, Marker, Points, Position
+from foundation_lab.reporting.drawing.texts import shortened, text_height, text_width
 from foundation_lab.reporting.palette import BLACK, GREEN, ORANGE, RED
 from foundation_lab.reporting.units import duration_text, number_text, share_text
-from foundation_lab.reporting.views.layout import layers
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.reporting.drawing.chart import Chart
+    from foundation_lab.reporting.drawing.layout import Point
+    from foundation_lab.reporting.drawing.marks import Edge, Side
+
+_Call: TypeAlias = dict[str, Any]
+
+MOST_PAIRS: Final = 200
+"""The number of arrows that are drawn; more could not be followed."""
 
 _MANY_ERRORS: Final = 0.05
 """The share of errors above which an arrow is red."""
@@ -41,57 +47,43 @@ _MOST_LABELS: Final = 12
 _LINE_OF_NAME: Final = re.compile(r".{1,16}(?:$|(?<=[-_./ ]))|.{16}")
 """A line of a name has up to 16 characters, and ends with a word if it can."""
 
+_WIDTH: Final = 640
+"""The pixels between the margins. With them, it fits a cell of JupyterLab in a window of 1,100."""
+
+_LEAST_ZOOM: Final = 0.75
+"""Names then have 9 pixels. A map that is still too wide is scrolled."""
+
 # Sizes in pixels
 _SERVICE_SIZE: Final = 20
 _NAME_SIZE: Final = 12
 _FIGURES_SIZE: Final = 11
-_ARROW_GAP: Final = 14
+_FROM_SERVICE: Final = 14  # the distance of texts and arrowheads from its middle
+_FROM_LINE: Final = 6
+_AROUND_TEXT: Final = 3
+_HEAD_ROOM: Final = 28  # arrows are straight for this distance from the middle of a service
 _HEAD_LENGTH: Final = 6
-_HEAD_ROOM: Final = 30  # arrows are level for at least this distance from the middle of a service
-_ABOVE_ARROW: Final = 5
-_BESIDE_TEXT: Final = 6
-_BETWEEN_STOPS: Final = 8
-_NARROWEST_GAP: Final = 16
-_LEAST_WIDTH: Final = 640  # which the subtitle needs
+_GAP: Final = 16
 _MARGINS: Final = Margins(left=20, right=20, top=80, bottom=20)
-
-_LINE_HEIGHT: Final = 1.35
-_USUAL_CHARACTER: Final = 0.65
-"""Upper limits, as shares of the size of the font. Capitals may take its full size."""
-
-_STEEPEST: Final = 20
-"""The height of the map is at most so many gaps, or their lines would merge."""
 
 
 def service_map(pairs: pl.DataFrame, _groups: Sequence[str] = ()) -> Chart:
     """Return the services, with an arrow to each service that one calls.
 
     The arrows are the wider the more calls there were, and coloured by the share of errors. Spans
-    inside a service are not drawn, and its requests stand above it.
+    inside a service are not drawn, and its requests stand next to it. Of more than 200 pairs of
+    services, those with the most failed calls are drawn, and then the busiest.
     """
-    calls = _between_services(pairs).to_dicts()
-    is_crowded = len(calls) > _MOST_LABELS
-    services = _services(calls)
-    ways = [_way(each, services, is_crowded=is_crowded) for each in calls]
-    stops = [*services.values(), *(stop for way in ways for stop in way[1:-1])]
-    height = _arrange_rows(stops, ways)
-    width = _arrange_columns(stops, height)
+    pairs = _between_services(pairs)
+    calls = _choose_pairs(pairs).to_dicts()
+    arranged = _Map(calls, is_vertical=False)
+    if arranged.width > _WIDTH:
+        arranged = min(arranged, _Map(calls, is_vertical=True), key=lambda each: each.width)
 
-    canvas = Canvas(
-        "Services",
-        Axis(range=(0, width), is_visible=False),
-        Axis(range=(height, 0), is_visible=False),
-        most_points=None,
-    )
-    canvas.notes.append("calls, share of errors and median duration")
-    if is_crowded:
-        canvas.notes.append("point at a small dot to see its figures")
-    most = max((each["count"] for each in calls), default=1)
-    # Lines share the last pixels before a service, where those with errors must lie on top.
-    for call, way in sorted(zip(calls, ways, strict=True), key=lambda each: each[0]["errors"]):
-        _add_arrow(canvas, call, way, traffic=call["count"] / most)
-        _add_figures(canvas, call, way)
-    canvas.add(_service_points(list(services.values())))
+    canvas = arranged.draw()
+    if len(calls) < len(pairs):
+        canvas.notes.append(f"{len(calls)} of {len(pairs):,} pairs")
+    width = max(arranged.zoom * arranged.width, _WIDTH)
+    height = arranged.zoom * arranged.height
     return replace(
         canvas.finish(margins=_MARGINS),
         width=round(width) + _MARGINS.left + _MARGINS.right,
@@ -119,223 +111,172 @@ def _between_services(pairs: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-# -- The layout ------------------------------------------------------------------------------------
+def _choose_pairs(pairs: pl.DataFrame) -> pl.DataFrame:
+    failed = pl.col("errors") * pl.col("count")
+    numbered = pairs.with_row_index()
+    ranked = numbered.sort(failed, "count", descending=True, nulls_last=True, maintain_order=True)
+    return ranked.head(MOST_PAIRS).sort("index")
 
 
-@dataclass(eq=False)
-class _Stop:
-    """A service, or the place of a line in a column. Services are in the even columns.
+class _Text(NamedTuple):
+    """A text that has one side and one edge at some pixels from a position."""
+
+    text: str
+    size: float
+    colour: str = BLACK
+    side: Side = "center"
+    edge: Edge = "middle"
+    right: float = 0
+    up: float = 0
+
+    @property
+    def room(self) -> Room:
+        """The room that it needs around the position."""
+        width, height = text_width(self.text, self.size), text_height(self.text, self.size)
+        left = width * {"left": 0, "center": 0.5, "right": 1}[self.side] - self.right
+        top = height * {"top": 0, "middle": 0.5, "bottom": 1}[self.edge] + self.up
+        sides = (left, top, width - left, height - top)
+        return Room(*(side + _AROUND_TEXT for side in sides))
+
+
+class _Map:
+    """The services and calls with their texts, arranged in one direction.
 
     Attributes:
-        name: The text below a service.
-        figures: The text above it, or above the line.
-        x, y: Its middle.
-        reach: The distance from the middle to both edges of its column.
+        width, height: The pixels that it needs at full size.
+        zoom: The factor on all sizes.
     """
 
-    column: int
-    name: str = ""
-    figures: str = ""
-    x: float = field(default=0, init=False)
-    y: float = field(default=0, init=False)
-    reach: float = field(default=0, init=False)
+    def __init__(self, calls: list[_Call], *, is_vertical: bool) -> None:
+        self._calls = calls
+        self._is_vertical = is_vertical
+        self._is_crowded = len(calls) > _MOST_LABELS
+        self._arrows = {
+            (call["caller"], call["service"]): call for call in calls if call["caller"] is not None
+        }
+        self._names = _name_services(calls)
+        self._services = {name: [self._place_name(text)] for name, text in self._names.items()}
+        self._figures: dict[tuple[str, str], list[_Text]] = {arrow: [] for arrow in self._arrows}
+        for call in calls:
+            if call["caller"] is None:
+                self._services[call["service"]].append(self._place_figures(call))
+            elif not self._is_crowded or call["errors"] > _MANY_ERRORS:
+                self._figures[call["caller"], call["service"]].append(self._place_figures(call))
 
-    @property
-    def lift(self) -> float:
-        """The distance from the middle to the lower edge of the figures."""
-        return _ARROW_GAP if self.name else _ABOVE_ARROW
+        self._layout = self._arrange()
+        self.width, self.height = self._layout.size
+        self.zoom = max(_WIDTH / max(self.width, _WIDTH), _LEAST_ZOOM)
 
-    @property
-    def above(self) -> float:
-        """The room that it needs above its middle."""
-        if not self.name and not self.figures:
-            return 0
-        return self.lift + _text_height(self.figures, _FIGURES_SIZE)
+    def draw(self) -> Canvas:
+        """Return the arrows, and the services in front of them."""
+        x = Axis(range=(0, self.width), is_visible=False)
+        y = Axis(range=(self.height, 0), is_visible=False)
+        canvas = Canvas("Services", x, y, most_points=None)
+        canvas.notes.append("calls, share of errors and median duration")
+        if self._is_crowded:
+            canvas.notes.append("point at a dot for its figures")
 
-    @property
-    def below(self) -> float:
-        """The room that it needs below its middle."""
-        return _ARROW_GAP + _text_height(self.name, _NAME_SIZE) if self.name else 0
+        # Lines share the last pixels before a service, where those with errors must lie on top.
+        for arrow in sorted(self._arrows, key=lambda each: self._arrows[each]["errors"]):
+            self._add_arrow(canvas, arrow)
+            self._add_figures(canvas, arrow)
 
-    @property
-    def beside(self) -> float:
-        """The room that it needs on each side of its middle."""
-        widest = max(_text_width(self.name, _NAME_SIZE), _text_width(self.figures, _FIGURES_SIZE))
-        for_text = widest / 2 + _BESIDE_TEXT if widest else 0
-        return max(for_text, _HEAD_ROOM if self.name else 0)
+        positions = [self._layout.position(service) for service in self._services]
+        for position, texts in zip(positions, self._services.values(), strict=True):
+            self._add_texts(canvas, texts, position)
+        names = list(self._names.values())
+        canvas.add(_points(positions, names, self.zoom * _SERVICE_SIZE))
+        return canvas
+
+    def _place_name(self, name: str) -> _Text:
+        if self._is_vertical:
+            return _Text(name, _NAME_SIZE, side="left", right=_FROM_SERVICE)
+        return _Text(name, _NAME_SIZE, edge="top", up=-_FROM_SERVICE)
+
+    def _place_figures(self, call: _Call) -> _Text:
+        """Return the figures beside an arrow; those of requests lie opposite the name."""
+        colour = RED if call["errors"] > _MANY_ERRORS else BLACK
+        text = _Text(_figures_text(call), _FIGURES_SIZE, colour)
+        is_request = call["caller"] is None
+        if not self._is_vertical:
+            return text._replace(edge="bottom", up=_FROM_SERVICE if is_request else _FROM_LINE)
+        if is_request:
+            return text._replace(side="right", right=-_FROM_SERVICE)
+        return text._replace(side="left", right=_FROM_LINE)
+
+    def _arrange(self) -> Layout[str]:
+        across, along = _FROM_SERVICE, _HEAD_ROOM
+        beside, above = (across, along) if self._is_vertical else (along, across)
+        dot = Room(beside, above, beside, above)
+        services = {name: _enclose(dot, texts) for name, texts in self._services.items()}
+        arrows = {arrow: _enclose(Room(), texts) for arrow, texts in self._figures.items()}
+        layer = {name: 2 * number for name, number in layers(services, arrows).items()}
+        return Layout(layer, services, arrows, _GAP, is_vertical=self._is_vertical)
+
+    def _add_arrow(self, canvas: Canvas, arrow: tuple[str, str]) -> None:
+        call = self._arrows[arrow]
+        start, tip = map(self._layout.position, arrow)
+        corners = [start, *chain.from_iterable(self._layout.crossings(arrow))]
+        tail = _step_towards(tip, corners[-1], _HEAD_ROOM)
+        head = _step_towards(tip, corners[-1], _FROM_SERVICE + _HEAD_LENGTH)
+        xs, ys = zip(*corners, head, strict=True)
+
+        errors = call["errors"]
+        colour = RED if errors > _MANY_ERRORS else ORANGE if errors > _SOME_ERRORS else GREEN
+        traffic = call["count"] / max(each["count"] for each in self._calls)
+        width = 1 + 3 * traffic
+        canvas.add(Line("", xs, ys, colour, width=width, shows_values=False))
+        head_width = max(width, 2)  # a thinner line has hardly any head
+        gaps = (0, self.zoom * _FROM_SERVICE)
+        canvas.annotate(Arrow(Position(*tail), Position(*tip), colour, width=head_width, gaps=gaps))
+
+    def _add_figures(self, canvas: Canvas, arrow: tuple[str, str]) -> None:
+        """Add the figures of an arrow as a text, or else as the tooltip of a dot."""
+        position = self._layout.last_passage(arrow)
+        if texts := self._figures[arrow]:
+            self._add_texts(canvas, texts, position)
+            return
+        caller, callee = map(shortened, arrow)
+        tooltip = f"{caller} → {callee}\n{_figures_text(self._arrows[arrow])}"
+        canvas.add(replace(_points([position], [tooltip], size=6), colour=BLACK))
+
+    def _add_texts(self, canvas: Canvas, texts: list[_Text], position: Point) -> None:
+        for text, size, colour, side, edge, right, up in texts:
+            at = Position(*position, self.zoom * right, self.zoom * up)
+            canvas.annotate(Label(text, at, colour, size=self.zoom * size, side=side, edge=edge))
 
 
-def _services(calls: list[dict[str, Any]]) -> dict[str, _Stop]:
-    """Return the services in their columns, which are in the order of the playback."""
-    ends = [*(each["caller"] for each in calls), *(each["service"] for each in calls)]
-    names = [name for name in dict.fromkeys(ends) if name is not None]
-    arrows = [
-        (names.index(each["caller"]), names.index(each["service"]))
-        for each in calls
-        if each["caller"] is not None
-    ]
-    busy = {
-        each["service"]: [f"{share_text(round(each['utilisation'], 2))} busy"]
-        for each in calls
-        if each.get("utilisation") is not None
-    }
-    requests = {each["service"]: each for each in calls if each["caller"] is None}
-
-    services = {}
-    for number, layer in layers(range(len(names)), arrows).items():
-        name = names[number]
+def _name_services(calls: list[_Call]) -> dict[str, str]:
+    """Return the text of each service: its name in short lines, and how busy it is."""
+    ends = [call[end] for end in ("caller", "service") for call in calls]
+    utilisation = {call["service"]: call.get("utilisation") for call in calls}
+    texts = {}
+    for name in dict.fromkeys(end for end in ends if end is not None):
         parts = shortened(name).split(":", 1)
         lines = [line for part in parts for line in _LINE_OF_NAME.findall(part)]
-        text = "\n".join([*lines, *busy.get(name, [])]) or " "
-        figures = _figures(requests[name]) if name in requests else ""
-        services[name] = _Stop(2 * layer, text, figures)
-    return services
+        if (busy := utilisation.get(name)) is not None:
+            lines.append(f"{share_text(round(busy, 2))} busy")
+        texts[name] = "\n".join(lines) or " "
+    return texts
 
 
-def _way(call: dict[str, Any], services: dict[str, _Stop], *, is_crowded: bool) -> list[_Stop]:
-    """Return the stops from a caller to its callee; the one before the callee has the figures."""
-    callee = services[call["service"]]
-    if call["caller"] is None:
-        return [callee]
-    caller = services[call["caller"]]
-    step = 1 if callee.column > caller.column else -1
-    between = [_Stop(column) for column in range(caller.column + step, callee.column, step)]
-    if not is_crowded or call["errors"] > _MANY_ERRORS:
-        between[-1].figures = _figures(call)
-    return [caller, *between, callee]
-
-
-def _arrange_rows(stops: list[_Stop], ways: list[list[_Stop]]) -> float:
-    """Give each stop a height near that of its neighbours, and return the height of the map."""
-    to_the_left: dict[_Stop, list[_Stop]] = {stop: [] for stop in stops}
-    neighbours: dict[_Stop, tuple[_Stop, _Stop]] = {}
-    for way in ways:
-        rightwards = sorted(way, key=lambda stop: stop.column)
-        for left, middle, right in zip(
-            rightwards[:-2:2], rightwards[1::2], rightwards[2::2], strict=True
-        ):
-            to_the_left[right].append(left)
-            neighbours[middle] = left, right
-
-    columns = _columns(stops)
-    for column in columns[::2]:
-        _stack({stop: fmean([each.y for each in to_the_left[stop]] or [0]) for stop in column})
-    for column in columns[1::2]:
-        _stack({stop: fmean(each.y for each in neighbours[stop]) for stop in column})
-
-    top = min((stop.y - stop.above for stop in stops), default=0) - _BETWEEN_STOPS
-    for stop in stops:
-        stop.y -= top
-    return max((stop.y + stop.below for stop in stops), default=0) + _BETWEEN_STOPS
-
-
-def _stack(wanted: dict[_Stop, float]) -> None:
-    """Place the stops of a column as near to their wanted heights as their texts allow."""
-    order = sorted(wanted, key=lambda stop: wanted[stop])
-    distances = (upper.below + _BETWEEN_STOPS + lower.above for upper, lower in pairwise(order))
-    offsets = dict(zip(order, accumulate(distances, initial=0.0), strict=False))
-
-    def shift(block: list[_Stop]) -> float:
-        return fmean(wanted[stop] - offsets[stop] for stop in block)
-
-    blocks: list[list[_Stop]] = []  # of stops that touch each other, and move together
-    for stop in order:
-        blocks.append([stop])
-        while len(blocks) > 1 and shift(blocks[-2]) > shift(blocks[-1]):
-            blocks[-2:] = [blocks[-2] + blocks[-1]]
-    for block in blocks:
-        common = shift(block)
-        for stop in block:
-            stop.y = offsets[stop] + common
-
-
-def _arrange_columns(stops: list[_Stop], height: float) -> float:
-    """Make each column as wide as its widest text, and return the width of the map."""
-    columns = _columns(stops)
-    reaches = [max((stop.beside for stop in column), default=0) for column in columns]
-    spare = _LEAST_WIDTH - 2 * sum(reaches)
-    gap = max(_NARROWEST_GAP, height / _STEEPEST, spare / len(columns))
-    edge = gap / 2
-    for column, reach in zip(columns, reaches, strict=True):
-        for stop in column:
-            stop.x, stop.reach = edge + reach, reach
-        edge += 2 * reach + gap
-    return edge - gap / 2
-
-
-def _columns(stops: list[_Stop]) -> list[list[_Stop]]:
-    last = max((stop.column for stop in stops), default=0)
-    columns: list[list[_Stop]] = [[] for _ in range(last + 1)]
-    for stop in stops:
-        columns[stop.column].append(stop)
-    return columns
-
-
-def _text_width(text: str, size: float) -> float:
-    return size * max(sum(map(_character_width, line)) for line in text.split("\n"))
-
-
-def _character_width(character: str) -> float:
-    if unicodedata.east_asian_width(character) in {"W", "F"}:
-        return 2 * _USUAL_CHARACTER
-    is_wide = character.isupper() or character in "mw%@#&" or not character.isascii()
-    return 1 if is_wide else _USUAL_CHARACTER
-
-
-def _text_height(text: str, size: float) -> float:
-    return _LINE_HEIGHT * size * len(text.splitlines())
-
-
-# -- Drawing ---------------------------------------------------------------------------------------
-
-
-def _figures(call: dict[str, Any]) -> str:
+def _figures_text(call: _Call) -> str:
     count, errors = number_text(call["count"]), share_text(call["errors"])
     return f"{count} · {errors}\n{duration_text(call['p50'])}"
 
 
-def _add_arrow(canvas: Canvas, call: dict[str, Any], way: list[_Stop], traffic: float) -> None:
-    """Add the arrow of calls whose number is the share `traffic` of the largest number."""
-    if len(way) == 1:
-        return
-    caller, *between, callee = way
-    sign = 1 if callee.x > caller.x else -1
-    corners = [(caller.x + sign * _ARROW_GAP, caller.y), (caller.x + sign * caller.reach, caller.y)]
-    for stop in between:
-        corners += [(stop.x - sign * stop.reach, stop.y), (stop.x + sign * stop.reach, stop.y)]
-    corners.append((callee.x - sign * callee.reach, callee.y))
-    corners.append((callee.x - sign * (_ARROW_GAP + _HEAD_LENGTH), callee.y))
-    positions = [Position(*corner) for corner in dict.fromkeys(corners)]
-
-    errors, width = call["errors"], 1 + 3 * traffic
-    colour = RED if errors > _MANY_ERRORS else ORANGE if errors > _SOME_ERRORS else GREEN
-    for start, end in pairwise(positions):
-        canvas.annotate(Rule(start, end, colour, width=width, dash="solid"))
-    tail, tip = Position(callee.x - sign * _HEAD_ROOM, callee.y), Position(callee.x, callee.y)
-    head_width = max(width, 2)  # a thinner line has hardly any head
-    canvas.annotate(Arrow(tail, tip, colour, width=head_width, gaps=(0, _ARROW_GAP)))
+def _enclose(least: Room, texts: list[_Text]) -> Room:
+    """Return the room that also holds some texts."""
+    sides = zip(least, *(text.room for text in texts), strict=True)
+    return Room(*map(max, sides))
 
 
-def _add_figures(canvas: Canvas, call: dict[str, Any], way: list[_Stop]) -> None:
-    """Add the figures of calls as a text, or else as the tooltip of a dot."""
-    stop = way[-2] if len(way) > 1 else way[0]
-    if stop.figures:
-        colour = RED if call["errors"] > _MANY_ERRORS else BLACK
-        at = Position(stop.x, stop.y, up=stop.lift)
-        canvas.annotate(Label(stop.figures, at, colour, size=_FIGURES_SIZE, edge="bottom"))
-        return
-    caller, callee = shortened(call["caller"]), shortened(call["service"])
-    texts = [f"{caller} → {callee}\n{_figures(call)}"]
-    dot = Marker(size=6)
-    canvas.add(Points("", [stop.x], [stop.y], BLACK, marker=dot, texts=texts, shows_values=False))
+def _step_towards(start: Point, end: Point, pixels: float) -> Point:
+    share = pixels / math.dist(start, end)
+    (x, y), (end_x, end_y) = start, end
+    return x + share * (end_x - x), y + share * (end_y - y)
 
 
-def _service_points(services: list[_Stop]) -> Points:
-    return Points(
-        "",
-        [each.x for each in services],
-        [each.y for each in services],
-        marker=Marker(_SERVICE_SIZE),
-        labels=[each.name for each in services],
-        shows_values=False,
-    )
+def _points(positions: list[Point], tooltips: list[str], size: float) -> Points:
+    xs, ys = [x for x, _ in positions], [y for _, y in positions]
+    return Points("", xs, ys, marker=Marker(size), texts=tooltips, shows_values=False)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.reporting.drawing.texts import text_width
 from foundation_lab.reporting.palette import BLACK, IN_DARK_THEME, WHITE
 from foundation_lab.reporting.views.drawing import safe
 
@@ -12,9 +13,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from foundation_lab.reporting.drawing.marks import Dash, Edge, Side, Symbol
-
-CHARACTER_WIDTH: Final = 0.6
-"""The width of a character in a wide font, as a share of the font's size."""
 
 _FILL_OPACITY: Final = 0.45
 """The opacity of the area below a line, through which the grid and faults remain visible."""
@@ -123,11 +121,6 @@ def markers(colour: str, content: str) -> str:
 def pinned(x: str, y: str, content: str) -> str:
     """Return content in pixels, whose origin is at a position with a unit."""
     return f'<svg x="{x}" y="{y}" overflow="visible">{content}</svg>'
-
-
-def text_width(content: str, size: float = 12) -> float:
-    """Return the width in pixels that a text needs."""
-    return CHARACTER_WIDTH * size * max(map(len, content.split("\n")))
 
 
 def text(

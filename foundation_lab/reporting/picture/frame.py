@@ -24,6 +24,7 @@ from foundation_lab.reporting.drawing.marks import (
     Share,
     Steps,
 )
+from foundation_lab.reporting.drawing.texts import text_width
 from foundation_lab.reporting.picture import elements, shades
 from foundation_lab.reporting.views.drawing import safe
 
@@ -186,7 +187,7 @@ class Frame:
     def _bar_label(self, bars: Bars, n: int, xs: Numbers, ys: Numbers) -> str:
         label = bars.labels[n]
         if bars.starts is not None:
-            fits = elements.text_width(label) <= abs(xs[1] - xs[0])
+            fits = text_width(label) <= abs(xs[1] - xs[0])
             return self._pinned(xs.mean(), ys.mean(), elements.text(label, 0, 0)) if fits else ""
         if bars.is_horizontal:
             behind = elements.text(label, _BESIDE_BAR, 0, "left", size=11)
@@ -287,9 +288,7 @@ class Frame:
 
 def _share_of(value: Value | Share, scale: Scale) -> float:
     """Return a position as a share of the length of an axis."""
-    if isinstance(value, Share):
-        return value.value
-    return float(scale.shares(scale.numbers([value]))[0])
+    return value.value if isinstance(value, Share) else scale.share(value)
 
 
 def _runs(xs: Numbers, ys: Numbers) -> list[Numbers]:

@@ -22,12 +22,18 @@ from foundation_lab.reporting.picture import elements
 from foundation_lab.reporting.picture.frame import Frame
 from foundation_lab.reporting.picture.legend import KEY_WIDTH, Key, keys_of, swatch
 from foundation_lab.reporting.picture.placing import plots_of
-from foundation_lab.reporting.views.drawing import Windows, safe, words
+from foundation_lab.reporting.views.drawing import (
+    Windows,
+    safe,
+    some_names,
+    stripe,
+    words,
+    x_axis,
+    y_axis,
+)
 from foundation_lab.reporting.views.view import View
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from foundation_lab.clock import Clock
     from foundation_lab.reporting.drawing.chart import Chart, Fault, Panel
     from foundation_lab.reporting.drawing.marks import Value
@@ -39,9 +45,6 @@ _WINDOWS: Final = 200
 
 _TICKS: Final = 5
 """The number of labels of an axis that do not touch each other on a narrow screen."""
-
-_MOST_NAMES: Final = 3
-"""The number of faults, and of alert rules, that the legend names."""
 
 # Nominal sizes of a panel in pixels
 _WIDTH: Final = 1000
@@ -95,12 +98,8 @@ def _ruler(scale: Scale, windows: Windows) -> _Ruler:
     if scale.axis.is_timeline:
         times = [windows.text(edge) for edge in windows.edges[:-1]]
         return _Ruler(windows.axis(), times, windows.width / windows.span)
-    labels = (
-        f'<span style="left:{100 * tick.share:.2f}%">{safe(tick.text)}</span>'
-        for tick in scale.ticks(_TICKS)
-    )
     texts = [scale.text_at(window / _WINDOWS) for window in range(_WINDOWS)]
-    return _Ruler(f'<div class="axis">{"".join(labels)}</div>', texts, 1 / _WINDOWS)
+    return _Ruler(x_axis(scale.ticks(_TICKS)), texts, 1 / _WINDOWS)
 
 
 def _with_periods(plot: Plot, windows: Windows) -> Plot:
@@ -132,13 +131,9 @@ def _panel(chart: Chart, number: int, plot: Plot) -> str:
     drawn = frame.grid((), ticks) + frame.content(guides) + frame.remarks(guides)
     incidents = _incidents(chart, plot.x) if panel.x.is_timeline else ""
     heading = ", ".join(filter(None, [panel.heading, panel.y.title]))
-    labels = "".join(
-        f'<span style="bottom:{100 * tick.share:.2f}%">{safe(tick.text)}</span>' for tick in ticks
-    )
-    widest = max((elements.text_width(tick.text) for tick in ticks), default=0)
     return (
         (f"<span></span><small>{safe(heading)}</small>" if heading else "")
-        + f'<div class="scale" style="width:{widest:.0f}px">{labels}</div>'
+        + y_axis(ticks)
         + f'<div tabindex="0" class="panel values" style="height:{height}px">'
         + f'<div class="zoom"><div>{incidents}<svg>{drawn}</svg></div></div></div>'
     )
@@ -149,32 +144,22 @@ def _has_rows(panel: Panel) -> bool:
 
 
 def _incidents(chart: Chart, scale: Scale) -> str:
-    """Return faults as bands and alerts as dotted lines; they keep a width of 2 pixels."""
-
-    def shares(times: list[Value]) -> list[float]:
-        return list(scale.shares(scale.numbers(times)).tolist())
+    """Return faults as bands and alerts as dotted lines."""
 
     def lines(style: str, events: list[tuple[Value, str]]) -> list[str]:
         first_in_percent: dict[int, str] = {}  # lines closer than that would merge
-        for at, (_, tip) in zip(shares([time for time, _ in events]), events, strict=True):
-            first_in_percent.setdefault(int(100 * at), _stripe(style, at, at, tip))
+        for time, tip in events:
+            at = scale.share(time)
+            first_in_percent.setdefault(int(100 * at), stripe(at, at, tip, style))
         return list(first_in_percent.values())
 
-    starts = shares([fault.start for fault in chart.faults])
-    ends = shares([fault.end for fault in chart.faults])
     bands = [
-        _stripe("band", start, end, _fault_text(fault))
-        for fault, start, end in zip(chart.faults, starts, ends, strict=True)
+        stripe(scale.share(fault.start), scale.share(fault.end), _fault_text(fault))
+        for fault in chart.faults
     ]
     fired = [(alert.start, alert.description) for alert in chart.alerts]
     resolved = [(alert.end, alert.description) for alert in chart.alerts if alert.end is not None]
     return "".join([*bands, *lines("fires", fired), *lines("resolved", resolved)])
-
-
-def _stripe(style: str, start: float, end: float, tip: str) -> str:
-    left, right = (100 * min(max(share, 0), 1) for share in (start, end))
-    place = f"left:{left:.4g}%;width:{right - left:.4g}%"
-    return f'<i class="{style}" title="{safe(tip, 120)}" style="{place}"></i>'
 
 
 def _fault_text(fault: Fault) -> str:
@@ -187,12 +172,12 @@ def _fault_text(fault: Fault) -> str:
 def _legend(chart: Chart) -> str:
     keys = keys_of(chart)
     if chart.alerts:
-        rules = _some(alert.rule for alert in chart.alerts)
+        rules = some_names(alert.rule for alert in chart.alerts)
         keys.append(Key(_dotted(ALERT_COLOUR), f"alert fires: {rules}"))
     if any(alert.end is not None for alert in chart.alerts):
         keys.append(Key(_dotted(RESOLVED_COLOUR), "alert resolved"))
     if chart.faults:
-        faults = _some(map(_fault_text, chart.faults))
+        faults = some_names(map(_fault_text, chart.faults))
         keys.append(Key(swatch(translucent(FAULT_COLOUR, 0.25)), f"fault on: {faults}"))
     box = f"{-KEY_WIDTH / 2:g} -6 {KEY_WIDTH} 12"
     entries = (
@@ -203,13 +188,6 @@ def _legend(chart: Chart) -> str:
 
 def _dotted(colour: str) -> str:
     return elements.stroke("M0-5V6", colour, width=2, dash="dot")
-
-
-def _some(names: Iterable[str]) -> str:
-    distinct = list(dict.fromkeys(names))
-    listed = ", ".join(distinct[:_MOST_NAMES])
-    others = len(distinct) - _MOST_NAMES
-    return f"{listed} and {others} more" if others > 0 else listed
 
 
 # -- Values for the tooltip ------------------------------------------------------------------------

@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.reporting.drawing.chart import USUAL_MARGINS
 from foundation_lab.reporting.drawing.incidents import with_incidents_drawn
-from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.drawing.texts import shortened, text_width
 from foundation_lab.reporting.palette import SOFT, WHITE
 from foundation_lab.reporting.picture import elements
-from foundation_lab.reporting.picture.elements import text, text_width
+from foundation_lab.reporting.picture.elements import text
 from foundation_lab.reporting.picture.frame import Frame
 from foundation_lab.reporting.picture.legend import KEY_WIDTH, keys_of
 from foundation_lab.reporting.picture.placing import plots_of
@@ -100,7 +100,8 @@ def picture(chart: Chart) -> str:
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" class="themed" width="{width}" '
         f'height="{height:.0f}" viewBox="0 0 {width} {height:.0f}" stroke-linejoin="round" '
-        f'stroke-linecap="round" font-family="system-ui, sans-serif">{"".join(parts)}</svg>'
+        f'stroke-linecap="round" font-family="system-ui, sans-serif" '
+        f'style="max-width:100%;height:auto">{"".join(parts)}</svg>'
     )
 
 

@@ -1,4 +1,7 @@
-"""The scale of an axis: from values to numbers, from numbers to shares of its length, and ticks."""
+"""The scale of an axis: from values to numbers, from numbers to shares of its length, and ticks.
+
+Every axis of a picture, a report, a view or a comparison gets its positions and ticks from here.
+"""
 
 from __future__ import annotations
 
@@ -8,12 +11,14 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 import numpy as np
 
+from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.units import nice_width, number_text
-from foundation_lab.reporting.views.drawing import round_step, tick_format
 
 if TYPE_CHECKING:
-    from foundation_lab.reporting.drawing.chart import Axis
-    from foundation_lab.reporting.drawing.marks import Values
+    from collections.abc import Callable
+
+    from foundation_lab.reporting.drawing.chart import ScaleName
+    from foundation_lab.reporting.drawing.marks import Value, Values
 
 Numbers: TypeAlias = np.ndarray[Any, Any]
 
@@ -22,6 +27,25 @@ _ROOM: Final = 0.04
 
 _CATEGORY_ROOM: Final = 0.1
 """The room beside the cells of the first and the last category, each of which is 1 wide."""
+
+_FIRST_DIGITS: Final = ((1, 2, 5), (1, 3))
+"""The labels within each decade of a logarithmic scale; the first set that fits is used."""
+
+_DIGITS: Final = 6
+"""Ratios are rounded to this many decimals, so that a float error adds or drops no tick."""
+
+_MINUTE: Final = 60
+_HOUR: Final = 3600
+_DAY: Final = 86_400
+
+_PARTS_OF_60: Final = (1, 2, 3, 5, 10, 15, 20, 30)
+_PARTS_OF_24: Final = (1, 2, 3, 6, 12, 24)
+_ROUND_STEPS: Final = (
+    *_PARTS_OF_60,
+    *(_MINUTE * each for each in _PARTS_OF_60),
+    *(_HOUR * each for each in _PARTS_OF_24),
+)
+"""The seconds whose multiples are round times of the clock."""
 
 
 class Tick(NamedTuple):
@@ -41,6 +65,11 @@ class Scale:
         }
         self._low, self._high = math.inf, -math.inf
         self._room = 0.0
+
+    @classmethod
+    def between(cls, first: float, last: float, name: ScaleName = "linear") -> Scale:
+        """Return a scale with fixed ends."""
+        return cls(Axis(scale=name, range=(first, last)))
 
     def numbers(self, values: Values) -> Numbers:
         """Return the places of categories, the milliseconds of dates, or floats; NaN for a gap."""
@@ -64,6 +93,10 @@ class Scale:
         first, last = self._ends()
         return np.asarray((self._positions(numbers) - first) / (last - first))
 
+    def share(self, value: Value) -> float:
+        """Return the position of a single value."""
+        return float(self.shares(self.numbers([value]))[0])
+
     def text_at(self, share: float) -> str:
         """Return the value at a share of the length."""
         number = self._number_at(share)
@@ -74,13 +107,13 @@ class Scale:
             return f"{datetime.fromtimestamp(number / 1e3, UTC):%b %d %H:%M:%S}"
         return number_text(number)
 
-    def ticks(self, most: int) -> list[Tick]:
-        """Return the given ticks, or about `most` round ones at most."""
+    def ticks(self, most: int, text: Callable[[float], str] | None = None) -> list[Tick]:
+        """Return the given ticks, or about `most` round ones at most; `text` writes numbers."""
         if not self.axis.is_visible:
             return []
-        labels = self._labels(most)
+        labels = self._labels(most, text or _value_text)
         ticks = map(Tick, self.shares(np.array(list(labels))).tolist(), labels.values())
-        return [tick for tick in ticks if 0 <= round(tick.share, 6) <= 1]
+        return [tick for tick in ticks if 0 <= round(tick.share, _DIGITS) <= 1]
 
     def _number_at(self, share: float) -> float:
         first, last = self._ends()
@@ -123,21 +156,52 @@ class Scale:
             high += room
         return (high, low) if self.axis.is_reversed else (low, high)
 
-    def _labels(self, most: int) -> dict[float, str]:
+    def _labels(self, most: int, text: Callable[[Any], str]) -> dict[float, str]:
         axis = self.axis
         if axis.ticks:
-            texts = axis.tick_labels or [_value_text(each) for each in axis.ticks]
+            texts = axis.tick_labels or [text(each) for each in axis.ticks]
             return dict(zip(self.numbers(axis.ticks).tolist(), texts, strict=False))
         if axis.scale == "category":
             return {place: name for name, place in self._categories.items()}
         low, high = sorted([self._number_at(0), self._number_at(1)])
         if axis.scale == "date":
             return _date_labels(low, high, most)
-        if axis.scale == "log" and high > 10 * low:
+        if axis.scale == "log" and round(high / low, _DIGITS) >= 10:
             numbers = _round_on_log_scale(low, high, most)
         else:
-            numbers = _multiples(low, high, axis.step or nice_width(high - low, most))
-        return {number: _value_text(number) for number in numbers}
+            numbers = multiples(low, high, axis.step or nice_width(high - low, most))
+        return {number: text(number) for number in numbers}
+
+
+def multiples(low: float, high: float, step: float, *, outward: bool = False) -> list[float]:
+    """Return the multiples of a step within two values, or `outward` just enough to span them."""
+    first, last = round(low / step, _DIGITS), round(high / step, _DIGITS)
+    if outward:
+        first, last = math.floor(first), math.ceil(last)
+    return [step * n for n in range(math.ceil(first), math.floor(last) + 1)]
+
+
+def tick_format(step: float, span: float) -> str:
+    """Return the format of dates that are `step` seconds apart, on an axis of `span` seconds."""
+    if step >= _DAY:
+        return "%b %d"
+    if step >= _MINUTE:
+        time = "%H:%M"
+    elif step >= 1:
+        time = "%H:%M:%S"
+    else:
+        time = "%M:%S.%f"
+    return f"%a {time}" if span > _DAY else time
+
+
+def round_step(span: float, most: int) -> float:
+    """Return round seconds, minutes, hours or days that divide a span into at most `most` parts."""
+    if span / most <= 1:
+        return nice_width(span, most)
+    for step in _ROUND_STEPS:
+        if step * most >= span:
+            return step
+    return _DAY * nice_width(span / _DAY, most)
 
 
 def _room_around(position: float) -> float:
@@ -151,23 +215,20 @@ def _date_labels(low: float, high: float, most: int) -> dict[float, str]:
     form = tick_format(step, seconds)
     return {
         milliseconds: datetime.fromtimestamp(milliseconds / 1e3, UTC).strftime(form)
-        for milliseconds in _multiples(low, high, 1e3 * step)
+        for milliseconds in multiples(low, high, 1e3 * step)
     }
 
 
 def _round_on_log_scale(low: float, high: float, most: int) -> list[float]:
-    """Return 1, 2 and 5 times the powers of ten; if these are too many, some of the powers."""
+    """Return round multiples of the powers of ten; if these are too many, some of the powers."""
     first, last = math.log10(low), math.log10(high)
-    if 3 * (last - first) <= most + 1:
-        powers = range(math.floor(first), math.floor(last) + 1)
-        return [factor * 10.0**power for power in powers for factor in (1, 2, 5)]
-    step = math.ceil((last - first) / (most + 1))
-    return [10.0**power for power in _multiples(first, last, step)]
-
-
-def _multiples(low: float, high: float, step: float) -> list[float]:
-    first, last = round(low / step, 6), round(high / step, 6)  # keeps a tick at the very end
-    return [step * n for n in range(math.ceil(first), math.floor(last) + 1)]
+    decades = last - first
+    for digits in _FIRST_DIGITS:
+        if len(digits) * decades <= most + 1:
+            powers = range(math.floor(first), math.floor(last) + 1)
+            return [digit * 10.0**power for power in powers for digit in digits]
+    step = math.ceil(decades / (most + 1))
+    return [10.0**power for power in multiples(first, last, step)]
 
 
 def _value_text(value: object) -> str:

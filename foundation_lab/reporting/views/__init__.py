@@ -4,7 +4,7 @@ Python draws HTML and SVG from a summary whose size does not depend on the numbe
 script, ``templates/view.js``, adds the slider, the selection and the theme. Reports consist of the
 same fragments.
 
-Start with `view`. `services` draws the playback, from `activity` and `layout`. `latencies` draws
+Start with `view`. `services` draws the playback, from `activity`. `latencies` draws
 the explorer, from `filters`, `examples`, `listing` and `waterfalls`. `live` draws a running
 simulation. All use `drawing`.
 `resources` draws the queues of a SimPy model.

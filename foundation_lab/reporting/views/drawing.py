@@ -1,23 +1,24 @@
-"""Parts of all views: the time axis, areas, bands and legends.
+"""Parts of all views and of the charts in a report: axes, areas, bands and legends.
 
 Shapes are SVG that stretches to any width. Text is HTML at positions in percent, so that it keeps
-its size.
+its size. The positions come from `picture.scales`.
 """
 
 from __future__ import annotations
 
 import html
-import math
 import re
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import numpy as np
 
+from foundation_lab.reporting.drawing.texts import text_width
+from foundation_lab.reporting.picture.scales import Scale, Tick, multiples, round_step, tick_format
 from foundation_lab.reporting.summary.spans import fault_spans, merge_spans
 from foundation_lab.reporting.units import nice_width
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Collection, Iterable
 
     from foundation_lab.clock import Clock
     from foundation_lab.recording.recording import Recording
@@ -28,26 +29,13 @@ Row: TypeAlias = dict[str, Any]
 MOST_FAULTS: Final = 60
 """The most bands on a time axis. More would cover it, and make the page large."""
 
-
-_NAMED_FAULTS: Final = 3
-"""The faults that fit into one line of a legend."""
+_MOST_NAMES: Final = 3
+"""The faults, or alert rules, that fit into one line of a legend."""
 
 _LONGEST_KEY: Final = 120
 """The characters that fit into one line of a legend."""
 
-_MINUTE: Final = 60
 _HOUR: Final = 3600
-_DAY: Final = 86_400
-
-_PARTS_OF_60: Final = (1, 2, 3, 5, 10, 15, 20, 30)
-_PARTS_OF_24: Final = (1, 2, 3, 6, 12, 24)
-_ROUND_STEPS: Final = (
-    *_PARTS_OF_60,
-    *(_MINUTE * each for each in _PARTS_OF_60),
-    *(_HOUR * each for each in _PARTS_OF_24),
-)
-"""The seconds whose multiples are round times of the clock."""
-
 _NANOSECOND_DIGITS: Final = 9
 
 _DIGITS: Final = 6
@@ -62,6 +50,7 @@ class Windows:
 
     Attributes:
         begin, span: The start and the length of the axis in seconds.
+        scale: The positions of times.
         width: The seconds of a window.
         count: The number of windows.
         edges: The bounds of the windows in seconds. A short remainder belongs to the last window.
@@ -73,6 +62,7 @@ class Windows:
         self.begin = begin
         self.span = end - begin if end > begin else 1.0
         self.clock = clock
+        self.scale = Scale.between(begin, begin + self.span)
         self.width = round_step(self.span, most)
         self.count = max(round(self.span / self.width), 1)
         starts = self.width * np.arange(self.count)
@@ -83,10 +73,6 @@ class Windows:
     def of(self, times: Any) -> Numbers:
         """Return the window of each time; the nearest one for a time outside the axis."""
         return np.asarray(np.searchsorted(self.bounds[1:-1], times, side="right"), dtype=np.int64)
-
-    def percent(self, seconds: Any) -> Any:
-        """Return the position of times on the axis."""
-        return 100 * (seconds - self.begin) / self.span
 
     def text(self, seconds: float) -> str:
         """Return a time as the sentences of an investigation write it."""
@@ -100,17 +86,13 @@ class Windows:
             step = round_step(self.span, most)
 
         offset = self._since_midnight()
-        first = math.ceil((self.begin + offset) / step) * step - offset
-        beyond_end = self.edges[-1] + step / 10**_DIGITS
-        times = np.arange(first, beyond_end, step)
-        return ticks((self.percent(time), self._tick(time, step)) for time in times)
+        since_midnight = multiples(self.begin + offset, self.edges[-1] + offset, step)
+        times = [time - offset for time in since_midnight]
+        return x_axis(Tick(self.scale.share(time), self._tick(time, step)) for time in times)
 
     def band(self, start: float, end: float, title: str, style: str = "band") -> str:
         """Return a period as a band with a tooltip."""
-        left = np.clip(self.percent(start), 0, 100)
-        right = np.clip(self.percent(end), 0, 100)
-        place = f"left:{left:.4g}%;width:{right - left:.3g}%"
-        return f'<i class="{style}" title="{safe(title)}" style="{place}"></i>'
+        return stripe(self.scale.share(start), self.scale.share(end), title, style)
 
     def faults(self, recording: Recording) -> list[Row]:
         """Return the longest faults by start, adjacent ones merged, each with a `text`."""
@@ -194,14 +176,22 @@ def cells(chosen: Numbers, top: int, height: int) -> str:
     return "".join(f"M{left} {top}H{right}v{height}H{left}z" for left, right in runs)
 
 
-def ticks(labels: Iterable[tuple[float, str]]) -> str:
-    """Return a horizontal axis with labels at positions in percent."""
-    return f'<div class="axis">{_labels(labels, "left")}</div>'
+def stripe(start: float, end: float, tip: str, style: str = "band") -> str:
+    """Return a band between two shares of a panel's width; it keeps a width of 2 pixels."""
+    left, right = (100 * min(max(share, 0), 1) for share in (start, end))
+    place = f"left:{left:.4g}%;width:{right - left:.4g}%"
+    return f'<i class="{style}" title="{safe(tip, _LONGEST_KEY)}" style="{place}"></i>'
 
 
-def scale(labels: Iterable[tuple[float, str]]) -> str:
-    """Return a vertical axis with labels at positions in percent, from the bottom."""
-    return f'<div class="scale">{_labels(labels, "bottom")}</div>'
+def x_axis(ticks: Iterable[Tick]) -> str:
+    """Return the labels of a horizontal axis."""
+    return f'<div class="axis">{_labels(ticks, "left")}</div>'
+
+
+def y_axis(ticks: Collection[Tick]) -> str:
+    """Return the labels of a vertical axis, in a column that is wide enough for them."""
+    widest = max((text_width(tick.text) for tick in ticks), default=0)
+    return f'<div class="scale" style="width:{widest:.0f}px">{_labels(ticks, "bottom")}</div>'
 
 
 def legend(entries: Iterable[tuple[str, str]]) -> str:
@@ -215,37 +205,19 @@ def legend(entries: Iterable[tuple[str, str]]) -> str:
 
 def fault_legend(faults: list[Row]) -> list[tuple[str, str]]:
     """Return the entry of a legend that names the first faults, if there are any."""
-    names = list(dict.fromkeys(each["text"] for each in faults))
-    if not names:
-        return []
-    text = "fault on: " + ", ".join(names[:_NAMED_FAULTS])
-    if others := names[_NAMED_FAULTS:]:
-        text += f" and {len(others)} more"
-    return [("var(--band)", text)]
+    names = some_names(each["text"] for each in faults)
+    return [("var(--band)", f"fault on: {names}")] if faults else []
 
 
-def tick_format(step: float, span: float) -> str:
-    """Return the format of dates that are `step` seconds apart, on an axis of `span` seconds."""
-    if step >= _DAY:
-        return "%b %d"
-    if step >= _MINUTE:
-        time = "%H:%M"
-    elif step >= 1:
-        time = "%H:%M:%S"
-    else:
-        time = "%M:%S.%f"
-    return f"%a {time}" if span > _DAY else time
+def some_names(names: Iterable[str]) -> str:
+    """Return the first distinct names, and the number of the others."""
+    distinct = list(dict.fromkeys(names))
+    listed = ", ".join(distinct[:_MOST_NAMES])
+    others = len(distinct) - _MOST_NAMES
+    return f"{listed} and {others} more" if others > 0 else listed
 
 
-def round_step(span: float, most: int) -> float:
-    """Return round seconds, minutes, hours or days that divide a span into at most `most` parts."""
-    if span / most <= 1:
-        return nice_width(span, most)
-    for step in _ROUND_STEPS:
-        if step * most >= span:
-            return step
-    return _DAY * nice_width(span / _DAY, most)
-
-
-def _labels(labels: Iterable[tuple[float, str]], side: str) -> str:
-    return "".join(f'<span style="{side}:{at:.1f}%">{text}</span>' for at, text in labels)
+def _labels(ticks: Iterable[Tick], side: str) -> str:
+    return "".join(
+        f'<span style="{side}:{100 * share:z.1f}%">{safe(text)}</span>' for share, text in ticks
+    )

@@ -25,6 +25,9 @@ if TYPE_CHECKING:
     _Children = dict[int | None, list[Row]]
     """The calls by the `sequence` of their parent."""
 
+    _Retries = set[tuple[int | None, float]]
+    """The parent and the start of each attempt after the first."""
+
 SHOWN: Final = 8
 """The number of requests that are listed at a time."""
 
@@ -120,14 +123,28 @@ def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
     for request in sorted(children[None], key=slowest_first):
         own = _on_one_clock(request, children, calls) if is_imported else children
         admitted = admissions[request["correlation_id"]]
+        tree = in_tree_order(request, own)
+        retries = _retries(tree)
         path = []
         for step in path_steps(request, own):
-            place = _place(step, own, callees, wrappers)
+            place = _place(step, own, retries, callees, wrappers)
             place = f"in {route}" if (route := routes.get(step["sequence"])) else place
             path.append(step | {"place": place, "admissions": _within(step, admitted)})
         own_causes = causes.get(request["sequence"], [])
-        found.append(Example(request, _tree(request, own), path, own_causes))
+        found.append(Example(request, tree, path, own_causes))
     return found
+
+
+def in_tree_order(request: Row, children: _Children) -> list[Row]:
+    """Return a call and all calls within it, each with its `depth`, and before its own calls."""
+    tree = []
+    waiting = [request | {"depth": 0}]
+    while waiting:
+        call = waiting.pop()
+        tree.append(call)
+        inner = children.get(call["sequence"], [])
+        waiting += [each | {"depth": call["depth"] + 1} for each in reversed(inner)]
+    return tree
 
 
 def slowest_first(request: Row) -> tuple[float, int]:
@@ -185,17 +202,9 @@ def _only_callees(calls: pl.DataFrame) -> dict[str, str]:
     return dict(pairs.unique("caller", keep="none").iter_rows())
 
 
-def _tree(call: Row, children: _Children, depth: int = 0) -> list[Row]:
-    """Return a call and all calls within it, each with its `depth`, and before its own calls."""
-    tree = [call | {"depth": depth}]
-    for child in children.get(call["sequence"], ()):
-        tree += _tree(child, children, depth + 1)
-    return tree
-
-
 def _on_one_clock(request: Row, children: _Children, calls: pl.DataFrame) -> _Children:
     """Return the calls; those of a request are moved into their callers if a clock is off."""
-    tree = _tree(request, children)
+    tree = in_tree_order(request, children)
     if not any(_is_skewed(call, children) for call in tree):
         return children
     sequences = pl.Series([call["sequence"] for call in tree])
@@ -232,7 +241,9 @@ def _places_of(step: Row) -> list[tuple[str, float]]:
     return [*places, (step["place"], remaining)]
 
 
-def _place(step: Row, children: _Children, callees: dict[str, str], wrappers: list[str]) -> str:
+def _place(
+    step: Row, children: _Children, retries: _Retries, callees: dict[str, str], wrappers: list[str]
+) -> str:
     """Return where a step was spent.
 
     `callees` has the services that always call the same one, and `wrappers` the kinds of call that
@@ -249,8 +260,7 @@ def _place(step: Row, children: _Children, callees: dict[str, str], wrappers: li
             return f"without an answer from {callees[name]}"
         return f"until {name} timed out"
 
-    repetitions = [each["start"] for each in inner if _is_repetition(each)]
-    if step["time"] in repetitions:
+    if (step["sequence"], step["time"]) in retries:
         return "between retries"
     return f"in {name}"
 
@@ -265,8 +275,9 @@ def _routes_as_places(recording: Recording, calls: pl.DataFrame) -> dict[int, st
     return dict(own.select("sequence", "route").iter_rows())
 
 
-def _is_repetition(call: Row) -> bool:
-    return call["kind"] == "retry" and (call["attempt"] or 0) > 1
+def _retries(calls: list[Row]) -> _Retries:
+    attempts = (call for call in calls if call["kind"] == "retry")
+    return {(call["parent"], call["start"]) for call in attempts if (call["attempt"] or 0) > 1}
 
 
 def _admissions(recording: Recording, ids: pl.Series) -> dict[str | None, list[Row]]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from itertools import groupby
 from numbers import Integral
 from typing import TYPE_CHECKING, Any, Final
@@ -14,6 +13,7 @@ from foundation_lab import analytics
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.overview import sample_text
+from foundation_lab.reporting.picture.scales import Scale, Tick
 from foundation_lab.reporting.units import duration_text, share_text
 from foundation_lab.reporting.views.drawing import (
     Windows,
@@ -22,10 +22,10 @@ from foundation_lab.reporting.views.drawing import (
     fault_legend,
     legend,
     safe,
-    scale,
     settled,
     stretched,
-    ticks,
+    x_axis,
+    y_axis,
 )
 from foundation_lab.reporting.views.examples import (
     SHOWN,
@@ -88,18 +88,11 @@ _NARROWEST: Final = 10
 _WIDEST: Final = 1e6
 """The limits of the ratio of the axis's ends. Equal latencies look equal, and 0 has a place."""
 
-_LABELS: Final = (
-    (2, (1, 2, 5)),
-    (3.5, (1, 3)),
-    (math.inf, (1,)),
-)
-"""Below how many decades which first digits are labelled; this gives at most 7 labels."""
+_TICKS: Final = 5
+"""About as many labels as fit on a narrow screen."""
 
-_LABEL_POWERS: Final = range(-6, 7)
-"""Labels reach from a microsecond to weeks."""
-
-_LABEL_MARGIN: Final = 3
-"""The percent at each end of the axis in which a label would be cut off."""
+_LABEL_MARGIN: Final = 0.03
+"""The share at each end of the axis in which a label would be cut off."""
 
 # Heights of pictures in pixels, which follow from ``view.css``.
 _EXPLORE_HEIGHT: Final = 360  # without the list
@@ -219,37 +212,29 @@ def distribution(usual: pl.DataFrame, during: pl.DataFrame | None) -> View | Non
     if not len(every_latency):
         return None
 
-    axis = _Logarithmic(every_latency)
+    axis = _latency_scale(every_latency)
     panels = "".join(_histogram(name, style, seconds, axis) for name, style, seconds in sides)
-    body = panels + ticks(axis.labels())
+    body = panels + x_axis(_ticks(axis))
     return View("Distribution of latencies", body, _DISTRIBUTION_HEIGHT)
 
 
-class _Logarithmic:
-    """A logarithmic axis of at least one decade; the fastest 0.1 % share its lower end."""
+def _latency_scale(seconds: Numbers) -> Scale:
+    """Return a logarithmic scale of at least one decade; the fastest 0.1 % may lie below it."""
+    high = max(seconds.max(), _LEAST_TOP) * _HEADROOM
+    low = np.quantile(seconds, _FASTEST) / _HEADROOM
+    lowest = max(high / _WIDEST, _LEAST_TOP / _NARROWEST)
+    return Scale.between(np.clip(low, lowest, high / _NARROWEST), high, "log")
 
-    def __init__(self, seconds: Numbers) -> None:
-        high = max(seconds.max(), _LEAST_TOP) * _HEADROOM
-        low = np.quantile(seconds, _FASTEST) / _HEADROOM
-        self._low = np.clip(low, high / _WIDEST, high / _NARROWEST)
-        self._decades = np.log10(high / self._low)
 
-    def bins(self, seconds: Numbers, count: int) -> Numbers:
-        """Return the bin of each latency, of `count` bins from the fastest to the slowest."""
-        shares = np.log10(seconds.clip(self._low) / self._low) / self._decades
-        return np.asarray(shares * count, dtype=np.int64)
+def _bins(seconds: Numbers, scale: Scale, count: int) -> Numbers:
+    """Return the bin of each latency, of `count` bins from the fastest to the slowest."""
+    shares = np.nan_to_num(scale.shares(seconds)).clip(0)
+    return np.asarray(shares * count, dtype=np.int64)
 
-    def labels(self) -> list[tuple[float, str]]:
-        """Return the position in percent and the text of round latencies."""
-        digits = next(digits for limit, digits in _LABELS if self._decades < limit)
-        labels = []
-        for power in _LABEL_POWERS:
-            for digit in digits:
-                seconds = digit * 10.0**power
-                percent = 100 * np.log10(seconds / self._low) / self._decades
-                if _LABEL_MARGIN < percent < 100 - _LABEL_MARGIN:
-                    labels.append((percent, duration_text(seconds)))
-        return labels
+
+def _ticks(scale: Scale) -> list[Tick]:
+    ticks = scale.ticks(_TICKS, duration_text)
+    return [tick for tick in ticks if _LABEL_MARGIN < tick.share < 1 - _LABEL_MARGIN]
 
 
 def _latencies(requests: pl.DataFrame) -> Numbers:
@@ -257,12 +242,12 @@ def _latencies(requests: pl.DataFrame) -> Numbers:
     return rows.filter(pl.col("duration").is_finite(), outcome="ok")["duration"].to_numpy()
 
 
-def _histogram(name: str, style: str, seconds: Numbers, axis: _Logarithmic) -> str:
+def _histogram(name: str, style: str, seconds: Numbers, axis: Scale) -> str:
     if not len(seconds):
         return f"<p><b>{name}:</b> none succeeded</p>"
     p50 = duration_text(np.quantile(seconds, 0.5))
     p99 = duration_text(np.quantile(seconds, 0.99))
-    counts = np.bincount(axis.bins(seconds, _BARS), minlength=_BARS)
+    counts = np.bincount(_bins(seconds, axis, _BARS), minlength=_BARS)
     bars = area(counts / counts.max(), style, _BAR_LEVELS)
     return (
         f"<p><b>{name}:</b> {len(seconds):,} succeeded, p50 {p50}, p99 {p99}</p>"
@@ -291,10 +276,10 @@ class _Counts:
 
         seconds = requests["duration"].cast(pl.Float64).to_numpy()
         self._is_drawn = np.isfinite(seconds) & ~self._is_failed
-        self.axis = _Logarithmic(seconds[self._is_drawn]) if self._is_drawn.any() else None
+        self.axis = _latency_scale(seconds[self._is_drawn]) if self._is_drawn.any() else None
         self._cell = self._window.copy()
         if self.axis is not None:
-            rows = self.axis.bins(seconds[self._is_drawn], _HEAT_ROWS)
+            rows = _bins(seconds[self._is_drawn], self.axis, _HEAT_ROWS)
             self._cell[self._is_drawn] += rows * windows.count
 
     def totals(self, is_chosen: Numbers) -> tuple[Numbers, Numbers]:
@@ -330,7 +315,7 @@ def _chart(counts: _Counts, windows: Windows, faults: list[Row]) -> str:
     return (
         f'<div class="chart">{latency_scale}'
         f'<div class="panel select" style="height:170px">{windows.bands(faults)}{heat_map}</div>'
-        f"{scale([(10, 'failed'), (80, top_text)])}"
+        f"{y_axis([Tick(0.1, 'failed'), Tick(0.8, top_text)])}"
         f'<div class="panel select" style="height:36px">{stretched(failures, windows.count)}</div>'
         f"<span></span>{windows.axis()}</div>"
         f"{legend(keys)}"
@@ -350,7 +335,7 @@ def _heat(counts: _Counts, windows: Windows) -> tuple[str, str]:
         reason = (
             "The requests have no durations." if counts.has_success else "No request succeeded."
         )
-        return scale([]), f"<p>{reason}</p>"
+        return y_axis([]), f"<p>{reason}</p>"
 
     shades = counts.shades(counts.every)
     shapes = ""
@@ -359,7 +344,7 @@ def _heat(counts: _Counts, windows: Windows) -> tuple[str, str]:
         for top, row in enumerate(shades):
             path += cells(row == shade, top, height=1)
         shapes += f'<path class="busy" opacity="{opacity}" d="{path}"/>'
-    return scale(counts.axis.labels()), stretched(shapes, windows.count, _HEAT_ROWS)
+    return y_axis(_ticks(counts.axis)), stretched(shapes, windows.count, _HEAT_ROWS)
 
 
 # -- The filters of `explore` ----------------------------------------------------------------------

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.reporting.picture.scales import Scale
 from foundation_lab.reporting.summary.simpy_models import OWN_UNIT
-from foundation_lab.reporting.units import count_text, nice_width, number_text, share_text
-from foundation_lab.reporting.views.drawing import area, safe, stretched, ticks
+from foundation_lab.reporting.units import count_text, number_text, share_text
+from foundation_lab.reporting.views.drawing import area, safe, stretched, stripe, x_axis
 from foundation_lab.reporting.views.view import View
 from foundation_lab.telemetry.events.simpy import ResourceChanged
 
@@ -44,7 +45,9 @@ def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOUR
     own = [changes.filter(resource=each.resource) for each in shown]
     queues = [_means(rows, "waiting", edges) for rows in own]
     longest = max(math.ceil(max(queue.max() for queue in queues)), 1)
-    band = _warm_up_band(run.warm_up, edges)
+    time = Scale.between(run.begin, run.end)
+    warm_up = 0 if run.warm_up is None else time.share(run.warm_up)
+    band = stripe(0, warm_up, "warm-up") if warm_up > 0 else ""
 
     cells = [f"<small>{heading}</small>" for heading in _HEADINGS]
     for resource, rows, queue in zip(shown, own, queues, strict=True):
@@ -59,7 +62,7 @@ def resources_of(recording: Recording, summary: Summary, most: int = MOST_RESOUR
             _panel(band, area(queue / longest, "wait", _HEIGHTS)),
             _wait_text(resource),
         ]
-    axis = _axis(run.begin, run.end)
+    axis = x_axis(tick for tick in time.ticks(_TICKS) if tick.share < 1)  # the next axis follows
     grid = "grid-template-columns:fit-content(22%) 1fr 1fr fit-content(24%);margin-top:0"
     notes = [OWN_UNIT, f"All queues have the scale 0 to {longest:,}."]
     if band:
@@ -89,19 +92,6 @@ def _top(changes: pl.DataFrame, level: Numbers) -> float:
 
 def _panel(band: str, shapes: str) -> str:
     return f'<div class="panel">{stretched(shapes, WINDOWS)}{band}</div>'
-
-
-def _warm_up_band(warm_up: float | None, edges: Numbers) -> str:
-    if warm_up is None or warm_up <= edges[0]:
-        return ""
-    width = min(100 * (warm_up - edges[0]) / (edges[-1] - edges[0]), 100)
-    return f'<i class="band" title="warm-up" style="left:0;width:{width:.3g}%"></i>'
-
-
-def _axis(begin: float, end: float) -> str:
-    step = nice_width(end - begin, _TICKS)
-    times = step * np.arange(math.ceil(begin / step), math.ceil(end / step))
-    return ticks((100 * (time - begin) / (end - begin), f"{time:,.10g}") for time in times)
 
 
 def _level_text(resource: ModelResource, top: float) -> str:

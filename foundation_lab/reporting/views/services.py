@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 
 from foundation_lab.recording.overview import sample_text
+from foundation_lab.reporting.drawing.layout import Layout, Room, layers
 from foundation_lab.reporting.units import duration_text
 from foundation_lab.reporting.views.activity import activity, add_states
 from foundation_lab.reporting.views.drawing import (
@@ -25,7 +26,6 @@ from foundation_lab.reporting.views.drawing import (
     stretched,
     words,
 )
-from foundation_lab.reporting.views.layout import BOX, layers, layout
 from foundation_lab.reporting.views.view import (
     MESSAGE_HEIGHT,
     PICTURE_WIDTH,
@@ -40,7 +40,8 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.views.activity import Activity, Service, Traffic
     from foundation_lab.reporting.views.drawing import Numbers, Row
-    from foundation_lab.reporting.views.layout import Pair
+
+Pair = tuple[int, int]
 
 MOST_BOXES: Final = 12
 MOST_LANES: Final = 32
@@ -78,6 +79,18 @@ _LANE_LEVELS: Final = 20
 # A lane's areas reach from y = 0 to 100. The strip of failures lies below them.
 _STRIP_TOP: Final = 104
 _STRIP_HEIGHT: Final = 26
+
+BOX: Final = (160, 82)
+"""The width and height of a box in pixels: a name, two bars and three lines of text."""
+
+_GAP: Final = 36
+"""The pixels between two layers of boxes, in which arrows bend."""
+
+_MOST_COLUMNS: Final = 5
+"""More layers side by side would shrink the text too much, so they run from top to bottom."""
+
+_UNCONNECTED_COLUMNS: Final = 4
+"""Boxes without arrows form rows of this many, which fit the width of a picture."""
 
 _BAR: Final = BOX[0] - 16
 """The pixels of a full bar in a box, which has a margin of 8 on each side."""
@@ -406,7 +419,7 @@ def _map(
     now: int,
 ) -> tuple[str, int]:
     """Return the map of boxes and arrows with their numbers, and its height in a picture."""
-    (width, height), corners, paths = layout(list(boxes), list(arrows))
+    (width, height), corners, paths = arrange(list(boxes), list(arrows))
     shapes = ""
     for pair, numbers in arrows.items():
         caller, callee = (found.services[each] for each in pair)
@@ -422,6 +435,36 @@ def _map(
     )
     shrinking = min(1, (PICTURE_WIDTH - _PADDING) / width)
     return picture, int(height * shrinking)
+
+
+def arrange(boxes: list[int], arrows: list[Pair]) -> tuple[Pair, dict[int, Pair], dict[Pair, str]]:
+    """Return the size of a map, the upper left corner of each box, and the path of each arrow."""
+    if arrows:
+        layer = layers(boxes, arrows)
+    else:
+        layer = {box: place % _UNCONNECTED_COLUMNS for place, box in enumerate(boxes)}
+    beside, above = BOX[0] / 2, BOX[1] / 2
+    rooms = dict.fromkeys(boxes, Room(beside, above, beside, above))
+    is_vertical = max(layer.values()) >= _MOST_COLUMNS
+    layout = Layout(layer, rooms, dict.fromkeys(arrows, Room()), _GAP, is_vertical=is_vertical)
+
+    corners = {}
+    for box in boxes:
+        x, y = layout.position(box)
+        corners[box] = round(x - beside), round(y - above)
+    width, height = map(math.ceil, layout.size)
+    return (width, height), corners, {arrow: _curves(layout, arrow) for arrow in arrows}
+
+
+def _curves(layout: Layout[int], arrow: Pair) -> str:
+    """Return curves through the gaps between layers, joined by straight lines."""
+    curves = []
+    for (x, y), (end_x, end_y) in layout.crossings(arrow):
+        half_x, half_y = (x + end_x) / 2, (y + end_y) / 2
+        bends = (x, half_y, end_x, half_y) if layout.is_vertical else (half_x, y, half_x, end_y)
+        numbers = " ".join(f"{each:.0f}" for each in (*bends, end_x, end_y))
+        curves.append(f"{x:.0f} {y:.0f}C{numbers}")
+    return "M" + "L".join(curves)
 
 
 def _arrow(caller: Service, callee: Service, numbers: Row, path: str, now: int) -> str:

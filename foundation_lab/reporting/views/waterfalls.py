@@ -12,8 +12,10 @@ from functools import lru_cache
 from string import ascii_lowercase, ascii_uppercase
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
-from foundation_lab.reporting.units import count_text, duration_text, nice_width, unit_of
-from foundation_lab.reporting.views.drawing import safe
+from foundation_lab.reporting.drawing.texts import call_name
+from foundation_lab.reporting.picture.scales import Scale, Tick
+from foundation_lab.reporting.units import count_text, duration_text, unit_of
+from foundation_lab.reporting.views.drawing import safe, x_axis
 from foundation_lab.reporting.views.examples import MOST_ROWS
 
 if TYPE_CHECKING:
@@ -43,9 +45,8 @@ any number of services is spread evenly."""
 _LIGHTNESSES: Final = (0.56, 0.74, 0.65)
 """Similar hues differ in lightness. All have enough contrast in both themes."""
 
-# The characters that fit into the columns.
 _LONGEST_OUTCOME: Final = 12
-_LONGEST_CALL: Final = 48
+"""The characters that fit into its column."""
 
 
 class Call(NamedTuple):
@@ -125,11 +126,8 @@ class Waterfalls:
     def html(self, waterfall: Waterfall) -> str:
         """Return the axis and the main calls."""
         kinds, durations = list(self.kinds), list(self.durations)
-        labels = "".join(
-            f'<span style="left:{number * waterfall.step:g}%">{label}</span>'
-            for number, label in enumerate(waterfall.labels)
-        )
-        rows = f'<div class="axis">{labels}</div>'
+        labels = enumerate(waterfall.labels)
+        rows = x_axis(Tick(number * waterfall.step / 100, label) for number, label in labels)
         main = [call for call in waterfall.calls if call.is_main]
         for call in main:
             rows += _row(call, *kinds[call.kind], durations[call.duration])
@@ -142,7 +140,8 @@ class Waterfalls:
     def _kind(self, call: Row) -> int:
         colour = _colour(_position(self._services, call["service"]))
         outcome = "" if call["outcome"] == "ok" else str(call["outcome"])[:_LONGEST_OUTCOME]
-        return _position(self.kinds, (_name(call), colour, outcome))
+        name = call_name(call, with_kind=False)
+        return _position(self.kinds, (name, colour, outcome))
 
 
 def by_importance(example: Example) -> list[int]:
@@ -158,12 +157,19 @@ def by_importance(example: Example) -> list[int]:
         critical = sum(map(timeline.share, steps[call["sequence"]]))
         return call["outcome"] == "ok", -critical - timeline.share(call) / _OFF_PATH_DISCOUNT
 
-    chains: list[list[int]] = []
+    callers: dict[int, int] = {}
+    last_at_depth: dict[int, int] = {}
     for place, call in enumerate(example.calls):
-        callers = chains[-1][: call["depth"]] if chains else []
-        chains.append([*callers, place])
-    ranked = sorted(range(len(chains)), key=rank)
-    return list(dict.fromkeys(each for place in ranked for each in chains[place]))
+        callers[place] = last_at_depth.get(call["depth"] - 1, place)
+        last_at_depth[call["depth"]] = place
+
+    ranking: dict[int, None] = {}
+    for place in sorted(callers, key=rank):
+        chain = [place]
+        while (caller := callers[chain[-1]]) != chain[-1] and caller not in ranking:
+            chain.append(caller)
+        ranking |= dict.fromkeys(reversed(chain))
+    return list(ranking)
 
 
 class _Timeline:
@@ -190,10 +196,9 @@ class _Timeline:
         if self._end <= self._begin:
             return 100, []
         unit = unit_of(self._length).seconds
-        seconds = unit * nice_width(self._length / unit, _AXIS_STEPS)
-        step = round(100 * seconds / self._length, 2)
-        labels = [duration_text(number * seconds) for number in range(1, int(100 / step) + 1)]
-        return step, ["0", *labels]
+        scale = Scale.between(0, self._length / unit)
+        _, *ticks = scale.ticks(_AXIS_STEPS, lambda number: duration_text(number * unit))
+        return round(100 * ticks[0].share, 2), ["0", *(tick.text for tick in ticks)]
 
 
 def _steps(example: Example) -> dict[int, list[Row]]:
@@ -224,16 +229,6 @@ def _packed(number: int) -> str:
 def _colour(number: int) -> str:
     hue = _HUES[(_HUES.index(_FIRST_HUE) + number * _HUE_STEP) % len(_HUES)]
     return f"oklch({_LIGHTNESSES[number % len(_LIGHTNESSES)]} 0.14 {hue})"
-
-
-def _name(call: Row) -> str:
-    """Return the service and the operation. A long name loses its middle, as paths differ last."""
-    parts = dict.fromkeys([call["service"], call["operation"]])
-    name = " ".join(filter(None, parts))
-    if len(name) <= _LONGEST_CALL:
-        return name
-    half = _LONGEST_CALL // 2
-    return f"{name[:half]}…{name[1 - half :]}"
 
 
 def _row(call: Call, name: str, colour: str, outcome: str, duration: str) -> str:

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from foundation_lab.experiments.comparison.grid import grid_of
-from foundation_lab.experiments.comparison.paths import Scale
+from foundation_lab.experiments.comparison.paths import Paths
 from foundation_lab.experiments.outcome import Outcome, Sample
 from foundation_lab.experiments.results import Results, Runs
 from tests.cli.test_cli import command_line
@@ -175,8 +175,8 @@ def test_only_all_combinations_are_a_grid(settings, values):
     ],
 )
 def test_scale_has_round_labels_around_its_values(values, kind, expected):
-    scale = Scale(values, "{:g}".format, kind)
-    shown = labels(parsed(scale.html())[0], "bottom")
+    paths = Paths(values, "{:g}".format, kind)
+    shown = labels(parsed(paths.axis)[0], "bottom")
     assert list(map(float, shown)) == expected
     assert list(shown.values()) == pytest.approx(np.linspace(6, 94, len(expected)), abs=0.5)
 

@@ -51,3 +51,18 @@ def test_request_without_a_correlation_id_is_drawn(tmp_path):
     path.write_text("time,service,duration\n1,web,0.5\n2,web,0.75\n3,web,0.25\n")
     figure = charts.waterfall(formats.read_calls(path, unit="s"))
     assert [bar.x for bar in figure.data] == [(750,), (750,)]
+
+
+def test_of_too_many_calls_the_longest_are_shown():
+    sim = Simulation(seed=1)
+    quick, slow = Backend(sim, "quick", service_time=0.01), Backend(sim, "slow", service_time=5)
+
+    def job():
+        for backend in [quick] * 300 + [slow]:
+            yield from backend.request()
+
+    sim.process(request(sim, "job", job))
+    sim.run()
+    layout = charts.waterfall(sim.recording).layout
+    assert list(layout.yaxis.ticktext) == ["client job", *["backend quick"] * 198, "backend slow"]
+    assert "the main 200 of 302 calls" in layout.title.subtitle.text

@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 from foundation_lab.clock import Clock
+from foundation_lab.reporting.picture.scales import Tick, round_step, tick_format
 from foundation_lab.reporting.views import drawing
 from foundation_lab.reporting.views.drawing import Windows, area, cells, fault_legend, safe
 from foundation_lab.telemetry.events import fault
@@ -30,7 +31,7 @@ def test_windows_have_a_round_width_and_the_last_takes_a_short_remainder(horizon
 def test_times_have_a_window_and_a_position():
     windows = Windows((10, 18), Clock(), 4)
     assert windows.of([0, 11.9, 12, 17, 18, 99]).tolist() == [0, 0, 1, 3, 3, 3]
-    assert windows.percent(12) == 25
+    assert windows.scale.share(12) == 0.25
     assert Windows((0, 120), Clock()).count == 120
 
 
@@ -38,8 +39,8 @@ def test_round_steps_divide_minutes_hours_and_days():
     seconds = [1, 2, 3, 5, 10, 15, 20, 30]
     steps = [0.2, *seconds, *(60 * n for n in seconds), *(3600 * n for n in (1, 2, 3, 6, 12))]
     steps += [DAY, 2 * DAY, 5 * DAY]
-    assert [drawing.round_step(10 * each, 10) for each in steps] == steps
-    assert [drawing.round_step(10.1 * each, 10) for each in steps[1:-1]] == steps[2:]
+    assert [round_step(10 * each, 10) for each in steps] == steps
+    assert [round_step(10.1 * each, 10) for each in steps[1:-1]] == steps[2:]
 
 
 @pytest.mark.parametrize(
@@ -83,7 +84,7 @@ def test_labels_of_the_wall_clock_keep_fractions_of_a_second():
     ],
 )
 def test_dates_show_what_differs_between_labels(step, span, form):
-    assert drawing.tick_format(step, span) == form
+    assert tick_format(step, span) == form
 
 
 @pytest.mark.parametrize(
@@ -157,6 +158,6 @@ def test_neighbouring_cells_share_a_rectangle():
 
 
 def test_pictures_stretch_and_scales_count_from_the_bottom():
-    svg, scale = parsed(drawing.stretched("", 7) + drawing.scale([(12.34, "a")]))
+    svg, scale = parsed(drawing.stretched("", 7) + drawing.y_axis([Tick(0.1234, "<a>")]))
     assert svg.attrib == {"viewBox": "0 0 7 100", "preserveAspectRatio": "none"}
-    assert labels(scale, "bottom") == {"a": 12.3}
+    assert labels(scale, "bottom") == {"<a>": 12.3}

@@ -14,6 +14,7 @@ from foundation_lab.reporting.views.examples import (
     Example,
     _events,
     _place,
+    _retries,
     _within,
     chosen,
     examples,
@@ -66,7 +67,7 @@ def test_time_went_to_the_two_longest_places(path, text):
 
 
 def attempt(number, start, kind="retry"):
-    return {"kind": kind, "attempt": number, "start": start}
+    return {"kind": kind, "attempt": number, "start": start, "parent": 1}
 
 
 @pytest.mark.parametrize(
@@ -85,7 +86,8 @@ def attempt(number, start, kind="retry"):
 )
 def test_step_is_named_after_what_it_waited_for(step, inner, callees, place):
     wrappers = kinds_with_role(None, "client", "wrapper")
-    assert _place(call(1, 3, 5, "x", **step), {1: inner}, callees, wrappers) == place
+    step = call(1, 3, 5, "x", **step)
+    assert _place(step, {1: inner}, _retries(inner), callees, wrappers) == place
 
 
 @pytest.mark.parametrize(

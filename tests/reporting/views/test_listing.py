@@ -88,7 +88,7 @@ def test_bars_show_calls_and_their_critical_steps_within_the_request():
     assert styles(page, "depth") == list("01231")
     assert rows(page) == [
         ("web", [("i", 0, 100), ("b", 0, 10), ("b", 60, 0.3)], "10 s"),
-        ("db get", [("i", 10, 40), ("b", 20, 30)], "4 s"),
+        ("db: get", [("i", 10, 40), ("b", 20, 30)], "4 s"),
         ("db", [("i", 0, 20)], "3 s, timeout"),
         ("db", [("i", 80, 20)], "14 s"),
         ("db", [("i", 100, 0)], "1 s"),
@@ -100,10 +100,10 @@ def test_request_without_a_duration_is_drawn():
 
 
 @pytest.mark.parametrize(
-    ("name", "shown"), [("a" * 48, "a" * 48), ("a" * 25 + "b" * 24, "a" * 24 + "…" + "b" * 23)]
+    ("name", "shown"), [("a" * 44, "a" * 44), ("a" * 15 + "b" * 30, "a" * 14 + "…" + "b" * 29)]
 )
-def test_long_name_loses_its_middle(name, shown):
-    assert rows(drawn(example(call(1, 18, 19, name))))[1][0] == shown
+def test_long_operation_loses_its_middle(name, shown):
+    assert rows(drawn(example(call(1, 18, 19, operation=name))))[1][0] == f"db: {shown}"
 
 
 def test_long_texts_are_cut_to_their_columns():
@@ -152,7 +152,7 @@ def test_causes_have_their_time_since_the_start_and_faults_are_bold():
     [
         (28, {"0": 0, "2 s": 20, "4 s": 40, "6 s": 60, "8 s": 80, "10 s": 100}),
         (18.25, {"0": 0, "50 ms": 20, "100 ms": 40, "150 ms": 60, "200 ms": 80, "250 ms": 100}),
-        (978, {"0": 0, "5 min": 31.25, "10 min": 62.5, "15 min": 93.75}),
+        (978, {"0": 0, "5 min": 31.2, "10 min": 62.5, "15 min": 93.8}),
         (18, {}),
     ],
 )

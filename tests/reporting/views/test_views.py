@@ -16,7 +16,7 @@ from foundation_lab.reporting.views.activity import activity
 from foundation_lab.reporting.views.drawing import Windows
 from foundation_lab.reporting.views.examples import chosen, examples
 from foundation_lab.reporting.views.latencies import windows_of
-from foundation_lab.reporting.views.layout import BOX, layout
+from foundation_lab.reporting.views.services import BOX, arrange
 from tests.reporting.test_report import ATTACK, Page
 from tests.reporting.worlds import incident, thirty_services
 
@@ -90,7 +90,7 @@ def test_views_of_thirty_services_are_small_and_show_the_faulty_one():
     "arrows", [[], [*pairwise(range(7)), (0, 6)], [(0, 1), (1, 2), (2, 0), (0, 3), (3, 2)]]
 )
 def test_boxes_do_not_overlap_or_leave_the_map(arrows):
-    size, corners, paths = layout(range(7), arrows)
+    size, corners, paths = arrange(range(7), arrows)
     places = np.array(list(corners.values()))
     assert list(paths) == arrows
     assert ((places >= 0) & (places + BOX <= size)).all()

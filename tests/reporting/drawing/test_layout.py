@@ -4,7 +4,8 @@ from itertools import pairwise
 
 import pytest
 
-from foundation_lab.reporting.views.layout import layers, layout
+from foundation_lab.reporting.drawing.layout import layers
+from foundation_lab.reporting.views.services import arrange
 
 
 @pytest.mark.parametrize(
@@ -21,7 +22,7 @@ def test_box_lies_one_layer_after_its_callers(arrows, expected):
 
 
 def test_caller_stands_left_of_its_callees_and_between_them():
-    size, corners, paths = layout(range(3), [(0, 1), (0, 2)])
+    size, corners, paths = arrange(range(3), [(0, 1), (0, 2)])
     assert size == (356, 184)
     assert corners == {0: (0, 51), 1: (196, 5), 2: (196, 97)}
     assert paths == {
@@ -31,30 +32,30 @@ def test_caller_stands_left_of_its_callees_and_between_them():
 
 
 def test_callees_are_sorted_like_their_callers():
-    corners = layout(range(5), [(0, 4), (1, 2), (0, 3), (1, 3)]).corners
+    corners = arrange(range(5), [(0, 4), (1, 2), (0, 3), (1, 3)])[1]
     assert sorted((2, 3, 4), key=corners.get) == [4, 3, 2]
 
 
 def test_arrow_passes_beside_the_box_of_a_layer_that_it_skips():
-    size, corners, paths = layout(range(3), [(0, 1), (1, 2), (0, 2)])
-    assert (size, corners[1]) == ((552, 106), (196, 5))
-    assert paths[0, 2] == "M160 53C178 53 178 99 196 99L356 99C374 99 374 53 392 53"
+    size, corners, paths = arrange(range(3), [(0, 1), (1, 2), (0, 2)])
+    assert (size, corners[1]) == ((552, 118), (196, 5))
+    assert paths[0, 2] == "M160 72C178 72 178 97 196 97L356 97C374 97 374 72 392 72"
 
 
 def test_each_arrow_has_its_own_passage():
     arrows = [(0, 1), (1, 2), (1, 3), (0, 2), (0, 3), (2, 4), (0, 4)]
-    paths = layout(range(5), arrows).paths
+    paths = arrange(range(5), arrows)[2]
     assert len({paths[0, n].split("L")[0] for n in (2, 3, 4)}) == 3
 
 
 @pytest.mark.parametrize(
-    ("boxes", "size", "second"), [(5, (944, 92), (196, 5)), (6, (170, 672), (5, 118))]
+    ("boxes", "expected", "second"), [(5, (944, 92), (196, 5)), (6, (170, 672), (5, 118))]
 )
-def test_map_of_more_than_five_layers_runs_from_top_to_bottom(boxes, size, second):
-    found = layout(range(boxes), list(pairwise(range(boxes))))
-    assert (found.size, found.corners[1]) == (size, second)
+def test_map_of_more_than_five_layers_runs_from_top_to_bottom(boxes, expected, second):
+    size, corners, _ = arrange(range(boxes), list(pairwise(range(boxes))))
+    assert (size, corners[1]) == (expected, second)
 
 
 def test_boxes_without_arrows_form_rows_of_four():
-    corners = layout(range(5), []).corners
+    corners = arrange(range(5), [])[1]
     assert [x for x, _ in corners.values()] == [0, 196, 392, 588, 0]
