@@ -19,6 +19,9 @@ LONGEST_TITLE: Final = 80
 LONGEST_TOOLTIP: Final = 400
 """A limit that only keeps absurd names from filling the screen."""
 
+SHARE_BEFORE: Final = {"left": 0, "center": 0.5, "right": 1, "top": 0, "middle": 0.5, "bottom": 1}
+"""The share of a text that lies left of each side, and above each edge."""
+
 _USUAL_CHARACTER: Final = 0.64
 """The width of a digit in DejaVu Sans, the widest of the usual fonts, as a share of its size."""
 

@@ -408,6 +408,7 @@ def _label(text: Label) -> Attributes:
     return {
         "text": escaped(text.text),
         "showarrow": False,
+        "align": text.side,
         "xanchor": text.side,
         "yanchor": text.edge,
         "font": {"size": text.size, "color": text.colour},

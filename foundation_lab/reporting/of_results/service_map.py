@@ -10,8 +10,9 @@ from __future__ import annotations
 import math
 import re
 from dataclasses import replace
+from functools import partial
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import polars as pl
 
@@ -19,7 +20,7 @@ from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Margins
 from foundation_lab.reporting.drawing.layout import Layout, Room, layers
 from foundation_lab.reporting.drawing.marks import Arrow, Label, Line, Marker, Points, Position
-from foundation_lab.reporting.drawing.texts import shortened, text_height, text_width
+from foundation_lab.reporting.drawing.texts import SHARE_BEFORE, shortened, text_height, text_width
 from foundation_lab.reporting.palette import BLACK, GREEN, ORANGE, RED
 from foundation_lab.reporting.units import duration_text, number_text, share_text
 
@@ -28,7 +29,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.drawing.layout import Point
-    from foundation_lab.reporting.drawing.marks import Edge, Side
 
 _Call: TypeAlias = dict[str, Any]
 
@@ -55,7 +55,6 @@ _LEAST_ZOOM: Final = 0.75
 
 # Sizes in pixels
 _SERVICE_SIZE: Final = 20
-_NAME_SIZE: Final = 12
 _FIGURES_SIZE: Final = 11
 _FROM_SERVICE: Final = 14  # the distance of texts and arrowheads from its middle
 _FROM_LINE: Final = 6
@@ -118,27 +117,6 @@ def _choose_pairs(pairs: pl.DataFrame) -> pl.DataFrame:
     return ranked.head(MOST_PAIRS).sort("index")
 
 
-class _Text(NamedTuple):
-    """A text that has one side and one edge at some pixels from a position."""
-
-    text: str
-    size: float
-    colour: str = BLACK
-    side: Side = "center"
-    edge: Edge = "middle"
-    right: float = 0
-    up: float = 0
-
-    @property
-    def room(self) -> Room:
-        """The room that it needs around the position."""
-        width, height = text_width(self.text, self.size), text_height(self.text, self.size)
-        left = width * {"left": 0, "center": 0.5, "right": 1}[self.side] - self.right
-        top = height * {"top": 0, "middle": 0.5, "bottom": 1}[self.edge] + self.up
-        sides = (left, top, width - left, height - top)
-        return Room(*(side + _AROUND_TEXT for side in sides))
-
-
 class _Map:
     """The services and calls with their texts, arranged in one direction.
 
@@ -156,7 +134,7 @@ class _Map:
         }
         self._names = _name_services(calls)
         self._services = {name: [self._place_name(text)] for name, text in self._names.items()}
-        self._figures: dict[tuple[str, str], list[_Text]] = {arrow: [] for arrow in self._arrows}
+        self._figures: dict[tuple[str, str], list[Label]] = {arrow: [] for arrow in self._arrows}
         for call in calls:
             if call["caller"] is None:
                 self._services[call["service"]].append(self._place_figures(call))
@@ -188,21 +166,22 @@ class _Map:
         canvas.add(_points(positions, names, self.zoom * _SERVICE_SIZE))
         return canvas
 
-    def _place_name(self, name: str) -> _Text:
+    def _place_name(self, name: str) -> Label:
         if self._is_vertical:
-            return _Text(name, _NAME_SIZE, side="left", right=_FROM_SERVICE)
-        return _Text(name, _NAME_SIZE, edge="top", up=-_FROM_SERVICE)
+            return Label(name, Position(0, 0, right=_FROM_SERVICE), side="left")
+        return Label(name, Position(0, 0, up=-_FROM_SERVICE), edge="top")
 
-    def _place_figures(self, call: _Call) -> _Text:
+    def _place_figures(self, call: _Call) -> Label:
         """Return the figures beside an arrow; those of requests lie opposite the name."""
         colour = RED if call["errors"] > _MANY_ERRORS else BLACK
-        text = _Text(_figures_text(call), _FIGURES_SIZE, colour)
+        label = partial(Label, _figures_text(call), colour=colour, size=_FIGURES_SIZE)
         is_request = call["caller"] is None
+        distance = _FROM_SERVICE if is_request else _FROM_LINE
         if not self._is_vertical:
-            return text._replace(edge="bottom", up=_FROM_SERVICE if is_request else _FROM_LINE)
+            return label(Position(0, 0, up=distance), edge="bottom")
         if is_request:
-            return text._replace(side="right", right=-_FROM_SERVICE)
-        return text._replace(side="left", right=_FROM_LINE)
+            return label(Position(0, 0, right=-distance), side="right")
+        return label(Position(0, 0, right=distance), side="left")
 
     def _arrange(self) -> Layout[str]:
         across, along = _FROM_SERVICE, _HEAD_ROOM
@@ -240,10 +219,10 @@ class _Map:
         tooltip = f"{caller} → {callee}\n{_figures_text(self._arrows[arrow])}"
         canvas.add(replace(_points([position], [tooltip], size=6), colour=BLACK))
 
-    def _add_texts(self, canvas: Canvas, texts: list[_Text], position: Point) -> None:
-        for text, size, colour, side, edge, right, up in texts:
-            at = Position(*position, self.zoom * right, self.zoom * up)
-            canvas.annotate(Label(text, at, colour, size=self.zoom * size, side=side, edge=edge))
+    def _add_texts(self, canvas: Canvas, texts: list[Label], position: Point) -> None:
+        for text in texts:
+            at = Position(*position, self.zoom * text.at.right, self.zoom * text.at.up)
+            canvas.annotate(replace(text, at=at, size=self.zoom * text.size))
 
 
 def _name_services(calls: list[_Call]) -> dict[str, str]:
@@ -265,10 +244,15 @@ def _figures_text(call: _Call) -> str:
     return f"{count} · {errors}\n{duration_text(call['p50'])}"
 
 
-def _enclose(least: Room, texts: list[_Text]) -> Room:
-    """Return the room that also holds some texts."""
-    sides = zip(least, *(text.room for text in texts), strict=True)
-    return Room(*map(max, sides))
+def _enclose(room: Room, texts: list[Label]) -> Room:
+    """Return the room that also holds some texts, which lie around the same position."""
+    for text in texts:
+        width, height = text_width(text.text, text.size), text_height(text.text, text.size)
+        left = width * SHARE_BEFORE[text.side] - text.at.right
+        top = height * SHARE_BEFORE[text.edge] + text.at.up
+        needed = (side + _AROUND_TEXT for side in (left, top, width - left, height - top))
+        room = Room(*map(max, room, needed))
+    return room
 
 
 def _step_towards(start: Point, end: Point, pixels: float) -> Point:

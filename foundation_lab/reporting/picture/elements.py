@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.reporting.drawing.texts import text_width
+from foundation_lab.reporting.drawing.texts import SHARE_BEFORE, text_width
 from foundation_lab.reporting.palette import BLACK, IN_DARK_THEME, WHITE
 from foundation_lab.reporting.views.drawing import safe
 
@@ -140,11 +140,11 @@ def text(
         return ""
     lines = content.split("\n")
     height = _LINE_HEIGHT * size * len(lines)
-    top = y - height * {"top": 0, "middle": 0.5, "bottom": 1}[edge]
+    top = y - height * SHARE_BEFORE[edge]
     drawn = ""
     if background or outline:
         width = text_width(content, size)
-        left = x - width * {"left": 0, "center": 0.5, "right": 1}[side]
+        left = x - width * SHARE_BEFORE[side]
         box = rectangle((left - _PADDING, left + width + _PADDING), (top, top + height))
         drawn = area(box, background or "none", outline)
     anchor = {"left": "start", "center": "middle", "right": "end"}[side]

@@ -67,7 +67,7 @@ class Scale:
         self._room = 0.0
 
     @classmethod
-    def between(cls, first: float, last: float, name: ScaleName = "linear") -> Scale:
+    def between(cls, first: Value, last: Value, name: ScaleName = "linear") -> Scale:
         """Return a scale with fixed ends."""
         return cls(Axis(scale=name, range=(first, last)))
 

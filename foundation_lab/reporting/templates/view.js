@@ -144,7 +144,7 @@
     }
     others.onclick = () => setHidden(rows, false);
     setHidden([]);
-    const ticks = labels.map((text, n) => element("span", { style: `left:${n * step}%` }, text));
+    const ticks = labels.map((text, n) => element("span", { style: `left:${(n * step).toFixed(1)}%` }, text));
     const axis = element("div", { className: "axis" }, ...ticks), end = note ? [element("small", {}, note)] : [];
     return element("div", { className: "fall", style: `--step:${step}%` }, axis, ...rows, others, ...end);
   }

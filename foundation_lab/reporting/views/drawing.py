@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import numpy as np
 
+from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.texts import text_width
-from foundation_lab.reporting.picture.scales import Scale, Tick, multiples, round_step, tick_format
+from foundation_lab.reporting.picture.scales import Scale, Tick, round_step
 from foundation_lab.reporting.summary.spans import fault_spans, merge_spans
 from foundation_lab.reporting.units import nice_width
 
@@ -80,15 +81,17 @@ class Windows:
 
     def axis(self, most: int = 5) -> str:
         """Return the labels of round times."""
-        if self.clock.start is None and self.span >= _HOUR:
+        ends = (self.begin, self.begin + self.span)
+        start, step = self.clock.start, round_step(self.span, most)
+        if start is not None and step >= 1:
+            first, last = (self.clock.instant(end).replace(tzinfo=None) for end in ends)
+            dates = Scale.between(np.datetime64(first), np.datetime64(last), "date")
+            return x_axis(dates.ticks(most))
+        if self.span >= _HOUR:
             step = nice_width(self.span, most + 1)  # such labels are plain numbers of seconds
-        else:
-            step = round_step(self.span, most)
-
-        offset = self._since_midnight()
-        since_midnight = multiples(self.begin + offset, self.edges[-1] + offset, step)
-        times = [time - offset for time in since_midnight]
-        return x_axis(Tick(self.scale.share(time), self._tick(time, step)) for time in times)
+        late = 0 if start is None else start.microsecond / 1e6  # the start after a full second
+        seconds = Scale(Axis(range=(ends[0] + late, ends[1] + late), step=step))
+        return x_axis(seconds.ticks(most, lambda time: self.text(time - late)))
 
     def band(self, start: float, end: float, title: str, style: str = "band") -> str:
         """Return a period as a band with a tooltip."""
@@ -113,21 +116,6 @@ class Windows:
         """Return the bands of `faults`."""
         bands = [self.band(each["start"], each["end"], each["text"]) for each in faults]
         return "".join(bands)
-
-    def _since_midnight(self) -> float:
-        """Return the seconds from midnight to time 0; they are 0 without a wall clock."""
-        start = self.clock.start
-        if start is None:
-            return 0.0
-        midnight = start.replace(hour=0, minute=0, second=0, microsecond=0)
-        return (start - midnight).total_seconds()
-
-    def _tick(self, time: float, step: float) -> str:
-        if self.clock.start is None or step < 1:
-            return self.text(time)
-        # The format cuts off fractions, and a round time may be a rounding error too early.
-        instant = self.clock.instant(time + 0.5)
-        return instant.strftime(tick_format(step, self.span))
 
 
 def safe(text: object, longest: int = 400) -> str:
