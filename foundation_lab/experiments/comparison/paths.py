@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, Literal, TypeAlias
 
 import numpy as np
 
-from foundation_lab.reporting.picture.scales import Scale, Tick, multiples
+from foundation_lab.reporting.drawing.scales import Scale, Tick, multiples
 from foundation_lab.reporting.units import nice_width
 from foundation_lab.reporting.views.drawing import y_axis
 

@@ -2,4 +2,5 @@
 
 Start with `chart` and `marks`, then read `canvas`. Two back ends draw a chart: `reporting.figures`
 with plotly, and `reporting.picture` as SVG.
+`scales` and `layout` give the positions for all SVG, also that of views and comparisons.
 """

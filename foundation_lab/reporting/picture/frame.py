@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.reporting.drawing.marks import Guide, Marker, Position, Value
+    from foundation_lab.reporting.drawing.scales import Numbers, Scale, Tick
     from foundation_lab.reporting.picture.placing import Placed, Plot
-    from foundation_lab.reporting.picture.scales import Numbers, Scale, Tick
 
 _MOST_BAR_TOOLTIPS: Final = 200
 """The number of bars above which they are too narrow to point at, and share one path."""

@@ -37,8 +37,8 @@ if TYPE_CHECKING:
     from foundation_lab.clock import Clock
     from foundation_lab.reporting.drawing.chart import Chart, Fault, Panel
     from foundation_lab.reporting.drawing.marks import Value
+    from foundation_lab.reporting.drawing.scales import Numbers, Scale
     from foundation_lab.reporting.picture.placing import Placed, Plot
-    from foundation_lab.reporting.picture.scales import Numbers, Scale
 
 _WINDOWS: Final = 200
 """The largest number of windows; each is then a few pixels wide."""

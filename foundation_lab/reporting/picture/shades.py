@@ -10,7 +10,7 @@ from foundation_lab.reporting.picture.elements import channels
 
 if TYPE_CHECKING:
     from foundation_lab.reporting.drawing.marks import Heat
-    from foundation_lab.reporting.picture.scales import Numbers
+    from foundation_lab.reporting.drawing.scales import Numbers
 
 STEPS: Final = 32
 """The number of steps from the first colour to the last; the eye cannot separate more."""

@@ -1,7 +1,7 @@
 """Parts of all views and of the charts in a report: axes, areas, bands and legends.
 
 Shapes are SVG that stretches to any width. Text is HTML at positions in percent, so that it keeps
-its size. The positions come from `picture.scales`.
+its size. The positions come from `drawing.scales`.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 import numpy as np
 
 from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.scales import Scale, Tick, round_step
 from foundation_lab.reporting.drawing.texts import text_width
-from foundation_lab.reporting.picture.scales import Scale, Tick, round_step
 from foundation_lab.reporting.summary.spans import fault_spans, merge_spans
 from foundation_lab.reporting.units import nice_width
 

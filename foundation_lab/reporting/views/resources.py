@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.reporting.picture.scales import Scale
+from foundation_lab.reporting.drawing.scales import Scale
 from foundation_lab.reporting.summary.simpy_models import OWN_UNIT
 from foundation_lab.reporting.units import count_text, number_text, share_text
 from foundation_lab.reporting.views.drawing import area, safe, stretched, stripe, x_axis

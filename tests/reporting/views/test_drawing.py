@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from foundation_lab.clock import Clock
-from foundation_lab.reporting.picture.scales import Tick, round_step, tick_format
+from foundation_lab.reporting.drawing.scales import Tick, round_step, tick_format
 from foundation_lab.reporting.views import drawing
 from foundation_lab.reporting.views.drawing import Windows, area, cells, fault_legend, safe
 from foundation_lab.telemetry.events import fault
