@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import re
 import weakref
-from dataclasses import KW_ONLY, dataclass, field
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from dataclasses import KW_ONLY, dataclass, field, replace
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 import polars as pl
 
@@ -26,7 +26,19 @@ _STATISTIC: Final = re.compile(
 )
 """The columns of results that have the unit of the analysed column."""
 
+_TIME: Final = re.compile(r"mean_(time|wait|wait_served)")
 _SHARES: Final = ("share", "errors", "error_ratio", "utilisation", "own_work", "waiting")
+
+
+class Period(NamedTuple):
+    """A length of time with a name, by which slopes are given."""
+
+    name: str
+    seconds: int
+
+
+_PERIODS: Final = (Period("day", 86_400), Period("hour", 3_600), Period("minute", 60))
+_SECOND: Final = Period("second", 1)
 
 
 @dataclass(frozen=True)
@@ -44,6 +56,7 @@ class About:
         time: The name of the time column that was analysed.
         series: The analysed rows, if they are the background of the result: the groups, `column`,
             and `time` with the type of the result's times.
+        span: The seconds from the first analysed row to the last.
         notes: What else a reader must know, such as where the data are if the result is empty.
     """
 
@@ -57,7 +70,13 @@ class About:
     groups: tuple[str, ...] = ()
     time: str = "time"
     series: pl.DataFrame | None = field(default=None, compare=False, repr=False)
+    span: float = 0.0
     notes: tuple[str, ...] = ()
+
+    @property
+    def period(self) -> Period:
+        """The longest of second, minute, hour and day that the analysed rows span."""
+        return next((each for each in _PERIODS if each.seconds <= self.span), _SECOND)
 
     @property
     def caption(self) -> str:
@@ -102,6 +121,20 @@ def described(result: Result, about: About) -> Result:
     object.__setattr__(frame, "_about", if_unchanged)
     object.__setattr__(frame, "_repr_html_", as_html)
     return result
+
+
+def as_sentence(sentence: str, about: About | None = None) -> str:
+    """Return the HTML of a result that one sentence says, with what it rests on."""
+    basis = "" if about is None else replace(about, title="").caption
+    return str(overview.cells().sentence_cell(sentence, basis))
+
+
+def as_table(figures: Any, caption: str) -> str:
+    """Return the HTML of a named tuple of figures, whose names say which are times and shares."""
+    row = figures._asdict()
+    kinds = {name: "seconds" for name in row if _TIME.fullmatch(name)}
+    kinds |= {name: "share" for name in row if name.endswith(("probability", "utilisation"))}
+    return str(overview.cells().frame_cell(pl.DataFrame([row]), kinds, caption=caption))
 
 
 def about_of(result: object) -> About | None:

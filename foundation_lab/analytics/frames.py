@@ -215,7 +215,8 @@ class Timed(Generic[Frame]):
             keeps_series: Whether the result is drawn on the analysed values.
         """
         about = describe(analysis, title, self._given, self.rows, self.column, groups=groups)
-        about = replace(about, is_seconds=self.about.is_seconds, time=self.name)
+        span = self.rows.select(pl.max("time") - pl.min("time")).item() or 0.0
+        about = replace(about, is_seconds=self.about.is_seconds, time=self.name, span=span)
         if window is not None:
             about = replace(about, rows=f"{about.rows}; windows of {length_text(window)}")
         if keeps_series:

@@ -115,7 +115,7 @@ def warn(message: str) -> None:
 def rows_text(rows: pl.DataFrame, groups: Sequence[str] = ()) -> str:
     """Return the number and the kind of some rows, and for calls how many of them failed.
 
-    >>> calls = {"sequence": [1, 2], "parent": [2, None], "outcome": ["error", "ok"]}
+    >>> calls = {"sequence": [1, 2], "start": 0, "parent": [2, None], "outcome": ["error", "ok"]}
     >>> rows_text(pl.DataFrame(calls)), rows_text(pl.DataFrame({"queue": [4]}))
     ('2 nested calls, 1 failed', '1 row')
     """
@@ -127,8 +127,15 @@ def rows_text(rows: pl.DataFrame, groups: Sequence[str] = ()) -> str:
     else:
         is_split = bool({"service", *_LEVELS} & set(groups))
         noun = "nested call" if not is_split and _are_nested(rows) else "call"
-    failed = int((rows["outcome"].cast(pl.String) != "ok").sum())
+    failed = failures(rows)
     return count_text(len(rows), noun) + (f", {failed:,} failed" if failed else "")
+
+
+def failures(rows: pl.DataFrame) -> int:
+    """Return the number of failures among rows of a recording; 0 for other rows."""
+    if not {"sequence", "start", "outcome"} <= set(rows.columns):
+        return 0
+    return int((rows["outcome"].cast(pl.String) != "ok").sum())
 
 
 def measures_of(rows: pl.DataFrame) -> list[str]:

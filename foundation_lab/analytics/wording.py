@@ -10,6 +10,19 @@ def duration_text(seconds: float) -> str:
     return f"{float(f'{seconds:.3g}'):,g} s"
 
 
+def value_text(value: float, *, is_seconds: bool) -> str:
+    """Return a value with three digits, and as a duration if it is one.
+
+    >>> value_text(-0.0123, is_seconds=True), value_text(12345.6, is_seconds=False)
+    ('-12.3 ms', '12,300')
+    """
+    if not is_seconds:
+        return f"{float(f'{value:.3g}'):,.10g}"
+    if 0 < abs(value) < 1e-4:
+        return f"{1e6 * value:.3g} µs"
+    return f"{'-' if value < 0 else ''}{duration_text(abs(value))}"
+
+
 def share_text(share: float) -> str:
     """Return a share as a percentage."""
     return f"{100 * share:.3g} %"

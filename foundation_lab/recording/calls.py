@@ -51,7 +51,7 @@ _OUTCOME_OF_ERROR: Final = {
 } | {"TimeoutError": "timeout", "Interrupt": "cancelled", "Eviction": "cancelled"}
 """The outcomes of failed calls by error name; ``error`` for all other names."""
 
-_IMPORTED: Final = ("foundation.request.finished", "call.finished")
+IMPORTED: Final = ("foundation.request.finished", "call.finished")
 """The events that complete a call in imported recordings; see `foundation_lab.formats.schema`."""
 
 
@@ -199,7 +199,7 @@ def _completed(rows: pl.LazyFrame, part: CallPart) -> pl.LazyFrame:
 
 def _imported(recording: Recording) -> list[str]:
     """Return the events that are imported calls; they know their start and their parent."""
-    names = (name for name in _IMPORTED if name in recording.counts)
+    names = (name for name in IMPORTED if name in recording.counts)
     return [name for name in names if recording.schema(name).keys() >= {"start", "kind", "parent"}]
 
 

@@ -105,7 +105,20 @@ def frame_cell(
     note = f"{size}; the frame holds {' and '.join(units)}" if units else size
     note += f"; of {sample}" if sample else ""
     numeric = {name for name, dtype in frame.schema.items() if dtype.is_numeric()}
-    parts = [_paragraph(caption), _grid(columns, rows, numeric), _note(note)]
+    table = [_grid(columns, rows, numeric), _note(note)] if rows else [_note("no rows")]
+    parts = [_paragraph(caption), *table]
+    return f'<div class="{_NO_FORMULAS}">{"".join(parts)}</div>'
+
+
+def sentence_cell(sentence: str, basis: str = "") -> str:
+    """Return a result that one sentence says as HTML, with a note on what it rests on."""
+    return f'<div class="{_NO_FORMULAS}">{_paragraph(sentence)}{_note(basis)}</div>'
+
+
+def summary_cell(summary: Summary) -> str:
+    """Return the figures of a summary as HTML, and its tables folded."""
+    folded = [_folded(_safe(table.title), _table(table, None)) for table in tables(summary)]
+    parts = [_paragraph(f"Summary of {summary.run.name}"), _figures(summary.requests), *folded]
     return f'<div class="{_NO_FORMULAS}">{"".join(parts)}</div>'
 
 

@@ -66,4 +66,4 @@ def test_plot_leaves_out_the_count_of_a_last_window_that_may_be_incomplete(resul
 def test_plot_keeps_a_last_window_that_is_whole(last, end, rates):
     chart = plot(analytics.tumbling(calls(last), 10, end=end), column="rate")
     assert chart.marks[0].y.tolist() == rates
-    assert not chart.subtitle
+    assert "incomplete" not in chart.subtitle

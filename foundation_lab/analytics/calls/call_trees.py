@@ -19,13 +19,14 @@ from foundation_lab.analytics.arguments import (
     require_unused_names,
 )
 from foundation_lab.analytics.display import About, described
-from foundation_lab.analytics.frames import Frame, Timed, as_polars, values_of
+from foundation_lab.analytics.frames import Frame, Timed, as_polars, holds_seconds, values_of
 from foundation_lab.analytics.samples.percentiles import percentiles
 from foundation_lab.analytics.subjects import lack_of_calls, require_calls, rows_text
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.calls import incoming_among, requests_among
 from foundation_lab.recording.dataframes import sample_rate_of
 from foundation_lab.recording.overview import warn_of_sample
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.traces.agents import KINDS
 
 if TYPE_CHECKING:
@@ -63,7 +64,10 @@ def requests(calls: Frame) -> Frame:
         {'client'}
     """
     rows, back = _calls(calls)
-    return back(requests_among(rows))
+    found = requests_among(rows)
+    if isinstance(calls, Recording) and found.is_empty():
+        found = calls.requests
+    return _described(back(found), "calls", "Duration of the requests", calls, found)
 
 
 def self_times(calls: Frame) -> Frame:
@@ -126,7 +130,8 @@ def self_times(calls: Frame) -> Frame:
         covered, left_on="sequence", right_on="parent", how="left", maintain_order="left"
     )
     own = pl.col("duration") - pl.col("covered").fill_null(0)
-    return timed.restored(joined.with_columns(self_time=own.clip(lower_bound=0)).drop("covered"))
+    found = joined.with_columns(self_time=own.clip(lower_bound=0)).drop("covered")
+    return _described(timed.restored(found), "self_times", "Self time of the calls", calls, found)
 
 
 def critical_path(calls: Frame, correlation_id: str | None = None) -> Frame:
@@ -219,7 +224,8 @@ def incoming(calls: Frame) -> Frame:
     """
     rows, back = as_polars(calls)
     require_columns(rows, "calls", TREE)
-    return back(incoming_among(rows))
+    found = incoming_among(rows)
+    return _described(back(found), "calls", "Calls that the services received", calls, found)
 
 
 def service_map(calls: Frame, pools: Any = None) -> Frame:
@@ -283,6 +289,24 @@ def _calls(calls: Frame, *more: str) -> tuple[pl.DataFrame, Callable[[pl.DataFra
     require_columns(rows, "calls", [*_NEEDED, *more])
     # In pandas, whole numbers with gaps are floats.
     return rows.with_columns(pl.col("parent").cast(rows.schema["sequence"])), back
+
+
+def _described(
+    result: Frame, analysis: str, title: str, given: object, rows: pl.DataFrame
+) -> Frame:
+    """Return a result whose rows are calls with its `About`."""
+    is_seconds = holds_seconds(rows, given, "duration")
+    about = About(
+        analysis,
+        title,
+        rows_text(rows, ["service"]),
+        column="duration",
+        is_seconds=is_seconds,
+        seconds=["duration", "self_time"] if is_seconds else [],
+        groups=("service",),
+        notes=tuple(filter(None, [lack_of_calls(given)])),
+    )
+    return described(result, about)
 
 
 def _timed_calls(calls: Frame, *more: str) -> tuple[pl.DataFrame, Timed[Frame]]:

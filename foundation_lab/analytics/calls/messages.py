@@ -12,7 +12,9 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.traced_messages import traced_messages
+from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, as_polars, require_recording
+from foundation_lab.analytics.wording import count_text
 from foundation_lab.quantities import SignedSeconds, converts_arguments
 from foundation_lab.recording.recording import Recording
 
@@ -97,7 +99,9 @@ def messages(
         traced = traced_messages(recording.calls)
         unknown = dict.fromkeys(SCHEMA.keys() - traced.columns)
         whole = traced.with_columns(**unknown).select(*SCHEMA).cast(pl.Schema(SCHEMA))
-        return select_messages(whole, agent=agent, request=request, start=start, end=end)
+        return _described(
+            select_messages(whole, agent=agent, request=request, start=start, end=end)
+        )
     sent = _frame(recording, "message_sent")
     absent = [name for name in ("size", "body") if name not in sent.columns]
     sent = sent.with_columns(pl.lit(None).alias(name) for name in absent)
@@ -127,7 +131,7 @@ def messages(
         after=pl.Series(after, dtype=pl.String),
         round=pl.Series(list(rounds.values()), dtype=pl.Int64),
     ).select(pl.col(name).cast(dtype) for name, dtype in SCHEMA.items())
-    return select_messages(whole, agent=agent, request=request, start=start, end=end)
+    return _described(select_messages(whole, agent=agent, request=request, start=start, end=end))
 
 
 def select_messages(
@@ -193,11 +197,13 @@ def agent_activity(messages: Frame) -> Frame:
         dropped=(pl.col("outcome") == "dropped").sum().cast(pl.Int64),
         work=pl.col("work").sum(),
     )
-    return back(
+    activity = back(
         sent.join(got, on="agent", how="full", coalesce=True)
         .select("agent", pl.col("sent", "handled", "dropped", "work", "sent_bytes").fill_null(0))
         .sort("agent")
     )
+    about = About("agent_activity", "Messages of each agent", _counted(rows), seconds=["work"])
+    return described(activity, about)
 
 
 def known_messages(recording: Recording, agent: str, sequence: int | str) -> pl.DataFrame:
@@ -233,7 +239,8 @@ def known_messages(recording: Recording, agent: str, sequence: int | str) -> pl.
     is_read = (pl.col("began") <= sequence).fill_null(value=False)
     if trigger is not None:
         is_read |= pl.col("message_id") == trigger
-    return frame.filter((pl.col("to") == agent) & is_read).sort("began", nulls_last=True)
+    known = frame.filter((pl.col("to") == agent) & is_read).sort("began", nulls_last=True)
+    return _described(known, f"Messages that {agent} had read at event {sequence}")
 
 
 def leading_messages(recording: Recording, sequences: Iterable[int]) -> list[str | None]:
@@ -250,6 +257,15 @@ def leading_messages(recording: Recording, sequences: Iterable[int]) -> list[str
 
 
 # -- private ---------------------------------------------------------------------------------------
+
+
+def _described(rows: pl.DataFrame, title: str = "Messages between agents") -> pl.DataFrame:
+    return described(rows, About("messages", title, _counted(rows), seconds=["work"]))
+
+
+def _counted(rows: pl.DataFrame) -> str:
+    dropped = int((rows["outcome"] == "dropped").sum())
+    return count_text(len(rows), "message") + (f", {dropped:,} dropped" if dropped else "")
 
 
 def _messages_of(given: Frame) -> Frame:

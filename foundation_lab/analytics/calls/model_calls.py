@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns
+from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import require_recording
+from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.overview import warn_of_sample
 
 if TYPE_CHECKING:
@@ -64,7 +66,7 @@ def model_usage(
     if "attempt" not in calls.columns:  # traces that show no attempts
         calls = calls.with_columns(attempt=pl.lit(None, pl.Int64))
     keys = [by] if isinstance(by, str) else list(by)
-    require_columns(calls, "model.call", keys)
+    require_columns(calls, "by", keys)
     if prices is not None:
         calls = calls.with_columns(cost=_cost(prices))
     is_answered, attempt, cost = pl.col("outcome") == "ok", pl.col("attempt"), pl.col("cost")
@@ -82,7 +84,11 @@ def model_usage(
     is_unmetered = is_answered & (prompt + completion).is_null()
     if calls.select(is_unmetered.any()).item():
         totals["unmetered"] = is_unmetered.sum().cast(pl.Int64)
-    return calls.group_by(keys).agg(**totals).sort(keys) if keys else calls.select(**totals)
+    usage = calls.group_by(keys).agg(**totals).sort(keys) if keys else calls.select(**totals)
+    rows = count_text(len(calls), "model call")
+    return described(
+        usage, About("model_usage", "Use of language models", rows, seconds=["seconds"])
+    )
 
 
 def _known_sum(values: pl.Expr) -> pl.Expr:

@@ -10,6 +10,7 @@ from foundation_lab.analytics.arguments import (
     require_not_negative,
     require_positive,
 )
+from foundation_lab.analytics.display import as_table
 from foundation_lab.quantities import seconds
 
 if TYPE_CHECKING:
@@ -35,6 +36,9 @@ class ClosedQueue(NamedTuple):
     mean_number: float
     idle_probability: float
 
+    def _repr_html_(self) -> str:
+        return as_table(self, "The steady state of the queue with its users, by theory.")
+
 
 class BoundedQueue(NamedTuple):
     """Steady state of a queue with limited capacity.
@@ -50,6 +54,9 @@ class BoundedQueue(NamedTuple):
     utilisation: float
     mean_time: float
     mean_number: float
+
+    def _repr_html_(self) -> str:
+        return as_table(self, "The steady state of the queue with limited capacity, by theory.")
 
 
 def machine_repairman(

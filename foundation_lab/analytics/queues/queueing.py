@@ -11,6 +11,7 @@ from foundation_lab.analytics.arguments import (
     require_not_negative,
     require_positive,
 )
+from foundation_lab.analytics.display import as_table
 from foundation_lab.quantities import seconds
 
 if TYPE_CHECKING:
@@ -35,6 +36,9 @@ class Queue(NamedTuple):
     mean_time: float
     mean_waiting: float
     mean_number: float
+
+    def _repr_html_(self) -> str:
+        return as_table(self, "The steady state of the queue, by theory.")
 
 
 QueueFigures = Queue
@@ -296,6 +300,9 @@ class ImpatientQueue(NamedTuple):
     mean_wait: float
     mean_wait_served: float
     mean_waiting: float
+
+    def _repr_html_(self) -> str:
+        return as_table(self, "The steady state of the queue with timeouts, by theory.")
 
 
 def mmc_d(

@@ -9,8 +9,10 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns, require_numbers
+from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.frames import Timed, as_polars
 from foundation_lab.analytics.subjects import require_calls, warn_of_rows
+from foundation_lab.analytics.wording import duration_text, value_text
 from foundation_lab.recording.dataframes import column_name, sample_rate_of
 from foundation_lab.recording.overview import warn_of_sample
 
@@ -32,6 +34,13 @@ class LittlesLaw(NamedTuple):
     arrival_rate: float
     mean_time: float
     difference: float
+
+    def _repr_html_(self) -> str:
+        return as_sentence(
+            f"On average, {value_text(self.mean_number, is_seconds=False)} were in the system: "
+            f"{value_text(self.arrival_rate, is_seconds=False)} arrived per second, and each "
+            f"stayed for {duration_text(self.mean_time)}."
+        )
 
 
 def littles_law(

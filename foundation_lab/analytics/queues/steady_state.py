@@ -15,6 +15,7 @@ from foundation_lab.analytics.arguments import (
     require_positive,
 )
 from foundation_lab.analytics.autocorrelation import correlation_time
+from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.floats import magnitude
 from foundation_lab.analytics.frames import Frame, Timed, as_floats, finite_rows, parts
 from foundation_lab.analytics.samples.intervals import is_too_short, mean_error, mean_interval
@@ -34,6 +35,10 @@ class ConfidenceInterval(NamedTuple):
     mean: float
     low: float
     high: float
+
+    def _repr_html_(self) -> str:
+        mean, low, high = (f"{each:.4g}" for each in self)
+        return as_sentence(f"The mean is {mean}, with a confidence interval from {low} to {high}.")
 
 
 def batch_means(
@@ -315,7 +320,10 @@ def steady_state(
         for key, part in parts(rows, timed.rows, groups)
     ]
     schema: dict[str, Any] = {name: rows.schema[name] for name in groups} | _SCHEMA
-    return timed.summary(pl.DataFrame(found, schema=schema, orient="row"), "time")
+    means = pl.DataFrame(found, schema=schema, orient="row")
+    if means["is_too_short"].any():
+        timed = timed.noting("where is_too_short is true, the values have not settled; run longer")
+    return timed.summary(means, "time")
 
 
 def _judged(part: pl.DataFrame, precision: float, confidence: float) -> tuple[Any, ...]:

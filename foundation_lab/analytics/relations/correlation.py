@@ -14,9 +14,11 @@ from foundation_lab.analytics.arguments import (
     require_not_negative,
     window_length,
 )
+from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.floats import magnitude
 from foundation_lab.analytics.frames import Frame, Timed, as_polars
 from foundation_lab.analytics.series.windows import tumbled
+from foundation_lab.analytics.wording import duration_text
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.dataframes import column_name
 
@@ -36,6 +38,13 @@ class BestLag(NamedTuple):
     lag: float
     correlation: float
     pairs: int
+
+    def _repr_html_(self) -> str:
+        order = f"{'follows' if self.lag > 0 else 'leads'} by {duration_text(abs(self.lag))}"
+        when = f"when the second series {order}" if self.lag else "without a lag"
+        return as_sentence(
+            f"The correlation is strongest {when}: {self.correlation:.2f}, of {self.pairs:,} pairs."
+        )
 
 
 def lag_correlation(

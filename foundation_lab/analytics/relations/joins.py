@@ -2,17 +2,22 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Literal, get_args
 
 import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns
+from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Timed, as_polars, events_of
+from foundation_lab.analytics.wording import count_text
+from foundation_lab.recording.calls import IMPORTED
 from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+_STARTED = "foundation.request.started"
 _KEY = "correlation_id"
 How = Literal["inner", "left", "full", "semi", "anti"]
 
@@ -98,6 +103,7 @@ def journeys(events: Frame) -> Frame:
     Args:
         events: A recording's events in time order: `correlation_id`, `time` (virtual seconds),
             `service`, `event`; a frame of polars or pandas. Events without an id are ignored.
+            An imported span has only one event, and counts from its start.
 
     Returns:
         One row per correlation id, in order of first appearance: `correlation_id`, `start` and
@@ -121,19 +127,25 @@ def journeys(events: Frame) -> Frame:
     """
     timed = Timed.of(events_of(events))
     require_columns(timed.rows, "events", [_KEY, "service", "event"])
+    start = pl.col("time")
+    if "duration" in timed.rows.columns and _STARTED not in timed.rows["event"]:
+        start -= pl.when(pl.col("event").is_in(IMPORTED)).then("duration").fill_null(0)
     found = (
         timed.rows.filter(pl.col(_KEY).is_not_null())
         .group_by(_KEY, maintain_order=True)
         .agg(
-            pl.col("time").min().alias("start"),
+            start.min().alias("start"),
             pl.col("time").max().alias("end"),
-            (pl.col("time").max() - pl.col("time").min()).alias("span"),
+            (pl.col("time").max() - start.min()).alias("span"),
             pl.len().cast(pl.Int64).alias("events"),
             pl.col("service").drop_nulls().unique(maintain_order=True).alias("services"),
             pl.col("event").alias("names"),
         )
     )
-    return timed.converted(found, "start", "end")
+    rows = count_text(len(found), "correlation id")
+    about = About("journeys", "Time from the first to the last event", rows, column="span")
+    about = replace(about, is_seconds=True, seconds=["span"])
+    return described(timed.converted(found, "start", "end"), about)
 
 
 def causes(events: Frame, sequence: int) -> Frame:

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.autocorrelation import correlation_time
-from foundation_lab.analytics.display import About, Described, described
+from foundation_lab.analytics.display import About, Described, about_of, as_sentence, described
 from foundation_lab.analytics.floats import magnitude
 from foundation_lab.analytics.frames import (
     as_polars,
@@ -22,6 +22,7 @@ from foundation_lab.analytics.frames import (
 from foundation_lab.analytics.samples.intervals import clustered_interval, mean_error
 from foundation_lab.analytics.samples.percentiles import measured
 from foundation_lab.analytics.subjects import require_calls, rows_text, warn_of_rows
+from foundation_lab.analytics.wording import value_text
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.floats import Numbers
@@ -55,6 +56,18 @@ class QuantileDifference(Described):
     def is_significant(self) -> bool:
         """Whether the interval excludes 0."""
         return self.low > 0 or self.high < 0
+
+    def _repr_html_(self) -> str:
+        about = about_of(self) or About(title="Change of the quantile")
+        first, second, difference, low, high = (
+            value_text(each, is_seconds=about.is_seconds) for each in astuple(self)[:5]
+        )
+        verdict = "is significant" if self.is_significant else "may be chance"
+        sentence = (
+            f"{about.title}: from {first} to {second}. The difference of {difference} "
+            f"({low} to {high}) {verdict}."
+        )
+        return as_sentence(sentence, about)
 
 
 def quantile_difference(

@@ -13,9 +13,10 @@ from foundation_lab.analytics.arguments import (
     require_confidence,
 )
 from foundation_lab.analytics.autocorrelation import autocorrelations, summed
-from foundation_lab.analytics.display import Described, described
+from foundation_lab.analytics.display import About, Described, about_of, as_sentence, described
 from foundation_lab.analytics.frames import Frame, Timed, finite_rows, parts
 from foundation_lab.analytics.subjects import require_calls, unmixed
+from foundation_lab.analytics.wording import value_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -47,6 +48,10 @@ class Trend(Described):
     low: float
     high: float
     count: int
+
+    def _repr_html_(self) -> str:
+        about = about_of(self) or About()
+        return as_sentence(f"{course_text(self, about)} ({evidence_text(self, about)}).", about)
 
 
 def trend(
@@ -147,7 +152,37 @@ def trends(
         found.append((*key, *tested))
     schema = {name: timed.rows.schema[name] for name in groups} | dict.fromkeys(names, pl.Float64)
     schema |= {"direction": pl.String(), "count": pl.Int64()}
-    return timed.converted(pl.DataFrame(found, schema=schema, orient="row"))
+    table = pl.DataFrame(found, schema=schema, orient="row")
+    counts = {each: (table["direction"] == each).sum() for each in ("increasing", "decreasing")}
+    named = [f"{each}: {count:,} of {len(table):,}" for each, count in counts.items() if count]
+    if table["direction"].count():
+        timed = timed.noting("; ".join(named) or "no trend is significant")
+    slopes = ["slope_per_second", "low", "high"] if timed.about.is_seconds else []
+    return timed.converted(table, seconds=slopes)
+
+
+def course_text(found: Trend, about: About) -> str:
+    """Return a trend in words, such as "Duration rises by 1.1 ms a minute"."""
+    subject = about.column or "value"
+    subject = subject.capitalize() if subject in {"duration", "value"} else subject
+    if found.direction == "none":
+        return f"{subject} has no steady trend"
+    verb = "rises" if found.direction == "increasing" else "falls"
+    if not found.slope_per_second:  # most values are equal
+        return f"{subject} {verb} in a minority of the values"
+    slope = abs(found.slope_per_second) * about.period.seconds
+    size = value_text(slope, is_seconds=about.is_seconds)
+    return f"{subject} {verb} by {size} per {about.period.name}"
+
+
+def evidence_text(found: Trend, about: About) -> str:
+    """Return the interval of the slope and the p-value in words."""
+    low, high = (
+        value_text(each * about.period.seconds, is_seconds=about.is_seconds)
+        for each in (found.low, found.high)
+    )
+    chance = "p < 0.001" if found.p_value < 0.001 else f"p = {found.p_value:.2g}"
+    return f"slope {low} to {high} per {about.period.name}, {chance}"
 
 
 # -- private ---------------------------------------------------------------------------------------

@@ -22,6 +22,7 @@ from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.samples.percentiles import VALUE, measured, quantiles
 from foundation_lab.analytics.subjects import unmixed
+from foundation_lab.analytics.wording import duration_text
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.call_roles import has_role
@@ -38,6 +39,7 @@ _FAR = 100_000
 _MOST_WINDOWS: Final = 120  # as in the charts of recordings
 _FEWEST_WINDOWS: Final = 20  # a correlation needs 10 pairs of windows at each lag
 _ROWS_IN_WINDOW: Final = 5  # with fewer on average, more than one window in 100 is empty
+_NEARLY_WHOLE: Final = 0.9  # share of a window; the rate of a shorter part shows as a fall
 _ROUND_WINDOWS: Final = (15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 10_800, 21_600, 86_400)
 """The round lengths from 15 s to a day; all others are 1, 2 or 5 times a power of ten."""
 
@@ -112,7 +114,8 @@ def tumbling(
     windows = windows if fill else windows.filter(pl.col("count") > 0)
     title = "Rate and {} over time" if timed.column else "Rate over time"
     timed = timed.used_by("tumbling", title, group_columns(timed.rows, by), window=length)
-    return timed.summary(windows, "start", "end")
+    notes = _of_last_window(timed.rows, windows, length) if end is None else []
+    return timed.noting(*notes).summary(windows, "start", "end")
 
 
 def round_window(rows: pl.DataFrame, by: str | Sequence[str] = ()) -> float:
@@ -135,6 +138,18 @@ def round_window(rows: pl.DataFrame, by: str | Sequence[str] = ()) -> float:
     power = math.floor(math.log10(least / unit))
     lengths = (float(f"{step}e{power}") * unit for step in (1, 2, 5, 10, 20))
     return next(each for each in lengths if each >= least)
+
+
+def _of_last_window(rows: pl.DataFrame, windows: pl.DataFrame, length: float) -> list[str]:
+    """Return a note if the rows end so early in the last window that its rate may be too low."""
+    if windows.is_empty() or rows.is_empty():
+        return []
+    first, last = rows.select(first=pl.min("time"), last=pl.max("time")).row(0)
+    covered = last - windows["start"].max()
+    usual_gap = (last - first) / len(rows)
+    if covered + _ROWS_IN_WINDOW * usual_gap >= _NEARLY_WHOLE * length:
+        return []
+    return [f"the rows end {duration_text(covered)} into the last window, so its rate is too low"]
 
 
 def _column_or_series(frame: Any, column: str | None) -> str | None:
@@ -395,7 +410,10 @@ def red_metrics(
         "rate",
         (1 - pl.col("mean")).alias("error_ratio"),
     ).hstack(lengths.select(summaries))
-    return timed.summary(result, "time")
+    notes = _of_last_window(rows, ratios, length)
+    if not is_success.all():
+        notes.append("durations are those of the successful calls")
+    return timed.noting(*notes).summary(result, "time")
 
 
 def _without_pools(calls: pl.DataFrame) -> pl.DataFrame:

@@ -9,7 +9,7 @@ from weakref import WeakKeyDictionary
 import msgspec
 import polars as pl
 
-from foundation_lab.recording.calls import SCHEMA
+from foundation_lab.recording.calls import IMPORTED, SCHEMA
 from foundation_lab.recording.traces import routes
 
 if TYPE_CHECKING:
@@ -28,7 +28,6 @@ _DECODED_AT_ONCE: Final = 50_000
 
 _REQUEST: Final = "foundation.request.finished"
 _DESCRIBED: Final = "foundation.request.described"
-_IMPORTED: Final = (_REQUEST, "call.finished")
 _TYPES: Final[dict[frozenset[type], pl.DataType]] = {
     frozenset({int}): pl.Int64(),
     frozenset({float}): pl.Float64(),
@@ -104,7 +103,7 @@ def attribute_texts(recording: Recording) -> pl.DataFrame:
     """Return `sequence` and `attributes`, as JSON text, of the calls that have attributes."""
     frames = [
         recording.lazy_table(name).select("sequence", pl.col("attributes").cast(pl.String))
-        for name in _IMPORTED
+        for name in IMPORTED
         if name in recording.counts and "attributes" in recording.schema(name)
     ]
     if _DESCRIBED in recording.counts:  # all calls of a simulated request have its attributes

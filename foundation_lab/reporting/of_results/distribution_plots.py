@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
@@ -19,11 +20,12 @@ from foundation_lab.reporting.drawing.marks import (
     Steps,
     vertical_rule,
 )
-from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.thinning import shape_of
 from foundation_lab.reporting.of_results.parts import (
     MOST_ROWS,
     PANEL_HEIGHT,
+    ValueAxis,
+    add_line,
     floats,
     group_name,
     groups_of,
@@ -31,99 +33,102 @@ from foundation_lab.reporting.of_results.parts import (
     over_time,
     parts_of,
 )
-from foundation_lab.reporting.palette import BLUE, GREY, RED, SERIES_COLOURS, translucent
+from foundation_lab.reporting.palette import BLACK, BLUE, GREY, RED, SERIES_COLOURS, translucent
+from foundation_lab.reporting.units import duration_text, number_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from foundation_lab.analytics.display import About
+    from foundation_lab.analytics.floats import Numbers
     from foundation_lab.reporting.drawing.chart import Chart, ScaleName
-    from foundation_lab.reporting.drawing.marks import Dash
 
 _MOST_MAPS: Final = 6
-_DASHES: Final[tuple[Dash, ...]] = ("solid", "dash", "dot", "dashdot")
+_ENDS: Final = ("estimate", "low", "high")
 _ESTIMATE: Final = Marker(size=9)
+
+_WIDE: Final = 100
+"""The ratio of values at which the smallest one lies within a marker's width of 0."""
 
 _COUNT_COLOURS: Final = ((0, translucent(BLUE, 0.08)), (1, BLUE))
 """Even the lowest count has some colour, to set it apart from an empty cell."""
 
 
-def red_metrics(windows: pl.DataFrame, groups: Sequence[str]) -> Chart:
+def red_metrics(windows: pl.DataFrame, about: About) -> Chart:
     """Return rate, error ratio and durations over time, with one colour for each group."""
-    measures = _measures(windows)
-    panels = {
-        "calls per second": ["rate"],
-        "errors (%)": ["error_ratio"],
-        f"duration ({', '.join(measures)})": measures,
-    }
     rows = windows.with_columns(error_ratio=pl.col("error_ratio").cast(pl.Float64) * 100)
-    return _panels_of_lines("Rate, errors and durations", rows, "time", groups, panels)
+    panels = {"calls per second": "rate", "errors (%)": "error_ratio"}
+    about = replace(about, time="time", column=about.column or "duration")
+    return _panels_of_lines("Rate, errors and durations", rows, about, panels)
 
 
-def windows(rows: pl.DataFrame, groups: Sequence[str]) -> Chart:
+def windows(rows: pl.DataFrame, about: About) -> Chart:
     """Return the rate of rows and their values over time, with one colour for each group."""
-    measures = _measures(rows)
-    panels = {"rows per second": ["rate"], f"value ({', '.join(measures)})": measures}
-    return _panels_of_lines("Rate and values", rows, "start", groups, panels)
+    about = replace(about, time="start")
+    return _panels_of_lines("Rate and values", rows, about, {"number per second": "rate"})
 
 
-def grouped_lines(
-    rows: pl.DataFrame, time: str, groups: Sequence[str], columns: Sequence[str]
-) -> Chart:
-    """Return one panel for each column, with one line for each group."""
-    canvas, axis = over_time(", ".join(columns), rows[time], headings=columns, panel_height=150)
-    for name, part, colour in groups_of(canvas, rows, groups):
-        for panel, column in enumerate(columns):
-            known = part.select(time, column).drop_nulls()
-            canvas.add(Line(name, axis.at(known[time]), floats(known[column]), colour, panel=panel))
-    return canvas.finish(has_joint_tooltip=True)
-
-
-def percentiles(rows: pl.DataFrame, groups: Sequence[str]) -> Chart:
+def percentiles(rows: pl.DataFrame, about: About) -> Chart:
     """Return the percentiles of each group, with their intervals."""
-    measures = [name for name in rows.columns if _is_quantile(name)]
-    canvas, names, shown = _canvas_of_rows("Percentiles", Axis(from_zero=True), rows, groups)
+    measures = _measures(rows)
+    shown = rows.head(MOST_ROWS)
+    x = ValueAxis(about, *shown.select(measures))
+    is_log = _is_wide(np.concatenate([floats(shown[each]) for each in measures]))
+    axis = Axis(x.title, "log") if is_log else Axis(x.title, from_zero=True)
+    is_single = len(rows) == 1 and not about.groups
+    if is_single:
+        canvas, names = in_rows("Percentiles", axis, measures, row_height=40), []
+    else:
+        canvas, names, shown = _canvas_of_rows("Percentiles", axis, rows, about.groups)
     for measure, colour in zip(measures, SERIES_COLOURS, strict=False):
-        intervals = None
+        points = Points(measure, x.at(shown[measure]), names, colour, marker=_ESTIMATE)
         if f"{measure}_low" in rows.columns:
-            intervals = Intervals(floats(shown[f"{measure}_low"]), floats(shown[f"{measure}_high"]))
-        values = shown[measure].to_numpy()
-        canvas.add(Points(measure, values, names, colour, marker=_ESTIMATE, x_intervals=intervals))
+            ends = (x.at(shown[f"{measure}_{end}"]) for end in ("low", "high"))
+            points = replace(points, x_intervals=Intervals(*ends))
+        if is_single:
+            label = (duration_text if about.is_seconds else number_text)(shown[measure][0])
+            points = replace(points, y=[measure], colour=BLUE, labels=[label], in_legend=False)
+        canvas.add(points)
     return canvas.finish()
 
 
-def histogram(bins: pl.DataFrame, groups: Sequence[str]) -> Chart:
+def histogram(bins: pl.DataFrame, about: About) -> Chart:
     """Return the share of the values in each interval."""
-    x, y = Axis("value", _scale(bins)), Axis("values (%)", from_zero=True)
-    canvas = Canvas("Histogram", x, y, panel_height=PANEL_HEIGHT)
-    for name, part, colour in groups_of(canvas, bins, groups):
+    x, y = ValueAxis(about, bins["high"]), Axis("share of the values (%)", from_zero=True)
+    canvas = Canvas("Histogram", Axis(x.title, _scale(bins)), y, panel_height=PANEL_HEIGHT)
+    for name, part, colour in groups_of(canvas, bins, about.groups):
         edges = pl.concat([part["low"], part["high"].tail(1)])
         shares = 100 * pl.concat([part["share"], part["share"].tail(1)])
-        canvas.add(Steps(name, floats(edges), floats(shares), colour, is_filled=not groups))
+        canvas.add(Steps(name, x.at(edges), floats(shares), colour, is_filled=not about.groups))
     return canvas.finish()
 
 
-def cdf(rows: pl.DataFrame, groups: Sequence[str]) -> Chart:
+def cdf(rows: pl.DataFrame, about: About) -> Chart:
     """Return the share of values up to each value."""
-    x, y = Axis("value"), Axis("values up to it (%)", range=(0, 101))
-    canvas = Canvas("Cumulative distribution", x, y, panel_height=PANEL_HEIGHT)
-    for name, part, colour in groups_of(canvas, rows, groups):
+    x, y = ValueAxis(about, rows["value"]), Axis("values up to it (%)", range=(0, 101))
+    upper_halves = floats(rows.filter(pl.col("share") >= 0.5)["value"])
+    is_log = _is_wide(upper_halves) and floats(rows["value"]).min() > 0
+    axis = Axis(x.title, "log" if is_log else "linear")
+    canvas = Canvas("Cumulative distribution", axis, y, panel_height=PANEL_HEIGHT)
+    for name, part, colour in groups_of(canvas, rows, about.groups):
         # The shares rise evenly, so the shape of the line lies in the values.
         shown = (
             part[shape_of(floats(part["value"]), MAX_POINTS)] if len(part) > MAX_POINTS else part
         )
-        canvas.add(Steps(name, floats(shown["value"]), floats(100 * shown["share"]), colour))
+        canvas.add(Steps(name, x.at(shown["value"]), floats(100 * shown["share"]), colour))
     return canvas.finish()
 
 
-def heat_map(cells: pl.DataFrame, groups: Sequence[str]) -> Chart:
+def heat_map(cells: pl.DataFrame, about: About) -> Chart:
     """Return the number of values by time and interval, with one panel for each group."""
-    parts = parts_of(cells, groups)
+    parts, y = parts_of(cells, about.groups), ValueAxis(about, cells["high"])
     shown = parts[:_MOST_MAPS]
     canvas, axis = over_time(
         "Distribution over time",
         cells["time"],
-        Axis("value", _scale(cells)),
+        Axis(y.title, _scale(cells)),
         headings=[name for name, _ in shown],
+        panel_height=PANEL_HEIGHT if len(shown) == 1 else PANEL_HEIGHT // 2,
     )
     if len(shown) < len(parts):
         canvas.notes.append(f"the first {len(shown)} of {len(parts)} groups")
@@ -138,7 +143,7 @@ def heat_map(cells: pl.DataFrame, groups: Sequence[str]) -> Chart:
         heat = Heat(
             "values",
             axis.at(times),
-            np.append(table["low"].to_numpy(), max(part["high"])),
+            y.at(pl.Series([*table["low"], max(part["high"])])),
             np.where(counts == 0, np.nan, counts),
             _COUNT_COLOURS,
             lowest=0,
@@ -149,23 +154,31 @@ def heat_map(cells: pl.DataFrame, groups: Sequence[str]) -> Chart:
     return canvas.finish()
 
 
-def comparison(rows: pl.DataFrame, groups: Sequence[str]) -> Chart:
+def comparison(rows: pl.DataFrame, about: About) -> Chart:
     """Return the differences between two frames with their intervals."""
-    title = "Difference of the second to the first"
+    rows = rows.with_columns(estimate="difference")
+    x = ValueAxis(about, *rows.select(_ENDS), name="second minus first")
     is_significant = [bool(each) for each in rows["is_significant"]]
-    return _effects(title, rows, [*groups, "statistic"], "difference", is_significant)
+    title = about.title or "Difference of the second to the first"
+    return _effects(title, rows, [*about.groups, "statistic"], x, is_significant)
 
 
-def trends(rows: pl.DataFrame, groups: Sequence[str]) -> Chart:
+def trends(rows: pl.DataFrame, about: About) -> Chart:
     """Return the slopes of the groups with their intervals."""
+    per_period = pl.col("low", "high") * about.period.seconds
+    rows = rows.with_columns(per_period, estimate=pl.col("slope_per_second") * about.period.seconds)
+    x = ValueAxis(about, *rows.select(_ENDS), name=f"change per {about.period.name}")
     is_significant = [each not in {None, "none"} for each in rows["direction"]]
-    return _effects("Trends: change per second", rows, groups, "slope_per_second", is_significant)
+    return _effects("Trends", rows, about.groups, x, is_significant)
 
 
-def means(rows: pl.DataFrame, groups: Sequence[str]) -> Chart:
+def means(rows: pl.DataFrame, about: About) -> Chart:
     """Return means with their intervals."""
-    canvas, names, shown = _canvas_of_rows("Means", Axis(), rows, groups)
-    canvas.add(_estimates("", shown, "mean", names, BLUE))
+    rows = rows.with_columns(estimate="mean")
+    x = ValueAxis(about, *rows.select(_ENDS))
+    axis = Axis(x.title, from_zero=about.is_seconds)
+    canvas, names, shown = _canvas_of_rows("Means", axis, rows, about.groups)
+    canvas.add(_estimates("", shown, x, names, BLUE))
     return canvas.finish()
 
 
@@ -181,31 +194,45 @@ def _measures(rows: pl.DataFrame) -> list[str]:
     return [name for name in rows.columns if _is_quantile(name)] or ["mean"]
 
 
-def _panels_of_lines(
-    title: str,
-    rows: pl.DataFrame,
-    time: str,
-    groups: Sequence[str],
-    panels: dict[str, list[str]],
-) -> Chart:
-    """Return panels above each other, given as their headings and columns."""
-    canvas, axis = over_time(
-        title, rows[time], Axis(from_zero=True), headings=list(panels), panel_height=170
+def _is_wide(values: Numbers) -> bool:
+    """Return whether the small values need a logarithmic axis to be told apart."""
+    known = values[np.isfinite(values)]
+    return bool(len(known) and 0 < _WIDE * known.min() < known.max())
+
+
+def _panels_of_lines(title: str, rows: pl.DataFrame, about: About, counts: dict[str, str]) -> Chart:
+    """Return a panel for each of the counts, by its name, and panels for the analysed column.
+
+    The percentiles of a single series share a panel. Those of groups have a panel each.
+    """
+    measures = [name for name in _measures(rows) if name in rows.columns]
+    y = ValueAxis(about, *rows.select(measures))
+    panels = {name: [column] for name, column in counts.items()}
+    if about.groups:
+        panels |= {f"{measure} of {y.title}": [measure] for measure in measures}
+    elif measures:
+        panels[y.title] = measures
+    canvas, time = over_time(
+        title,
+        rows[about.time],
+        Axis(next(iter(counts)) if len(panels) == 1 else "", from_zero=True),
+        headings=[""] if len(panels) == 1 else list(panels),
+        panel_height=max(PANEL_HEIGHT // len(panels), 130),
     )
-    for name, part, colour in groups_of(canvas, rows, groups):
+    for name, part, colour in groups_of(canvas, rows, about.groups):
         for panel, columns in enumerate(panels.values()):
-            for column, dash in zip(columns, _DASHES, strict=False):
+            for column, own in zip(columns, SERIES_COLOURS, strict=False):
+                is_measure = column in measures
                 line = Line(
-                    name if len(columns) == 1 else shortened(f"{name} {column}".strip()),
-                    axis.at(part[time]),
-                    floats(part[column]),
-                    colour,
-                    dash=dash,
+                    name or column,
+                    time.at(part[about.time]),
+                    y.at(part[column]) if is_measure else floats(part[column]),
+                    colour if name else (own if is_measure else BLACK),
                     panel=panel,
-                    group=name,
-                    in_legend=panel == 0,
+                    in_legend=bool(name) or is_measure,
+                    unit=y.unit if is_measure else "",
                 )
-                canvas.add(line)
+                add_line(canvas, line)
     return canvas.finish(has_joint_tooltip=True)
 
 
@@ -223,26 +250,28 @@ def _canvas_of_rows(
 
 
 def _effects(
-    title: str, rows: pl.DataFrame, groups: Sequence[str], column: str, is_significant: list[bool]
+    title: str, rows: pl.DataFrame, groups: Sequence[str], x: ValueAxis, is_significant: list[bool]
 ) -> Chart:
-    """Return the values of a column with their intervals beside a line at 0."""
+    """Return estimates with their intervals beside a line at 0."""
     if len(rows) > MOST_ROWS:  # the rows that are cut off should be those without a difference
         order = sorted(range(len(rows)), key=lambda row: not is_significant[row])
         rows, is_significant = rows[order], [is_significant[row] for row in order]
-    canvas, names, shown = _canvas_of_rows(title, Axis(), rows, groups)
+    canvas, names, shown = _canvas_of_rows(title, Axis(x.title, from_zero=True), rows, groups)
     verdicts = is_significant[: len(shown)]
     for verdict in dict.fromkeys(verdicts):
         own = [row for row, each in enumerate(verdicts) if each == verdict]
         name, colour = ("significant", RED) if verdict else ("not significant", GREY)
-        canvas.add(_estimates(name, shown[own], column, [names[row] for row in own], colour))
+        canvas.add(_estimates(name, shown[own], x, [names[row] for row in own], colour))
     canvas.annotate(vertical_rule(0, GREY))
     return canvas.finish()
 
 
-def _estimates(name: str, rows: pl.DataFrame, column: str, names: list[str], colour: str) -> Points:
-    """Return the values of a column with their intervals, `low` to `high`, in named rows."""
-    intervals = Intervals(floats(rows["low"]), floats(rows["high"]))
-    values = floats(rows[column])
+def _estimates(
+    name: str, rows: pl.DataFrame, x: ValueAxis, names: list[str], colour: str
+) -> Points:
+    """Return the column `estimate` with its intervals, `low` to `high`, in named rows."""
+    intervals = Intervals(x.at(rows["low"]), x.at(rows["high"]))
+    values = x.at(rows["estimate"])
     return Points(name, values, names, colour, marker=_ESTIMATE, x_intervals=intervals)
 
 

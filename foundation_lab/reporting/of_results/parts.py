@@ -2,20 +2,27 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+import numpy as np
 import polars as pl
 
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.marks import Line, Marker, Points
 from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened
 from foundation_lab.reporting.drawing.timeline import TimeColumn
 from foundation_lab.reporting.palette import SERIES_COLOURS
+from foundation_lab.reporting.units import unit_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from foundation_lab.reporting.drawing.marks import Values
+    from foundation_lab.analytics.display import About
+    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.reporting.drawing.chart import Chart
+    from foundation_lab.reporting.drawing.marks import Dash
 
 MOST_LINES: Final = len(SERIES_COLOURS)
 """The largest number of lines in a panel: one for each colour."""
@@ -27,6 +34,38 @@ PANEL_HEIGHT: Final = 300
 """The height in pixels of a single panel."""
 
 _PLAIN_AXIS: Final = Axis()
+
+_DASHES: Final[tuple[Dash, ...]] = ("dash", "dashdot", "dot")
+_NEAR: Final = 0.005
+"""The share of a panel's height that is about the width of a line."""
+
+_MOSTLY: Final = 0.75
+_EQUAL_STEPS: Final = 0.75
+"""The share of equal steps in time from which a series counts as sampled at a fixed interval."""
+
+_PAUSE: Final = 5
+"""A pause is this many times the 90th percentile of the steps; 1 random arrival in 10⁵ has one."""
+
+
+class ValueAxis:
+    """The axis for the analysed column; seconds get the unit that suits the drawn values.
+
+    Attributes:
+        unit: The symbol of the unit; empty if it is unknown.
+        title: The name of the column, with the unit.
+    """
+
+    def __init__(self, about: About, *drawn: pl.Series, name: str = "") -> None:
+        self.unit, self._seconds = "", 1.0
+        if about.is_seconds:
+            sizes = np.abs(np.concatenate([[0.0], *map(floats, drawn)]))
+            self.unit, self._seconds = unit_of(float(sizes[np.isfinite(sizes)].max()))
+        name = shortened(name or about.column or "value")
+        self.title = f"{name} ({self.unit})" if self.unit else name
+
+    def at(self, values: pl.Series) -> Numbers:
+        """Return the positions of values on the axis."""
+        return floats(values) / self._seconds
 
 
 class Group(NamedTuple):
@@ -79,6 +118,66 @@ def in_rows(title: str, x: Axis, names: Sequence[str], row_height: int = 26) -> 
     return Canvas(title, x, rows, panel_height=60 + row_height * len(names))
 
 
-def floats(column: pl.Series) -> Values:
+def add_line(canvas: Canvas, line: Line) -> None:
+    """Add a line over time that is broken at pauses; a value without neighbours gets a marker."""
+    order = np.argsort(line.x, kind="stable")
+    x, y = np.asarray(line.x)[order], np.asarray(line.y, dtype=np.float64)[order]
+    if not has_fixed_interval(x):  # the rows without a value may be those of other columns
+        x, y = x[~np.isnan(y)], y[~np.isnan(y)]
+    steps = np.diff(x).astype(np.float64)
+    if (steps > 0).any():
+        usual, long = np.quantile(steps[steps > 0], [0.5, 0.9], method="lower")
+        longest = 1.5 * usual if has_fixed_interval(x) else _PAUSE * long
+        pauses = 1 + np.flatnonzero(steps > longest)
+        x, y = np.insert(x, pauses, x[pauses]), np.insert(y, pauses, np.nan)
+    canvas.add(replace(line, x=x, y=y))
+    is_known = np.pad(~np.isnan(y), 1)
+    is_alone = is_known[1:-1] & ~is_known[:-2] & ~is_known[2:]
+    if len(x) > 1 and is_alone.any():
+        dots = Points(line.name, x[is_alone], y[is_alone], line.colour, marker=Marker(4))
+        canvas.add(replace(dots, panel=line.panel, group=line.group, in_legend=False))
+
+
+def uncovered(chart: Chart) -> Chart:
+    """Return a chart in which a line is dashed if it would hide another one.
+
+    A service that only passes its calls on has nearly the same line as the one that it calls.
+    """
+    dashes: dict[str, Dash] = {}
+    for panel in range(len(chart.panels)):
+        lines = [each for each in chart.marks if isinstance(each, Line) and each.panel == panel]
+        for place, line in enumerate(lines):
+            if hidden := sum(_covers(line, each) for each in lines[:place]):
+                dashes.setdefault(line.name, _DASHES[(hidden - 1) % len(_DASHES)])
+    marks = [
+        replace(mark, dash=dashes[mark.name])
+        if isinstance(mark, Line) and mark.name in dashes
+        else mark
+        for mark in chart.marks
+    ]
+    return replace(chart, marks=tuple(marks))
+
+
+def _covers(line: Line, other: Line) -> bool:
+    """Return whether a line lies on another one for most of its length."""
+    x, y, other_x, other_y = (
+        np.asarray(each).astype(np.float64) for each in (line.x, line.y, other.x, other.y)
+    )
+    if not np.nan_to_num(y).any() or not len(other_x):  # a line at 0 is no reason for dashes
+        return False
+    distances = np.abs(np.interp(x, other_x, other_y) - y)
+    return bool((distances <= _NEAR * np.nanmax(np.abs(y))).mean() >= _MOSTLY)
+
+
+def has_fixed_interval(times: Numbers) -> bool:
+    """Return whether sorted times are those of samples at a fixed interval, and not of events."""
+    steps = np.diff(times).astype(np.float64)
+    if not len(steps):
+        return True
+    usual = np.median(steps)
+    return bool(usual > 0 and np.isclose(steps, usual, rtol=0.1, atol=0).mean() >= _EQUAL_STEPS)
+
+
+def floats(column: pl.Series) -> Numbers:
     """Return a column of any numeric type as floats, with NaN for null."""
     return column.cast(pl.Float64).to_numpy()

@@ -1,4 +1,8 @@
-"""`plot`: the figure of any result of an analysis."""
+"""`plot`: the figure of any result of an analysis.
+
+A result says what it is in its `About`. For a frame that has none, because it was filtered or comes
+from elsewhere, `guesses` makes one from the names of its columns.
+"""
 
 from __future__ import annotations
 
@@ -9,51 +13,76 @@ import polars as pl
 
 from foundation_lab.analytics import Changes, Investigation, QuantileDifference, Trend
 from foundation_lab.analytics.arguments import group_columns
-from foundation_lab.analytics.frames import Timed, as_polars, has_time, time_column, time_index
+from foundation_lab.analytics.display import About, about_of
+from foundation_lab.analytics.frames import (
+    as_polars,
+    has_time,
+    holds_seconds,
+    time_column,
+    time_index,
+)
+from foundation_lab.analytics.subjects import unmixed
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.overview import text_of_sample_rate
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.canvas import empty_chart
+from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened
 from foundation_lab.reporting.of_recordings.investigation_chart import investigation
 from foundation_lab.reporting.of_results import (
     change_plots,
     distribution_plots,
+    guesses,
     last_window,
     relation_plots,
     series_plots,
     service_map,
+    usage_plots,
 )
+from foundation_lab.reporting.of_results.parts import uncovered
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from foundation_lab.reporting.drawing.chart import Chart
 
-_BY_COLUMNS: Final[dict[str, Callable[[pl.DataFrame, list[str]], Chart]]] = {
-    "caller service errors": service_map.service_map,
-    "first second lag": relation_plots.correlations,
-    "lag pearson": relation_plots.lags,
-    "time dropped mean low high effective": distribution_plots.means,
-    "time count rate error_ratio mean": distribution_plots.red_metrics,
-    "count mean min max": distribution_plots.percentiles,
-    "time low high count": distribution_plots.heat_map,
-    "low high count share": distribution_plots.histogram,
-    "value share": distribution_plots.cdf,
-    "statistic first second difference low high is_significant": distribution_plots.comparison,
-    "direction slope_per_second low high tau": distribution_plots.trends,
-    "kind service self_time": relation_plots.self_times,
-    "sequence time event service cause": relation_plots.events,
-    "window start end count rate mean": distribution_plots.windows,
+_OF_TABLES: Final[dict[str, Callable[[pl.DataFrame, About], Chart]]] = {
+    "agent_activity": usage_plots.agent_activity,
+    "cdf": distribution_plots.cdf,
+    "compare_samples": distribution_plots.comparison,
+    "correlations": relation_plots.correlations,
+    "critical_path": relation_plots.critical_path,
+    "events": relation_plots.events,
+    "heat_map": distribution_plots.heat_map,
+    "histogram": distribution_plots.histogram,
+    "lag_correlation": relation_plots.lags,
+    "messages": usage_plots.messages,
+    "model_usage": usage_plots.model_usage,
+    "percentiles": distribution_plots.percentiles,
+    "red_metrics": distribution_plots.red_metrics,
+    "resource_usage": usage_plots.resource_usage,
+    "self_times": relation_plots.self_times,
+    "service_map": lambda pairs, _: service_map.service_map(pairs),
+    "steady_state": distribution_plots.means,
+    "trends": distribution_plots.trends,
+    "tumbling": distribution_plots.windows,
+    "worker_pools": usage_plots.worker_pools,
 }
-"""The columns that identify a result; those before them are its groups. The first match counts."""
+"""The figures of results whose columns are fixed, by analysis."""
 
-_ADDED: Final = {"expected", "is_start", "moving_average", "ewma"}
-"""Columns that some analyses add to the frame, which may be the result of another analysis."""
+_OF_SERIES: Final[dict[str, Callable[[pl.DataFrame, About], Chart]]] = {
+    "anomalies": series_plots.anomalies,
+    "anomaly_scores": series_plots.expected_band,
+    "baseline": series_plots.expected_band,
+    "calls": series_plots.values,
+    "change_points": series_plots.change_points,
+    "ewma": series_plots.averages,
+    "journeys": series_plots.values,
+    "moving_average": series_plots.averages,
+}
+"""The figures that show one column over time, by analysis. All other frames are drawn as lines."""
 
 _TIMES: Final = {"time", "start", "end", "low", "high"}
 """The columns of results in which durations are times since the start."""
-
-_STEPS: Final = {"start", "time", "duration", "kind", "service", "outcome", "sequence"}
-"""The columns of a critical path."""
 
 
 def plot(
@@ -66,12 +95,15 @@ def plot(
 ) -> Chart:
     """Return the figure of a result of `foundation_lab.analytics`, or of any series.
 
+    A result knows its column, its unit, its groups and the series that was analysed. A frame that
+    is derived from it does not, and may need the further arguments.
+
     Args:
         result: What an analysis returned: a frame of polars or pandas, a `Trend`, a
             `QuantileDifference`, `Changes` or an `Investigation`. Other frames, and series, are
             drawn as lines.
         series: The frame that was analysed, as background of `change_points`, `anomalies` and
-            `trend`; only `trend` needs it.
+            `trend`.
         column: The column that was analysed; needed if there are several numeric columns and none
             is called `value` or `duration`. For a result with one row per window, it selects the
             column to draw.
@@ -86,102 +118,96 @@ def plot(
     Examples:
         >>> from foundation_lab import analytics, lab
         >>> from foundation_lab.reporting import charts
-        >>> calls = lab.run("first_run", until=1).calls
-        >>> charts.plot(analytics.percentiles(calls, by="service")).layout.title.text
-        'Percentiles'
+        >>> recording = lab.run("first_run", until=1)
+        >>> charts.plot(analytics.percentiles(recording, by="service")).layout.title.text
+        'Percentiles of duration by service'
     """
     column = None if column is None else dataframes.column_name(column)
     if isinstance(result, Investigation):
         return investigation(result)
     if isinstance(result, Changes):
         return change_plots.changes(result)
+    about = about_of(result) or About()
     if isinstance(result, Trend):
-        return _of_trend(result, series, column, time)
-    if isinstance(result, QuantileDifference):
+        chart = _of_trend(result, about, series, column, time)
+    elif isinstance(result, QuantileDifference):
         row = {"statistic": "quantile", "is_significant": result.is_significant, **asdict(result)}
-        return distribution_plots.comparison(pl.DataFrame([row]), [])
-    return _of_frame(result, series, column, by, time)
+        chart = distribution_plots.comparison(pl.DataFrame([row]), about)
+    elif dataframes.is_frame(result) or isinstance(result, Recording):
+        about = about if by is None else replace(about, groups=_groups(result, series, by))
+        chart = _of_frame(unmixed(result), about, series, column, time)
+    else:
+        remedy = "call its method plot()" if hasattr(result, "plot") else "a notebook shows it"
+        raise TypeError(f"a {type(result).__name__} is not a frame, and has no figure; {remedy}")
+    sample = text_of_sample_rate(dataframes.sample_rate_of(result))
+    return replace(chart, notes=(*filter(None, [sample, about.rows]), *chart.notes))
 
 
-def _of_frame(
-    result: Any, series: Any, column: str | None, by: str | Sequence[str] | None, time: str
-) -> Chart:
+def _of_frame(result: Any, about: About, series: Any, column: str | None, time: str) -> Chart:
     rows, _ = as_polars(result)
-    if rows.is_empty() and series is None:
-        return empty_chart("Result", "The result has no rows.")
+    if rows.is_empty() and series is None and (about.series is None or about.series.is_empty()):
+        message = replace(about, title="", rows="").caption or "The result has no rows."
+        return empty_chart(about.title or "Result", message)
     if time == "time" and not has_time(rows) and (index := time_index(rows, result)):
         rows = rows.rename({index: time})
     rows, notes = last_window.without_doubtful_rate(rows, column)
-    chart = _of_rows(rows, series, column, by, time)
-    sample = text_of_sample_rate(dataframes.sample_rate_of(result))
-    return replace(chart, notes=(*filter(None, [sample]), *chart.notes, *notes))
-
-
-def _of_rows(
-    rows: pl.DataFrame, series: Any, column: str | None, by: str | Sequence[str] | None, time: str
-) -> Chart:
-    names = set(rows.columns)
-    if names - {"operation"} == _STEPS:
-        return relation_plots.critical_path(Timed.of(rows, column="duration", also=["start"]).rows)
-    is_series = bool(names & _ADDED) or column in names
-    for columns, draw in _BY_COLUMNS.items():
-        needed = columns.split()
-        if names.issuperset(needed) and not is_series:
-            first = min(rows.columns.index(name) for name in needed)
-            return draw(rows, rows.columns[:first])
-    return _of_series(rows, series, column, by, time)
-
-
-def _of_trend(result: Trend, series: Any, column: str | None, time: str) -> Chart:
-    if series is None:
-        raise ValueError("a trend is drawn on its series; give it: charts.plot(trend, series)")
-    rows, at = _timed(series, time)
-    return series_plots.trend(result, rows, at, series_plots.value_column(rows, at, column))
-
-
-def _of_series(
-    rows: pl.DataFrame,
-    series: Any,
-    column: str | None,
-    by: str | Sequence[str] | None,
-    time: str,
-) -> Chart:
-    names = set(rows.columns)
-    rows, at = _timed(rows, time if dataframes.column_name(time) in names else "time")
-    given, given_at = (None, at) if series is None else _timed(series, time)
-    if {"before", "after", "low", "high"} <= names:
-        name = "" if given is None else series_plots.value_column(given, given_at, column)
-        return series_plots.change_points(rows, given, given_at, name)
-    if "is_start" in names:
-        name = series_plots.value_column(rows, at, column)
-        groups = _groups(rows if given is None else given, at, by)
-        return series_plots.anomalies(rows, given, at, name, groups)
-    if {"expected", "low", "high"} <= names:
-        name = series_plots.value_column(rows, at, column)
-        return series_plots.expected_band(rows, at, name, _groups(rows, at, by))
-    if column is None:
-        shown = series_plots.numeric_columns(rows, at)
+    if not about.analysis:
+        about = guesses.about_rows(rows, about)
+    if about.analysis in _OF_TABLES and column not in rows.columns:
+        chart = _titled(_OF_TABLES[about.analysis](rows, about), about)
     else:
-        averages = [name for name in ("moving_average", "ewma") if name in names - {column}]
-        shown = [series_plots.value_column(rows, at, column), *averages]
-    if not shown:
-        raise ValueError(f"the frame has no column with numbers; it has {rows.columns}")
-    groups = _groups(rows, at, by)
-    if groups:
-        values = [name for name in shown if name not in groups]
-        return distribution_plots.grouped_lines(rows, at, groups, values)
-    return series_plots.lines(rows, at, shown)
+        chart = _over_time(rows, about, series, column, about.time if time == "time" else time)
+    return uncovered(replace(chart, notes=(*chart.notes, *notes)))
 
 
-def _groups(rows: pl.DataFrame, time: str, by: str | Sequence[str] | None) -> list[str]:
-    """Return the given columns, or those by which a series is probably grouped."""
-    if by is not None:
-        return group_columns(rows, by)
-    if {"window", "start"} <= set(rows.columns):  # the result of `tumbling`
-        return rows.columns[: rows.columns.index("window")]
-    texts = rows.drop(time).select(pl.col(pl.String, pl.Categorical, pl.Enum))
-    has_groups = texts.width == 1 and texts.n_unique() < len(rows)
-    return texts.columns if has_groups else []
+def _over_time(
+    given: pl.DataFrame, about: About, series: Any, column: str | None, time: str
+) -> Chart:
+    rows, at = _timed(given, time if dataframes.column_name(time) in given.columns else "time")
+    about = _on_series(about, series, time, at)
+    analysed = rows if about.series is None else about.series
+    if not about.title and not about.groups:
+        about = replace(about, groups=guesses.groups(analysed, at))
+    draw = _OF_SERIES.get(about.analysis)
+    if draw is None:
+        shown = guesses.measures(rows, about) if column is None else [column]
+        guesses.require_measures(rows, shown)
+        chart = series_plots.lines(rows, about, shown)
+        return _titled(chart, about) if column is None else chart
+    is_bare = about.analysis == "change_points" and about.series is None
+    if not is_bare and column != about.column and (column or not about.column):
+        column = guesses.value_column(analysed, at, column)
+        is_seconds = column in about.seconds or holds_seconds(given, None, column)
+        about = replace(about, title="", column=column, is_seconds=is_seconds)
+    return _titled(draw(rows, about), about)
+
+
+def _of_trend(result: Trend, about: About, series: Any, column: str | None, time: str) -> Chart:
+    about = _on_series(about, series, about.time if time == "time" else time, "time")
+    if about.series is None:
+        raise ValueError("a trend is drawn on its series; give it: charts.plot(trend, series)")
+    known = about.column if about.column in about.series.columns else None
+    column = guesses.value_column(about.series, "time", column or known)
+    return series_plots.trend(result, about.series, replace(about, column=column))
+
+
+def _on_series(about: About, series: Any, time: str, name: str) -> About:
+    """Return an `About` with the given series, or else its own; its time column gets a name."""
+    if series is None:
+        rows, at = about.series, "time"
+    else:
+        rows, at = _timed(unmixed(series, about.groups), time)
+    if rows is not None and at != name:
+        rows = rows.drop(name, strict=False).rename({at: name})
+    return replace(about, time=name, series=rows)
+
+
+def _groups(result: Any, series: Any, by: str | Sequence[str]) -> tuple[str, ...]:
+    return tuple(group_columns(as_polars(result if series is None else series)[0], by))
+
+
+def _titled(chart: Chart, about: About) -> Chart:
+    return replace(chart, title=shortened(about.title or chart.title, LONGEST_TITLE))
 
 
 def _timed(frame: Any, time: str) -> tuple[pl.DataFrame, str]:

@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.frames import Timed
+from foundation_lab.analytics.relations.correlation_matrix import SIGNIFICANT
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import (
@@ -32,11 +34,8 @@ from foundation_lab.reporting.units import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
+    from foundation_lab.analytics.display import About
     from foundation_lab.reporting.drawing.chart import Chart
-
-_SIGNIFICANT: Final = 0.05
 
 _CORRELATION_COLOURS: Final = (
     (0, translucent(ORANGE, 0.65)),
@@ -47,27 +46,27 @@ _CORRELATION_COLOURS: Final = (
 """Even the strongest colours are pale enough for the numbers on them."""
 
 
-def correlations(pairs: pl.DataFrame, _groups: Sequence[str] = ()) -> Chart:
-    """Return the matrix of correlations; the significant ones show their numbers."""
+def correlations(pairs: pl.DataFrame, _about: About) -> Chart:
+    """Return the matrix of correlations; only the significant ones have a colour."""
     names = list(dict.fromkeys([*pairs["first"], *pairs["second"]]))
     places = {name: place for place, name in enumerate(names)}
     shown = [shortened(name) for name in names]
     matrix = np.full((len(names), len(names)), np.nan)
-    labels = np.full(matrix.shape, "", dtype=object)
-    tooltips = labels.copy()
+    tooltips = np.full(matrix.shape, "", dtype=object)
+    labels = np.where(np.eye(len(names)), "", "—").astype(object)
     for pair in pairs.drop_nulls("correlation").iter_rows(named=True):
         value, lag = pair["correlation"], pair["lag"] or 0
         first, second = places[pair["first"]], places[pair["second"]]
         for row, column, delay in ((first, second, lag), (second, first, -lag)):
-            matrix[row, column] = value
             relation = f"{shown[column]} follows {shown[row]} by {delay:.3g} s"
             tooltips[row, column] = f"{relation}: {value:.2f}"
-            if pair["p_value"] < _SIGNIFICANT:
-                labels[row, column] = f"{value:.2f}"
+            is_significant = pair["p_value"] < SIGNIFICANT
+            labels[row, column] = f"{value:.2f}" if is_significant else f"({value:.2f})"
+            matrix[row, column] = value if is_significant else 0.0
     x = Axis(scale="category", grid=None)
     y = Axis(scale="category", grid=None, is_reversed=True)
     canvas = Canvas("Correlations", x, y, panel_height=80 + 36 * len(names))
-    canvas.notes.append(f"numbers: p < {_SIGNIFICANT}; point at a pair for its lag")
+    canvas.notes.append(f"in brackets: may be chance (p ≥ {SIGNIFICANT})")
     heat = Heat(
         "",
         shown,
@@ -83,7 +82,7 @@ def correlations(pairs: pl.DataFrame, _groups: Sequence[str] = ()) -> Chart:
     return canvas.finish()
 
 
-def lags(rows: pl.DataFrame, _groups: Sequence[str] = ()) -> Chart:
+def lags(rows: pl.DataFrame, _about: About) -> Chart:
     """Return the correlation at each lag."""
     x, y = Axis("lag (s)"), Axis("correlation", range=(-1.05, 1.05))
     canvas = Canvas("Correlation by lag", x, y, panel_height=PANEL_HEIGHT)
@@ -93,8 +92,9 @@ def lags(rows: pl.DataFrame, _groups: Sequence[str] = ()) -> Chart:
     return canvas.finish(has_joint_tooltip=True)
 
 
-def critical_path(steps: pl.DataFrame) -> Chart:
+def critical_path(given: pl.DataFrame, _about: About) -> Chart:
     """Return the steps of a request as bars over time, in the rows of their services."""
+    steps = Timed.of(given, column="duration", also=["start"]).rows
     begin = steps["start"].min() or 0.0
     unit = unit_of(float(steps["duration"].sum()))
     order = list(dict.fromkeys(_services(steps.sort("start"))))
@@ -117,7 +117,7 @@ def critical_path(steps: pl.DataFrame) -> Chart:
     return canvas.finish(bars="overlay")
 
 
-def events(rows: pl.DataFrame, _groups: Sequence[str] = ()) -> Chart:
+def events(rows: pl.DataFrame, _about: About) -> Chart:
     """Return events over time, in the rows of their services."""
     shown = rows.head(MAX_POINTS)
     names = [shortened(name) for name in shown["service"].fill_null("-")]
@@ -130,7 +130,7 @@ def events(rows: pl.DataFrame, _groups: Sequence[str] = ()) -> Chart:
     return canvas.finish()
 
 
-def self_times(calls: pl.DataFrame, _groups: Sequence[str] = ()) -> Chart:
+def self_times(calls: pl.DataFrame, _about: About) -> Chart:
     """Return the sum of the self times of each service, the largest first."""
     totals = (
         calls.group_by("kind", "service")

@@ -1,12 +1,17 @@
-"""Plots of series: lines, bands, change points, trends and anomalies."""
+"""Plots of series: lines, averages, bands, change points, trends and anomalies."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.frames import Timed
+from foundation_lab.analytics.series.trends import course_text, evidence_text
+from foundation_lab.reporting.drawing.canvas import MAX_POINTS
+from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import (
     Band,
     Line,
@@ -17,7 +22,19 @@ from foundation_lab.reporting.drawing.marks import (
     period,
 )
 from foundation_lab.reporting.drawing.texts import shortened
-from foundation_lab.reporting.of_results.parts import MOST_LINES, floats, groups_of, over_time
+from foundation_lab.reporting.drawing.thinning import shape_of
+from foundation_lab.reporting.of_results.parts import (
+    MOST_LINES,
+    PANEL_HEIGHT,
+    Group,
+    ValueAxis,
+    add_line,
+    floats,
+    groups_of,
+    has_fixed_interval,
+    over_time,
+    parts_of,
+)
 from foundation_lab.reporting.palette import (
     BLACK,
     BLUE,
@@ -33,190 +50,247 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from foundation_lab.analytics import Trend
-    from foundation_lab.reporting.drawing.canvas import Canvas
+    from foundation_lab.analytics.display import About
     from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.drawing.timeline import TimeColumn
-    from foundation_lab.reporting.of_results.parts import Group
 
-_USUAL_NAMES: Final = ("value", "duration")
-_NO_VALUES: Final = ("sequence", "parent", "start", "end", "window", "attempt", "cause")
-_RESULTS: Final = (
-    "score", "expected", "low", "high", "baseline", "spread", "points", "episode",
-)  # fmt: skip
+_AVERAGES: Final = {"moving_average": "moving average", "ewma": "weighted average"}
 
 _UNUSUAL_SCORE: Final = 1.0
 """The score of a value on the edge of its expected band."""
 
+_MOST_PANELS: Final = 8
+_SMALL_PANEL: Final = 130
 _MOST_MARKS: Final = 1_000
 _BAND_OPACITY: Final = 0.25
 
+_MOST_JOINED: Final = 30
+"""Up to this many values are joined by a line, even if their times are irregular."""
 
-def lines(rows: pl.DataFrame, time: str, columns: Sequence[str]) -> Chart:
-    """Return one line for each column."""
-    canvas, axis = over_time(", ".join(columns), rows[time])
+_MEDIANS, _IN_MEDIAN = 40, 10
+"""A cloud of dots shows its course by the medians of so many parts, with at least so many dots."""
+
+
+def lines(rows: pl.DataFrame, about: About, columns: Sequence[str]) -> Chart:
+    """Return one line for each column; with groups, a panel for each column and a line for each."""
+    is_aligned = about.analysis == "align"
+    title, times = ", ".join(columns), rows[about.time]
+
+    def axis_of(names: Sequence[str]) -> ValueAxis:
+        known = replace(about, is_seconds=set(names) <= set(about.seconds))
+        name = names[0] if len(names) == 1 else "value"
+        if is_aligned:
+            name = about.column or "count"
+        return ValueAxis(known, *rows.select(names), name=name)
+
+    if about.groups and not is_aligned:
+        height = PANEL_HEIGHT if len(columns) == 1 else _SMALL_PANEL
+        canvas, time = over_time(title, times, headings=[""] * len(columns), panel_height=height)
+        groups = groups_of(canvas, rows, about.groups)
+        for panel, column in enumerate(columns):
+            y = axis_of([column])
+            canvas.set_axes(panel, y=Axis(y.title))
+            for name, part, colour in groups:
+                points = time.at(part[about.time]), y.at(part[column])
+                add_line(canvas, Line(name, *points, colour, panel=panel, unit=y.unit))
+        return canvas.finish(has_joint_tooltip=True)
+    y = axis_of(columns)
+    canvas, time = over_time(title, times, Axis(y.title, from_zero=is_aligned))
     for name, colour in zip(columns, SERIES_COLOURS, strict=False):
-        known = rows.select(time, name).drop_nulls()
-        times, values = axis.at(known[time]), floats(known[name])
-        canvas.add(Line(shortened(name), times, values, colour, in_legend=len(columns) > 1))
+        line = Line(shortened(name), time.at(times), y.at(rows[name]), colour, unit=y.unit)
+        add_line(canvas, replace(line, in_legend=len(columns) > 1 or is_aligned))
     if len(columns) > MOST_LINES:
         canvas.notes.append(f"the first {MOST_LINES} of {len(columns)} columns")
     return canvas.finish(has_joint_tooltip=True)
 
 
-def expected_band(rows: pl.DataFrame, time: str, column: str, groups: Sequence[str] = ()) -> Chart:
-    """Return a series with the band in which it was expected, and the scores if there are any.
+def values(rows: pl.DataFrame, about: About) -> Chart:
+    """Return the values of a column over time, with a panel for each group."""
+    plot, groups = _in_panels(f"{about.column.capitalize()} over time", rows, about)
+    for panel, group in enumerate(groups):
+        plot.add_values(group._replace(colour=BLUE), panel)
+    return plot.canvas.finish()
 
-    Each group has a line and a band in its colour.
-    """
-    has_scores = "score" in rows.columns
-    canvas, axis = over_time(
-        f"{column} and what was expected",
-        rows[time],
-        headings=[column, "score"] if has_scores else [""],
-        panel_height=220,
-    )
-    shown = groups_of(canvas, rows, groups)
-    for group in shown:
-        _add_expected(canvas, group, axis, time)
-        canvas.add(_values_of(group, axis, time, column))
-        if has_scores:
-            canvas.add(_scores_of(group, axis, time))
+
+def averages(rows: pl.DataFrame, about: About) -> Chart:
+    """Return a line for each group; a single series is drawn with its values."""
+    columns = [name for name in _AVERAGES if name in rows.columns and name != about.column]
+    title = f"Average of {about.column}"
+    if about.groups:
+        plot = _Plot(title, rows, about, drawn=about.analysis)
+        for name, part, colour in groups_of(plot.canvas, rows, about.groups):
+            add_line(plot.canvas, plot.line(name, part, about.analysis, colour))
+        return plot.canvas.finish(has_joint_tooltip=True)
+    plot = _Plot(title, rows, about)
+    plot.add_values(Group("", rows, GREY))
+    for column, colour in zip(columns, SERIES_COLOURS, strict=False):
+        add_line(plot.canvas, replace(plot.line(_AVERAGES[column], rows, column, colour), width=2))
+    return plot.canvas.finish()
+
+
+def expected_band(rows: pl.DataFrame, about: About) -> Chart:
+    """Return each group in the band in which it was expected; a single series with its scores."""
+    column, has_scores = about.column, "score" in rows.columns
     if has_scores:
-        canvas.annotate(horizontal_rule(_UNUSUAL_SCORE, GREY, panel=1))
         is_unusual = pl.col("score") > _UNUSUAL_SCORE
     else:
         is_unusual = (pl.col(column) < pl.col("low")) | (pl.col(column) > pl.col("high"))
-    unusual = pl.concat(group.rows.filter(is_unusual) for group in shown)
-    _mark_unusual(canvas, unusual, axis, time, column)
-    return canvas.finish(has_joint_tooltip=True)
+    shows_scores = has_scores and not about.groups
+    title = f"{column} and what was expected"
+    plot, groups = _in_panels(title, rows, about, has_scores=shows_scores)
+    for panel, group in enumerate(groups):
+        plot.add_band(group.rows, panel)
+        plot.add_values(group, panel)
+    for panel, group in enumerate(groups):
+        plot.mark_unusual(group.rows.filter(is_unusual), panel)
+    if not rows["expected"].count():
+        plot.canvas.notes.append("the series is too short for an expected range")
+    if shows_scores:
+        scores = Line("score", plot.time.at(rows[about.time]), floats(rows["score"]), ORANGE)
+        plot.canvas.set_axes(1, y=Axis("score", from_zero=True))
+        add_line(plot.canvas, replace(scores, panel=1, in_legend=False))
+        plot.canvas.annotate(horizontal_rule(_UNUSUAL_SCORE, GREY, panel=1))
+    return plot.canvas.finish()
 
 
-def anomalies(
-    found: pl.DataFrame,
-    rows: pl.DataFrame | None,
-    time: str,
-    column: str,
-    groups: Sequence[str] = (),
-) -> Chart:
-    """Return the flagged rows, on the series if it is given, with a line for each group."""
-    series = found if rows is None else rows
-    canvas, axis = over_time(f"Anomalies of {column}", series[time])
-    if rows is not None:
-        for group in groups_of(canvas, rows, groups):
-            canvas.add(_values_of(group, axis, time, column))
-    _mark_unusual(canvas, found, axis, time, column)
-    return canvas.finish()
+def anomalies(found: pl.DataFrame, about: About) -> Chart:
+    """Return the flagged rows, on the series if it is known, with a panel for each group."""
+    series = found if about.series is None else about.series
+    plot, groups = _in_panels(f"Anomalies of {about.column}", series, about)
+    flagged = dict(parts_of(found, about.groups))
+    for panel, group in enumerate(groups if about.series is not None else ()):
+        plot.add_values(group, panel)
+    for panel, group in enumerate(groups):
+        plot.mark_unusual(flagged.get(group.name, found.clear()), panel)
+    return plot.canvas.finish()
 
 
-def change_points(found: pl.DataFrame, rows: pl.DataFrame | None, time: str, column: str) -> Chart:
+def change_points(found: pl.DataFrame, about: About) -> Chart:
     """Return the levels between the changes and the intervals of the changes, on the series."""
-    series = found if rows is None else rows
-    canvas, axis = over_time(f"Changes of {column}" if column else "Changes", series[time])
-    if rows is not None:
-        canvas.add(Line(shortened(column), axis.at(rows[time]), floats(rows[column]), GREY))
+    series = found if about.series is None else about.series
+    title = f"Changes of {about.column}" if about.column else "Changes"
+    plot = _Plot(title, series, about, drawn="after" if about.series is None else about.column)
+    if about.series is not None:
+        plot.add_values(Group("", series, GREY))
     if len(found):
-        times = pl.concat([series[time].head(1), found["time"], series[time].tail(1)])
+        first, last = plot.time.at(series[about.time].drop_nulls().sort()[[0, -1]])
+        times = np.concatenate([[first], plot.time.at(found["time"]), [last]])
         levels = pl.Series([found["before"][0], *found["after"], found["after"][-1]])
-        canvas.add(Steps("level", axis.at(times), floats(levels), BLUE, width=2))
+        plot.canvas.add(Steps("level", times, plot.y.at(levels), BLUE, width=2, unit=plot.y.unit))
     colour = translucent(RED, _BAND_OPACITY)
-    for low, high in zip(axis.at(found["low"]), axis.at(found["high"]), strict=True):
-        canvas.annotate(period(low, high, colour, outline=colour))
-    canvas.notes.append(f"{count_text(len(found), 'change')}; red: 95 % intervals of their times")
-    return canvas.finish()
+    for low, high in zip(plot.time.at(found["low"]), plot.time.at(found["high"]), strict=True):
+        plot.canvas.annotate(period(low, high, colour, outline=colour))
+    changes = f"{count_text(len(found), 'change')}; red: 95 % intervals of their times"
+    plot.canvas.notes.append(changes if len(found) else "no change")
+    return plot.canvas.finish()
 
 
-def trend(found: Trend, rows: pl.DataFrame, time: str, column: str) -> Chart:
+def trend(found: Trend, series: pl.DataFrame, about: About) -> Chart:
     """Return a series with its trend and the interval of the slope."""
-    canvas, axis = over_time(f"Trend of {column}: {found.direction}", rows[time])
-    known = rows.select(time, column).drop_nulls()
-    canvas.add(Line(shortened(column), axis.at(known[time]), floats(known[column]), GREY))
-    ends = pl.concat([known[time].head(1), known[time].tail(1)])
-    span = ends[1] - ends[0]
-    seconds = span.total_seconds() if hasattr(span, "total_seconds") else float(span)
-    middle = float(known[column].median() or 0.0)  # type: ignore[arg-type]
-    from_middle = np.array([-seconds / 2, seconds / 2])
-    flattest, steepest = middle + found.low * from_middle, middle + found.high * from_middle
-    low, high = np.minimum(flattest, steepest), np.maximum(flattest, steepest)
-    colour = translucent(BLUE, _BAND_OPACITY)
-    canvas.add(Band("interval of the slope", axis.at(ends), low, high, colour))
-    canvas.add(Line("trend", axis.at(ends), middle + found.slope_per_second * from_middle, BLUE))
-    canvas.notes.append(f"{found.slope_per_second:.3g} per second, p = {found.p_value:.2g}")
-    return canvas.finish()
-
-
-def numeric_columns(rows: pl.DataFrame, time: str) -> list[str]:
-    """Return the columns with numbers, without times and the numbers of events and windows."""
-    return [
-        name
-        for name, dtype in rows.schema.items()
-        if dtype.is_numeric() and name != time and name not in _NO_VALUES
-    ]
-
-
-def value_column(rows: pl.DataFrame, time: str, given: str | None) -> str:
-    """Return the column to draw: the given one, the usual one, or the only one with numbers.
-
-    Raises:
-        ValueError: There is no such column, or there are several.
-    """
-    numeric = [name for name in numeric_columns(rows, time) if name not in _RESULTS]
-    if given is not None:
-        if given not in rows.columns:
-            message = f"column={given!r} is not a column of the frame; it has {numeric}"
-            raise ValueError(message)
-        return given
-    usual = [name for name in _USUAL_NAMES if name in numeric]
-    if not usual and len(numeric) != 1:
-        message = f"the frame has several columns with numbers; give column=, one of {numeric}"
-        raise ValueError(message)
-    return (usual or numeric)[0]
+    column = about.column
+    known = series.select("time", column).drop_nulls().sort("time")
+    known = known.filter(pl.col(column).cast(pl.Float64).is_finite())
+    plot = _Plot(course_text(found, about), known, about)
+    plot.add_values(Group("", known, GREY))
+    seconds, drawn = floats(Timed.of(known).rows["time"]), plot.y.at(known[column])
+    if len(known) >= _MEDIANS * _IN_MEDIAN and not has_fixed_interval(seconds):
+        parts = np.array_split(np.arange(len(known)), _MEDIANS)
+        middles = known["time"][[int(np.median(part)) for part in parts]]
+        medians = [np.median(drawn[part]) for part in parts]
+        add_line(plot.canvas, Line("median", plot.time.at(middles), medians, BLACK, width=1))
+    slope, low, high = plot.y.at(pl.Series([found.slope_per_second, found.low, found.high]))
+    places = [0, len(known) // 2, len(known) - 1]
+    from_middle = seconds - seconds[places[1]]
+    level = np.median(drawn - slope * from_middle)
+    flattest, steepest = (level + each * from_middle[places] for each in (low, high))
+    times = plot.time.at(known["time"][places])
+    edges = np.minimum(flattest, steepest), np.maximum(flattest, steepest)
+    plot.canvas.add(Band("interval of the slope", times, *edges, translucent(BLUE, _BAND_OPACITY)))
+    plot.canvas.add(Line("trend", times, level + slope * from_middle[places], BLUE, width=2))
+    plot.canvas.notes.insert(0, evidence_text(found, about))
+    return plot.canvas.finish()
 
 
 # -- private ---------------------------------------------------------------------------------------
 
 
-def _values_of(group: Group, axis: TimeColumn, time: str, column: str) -> Line:
-    times, values = axis.at(group.rows[time]), floats(group.rows[column])
-    if group.name:
-        return Line(group.name, times, values, group.colour)
-    return Line(shortened(column), times, values, BLACK)
+class _Plot:
+    """A canvas over time whose panels show the analysed column."""
 
-
-def _scores_of(group: Group, axis: TimeColumn, time: str) -> Line:
-    scored = group.rows.drop_nulls("score")
-    return Line(
-        group.name or "score",
-        axis.at(scored[time]),
-        floats(scored["score"]),
-        group.colour if group.name else ORANGE,
-        panel=1,
-        group=group.name or "expected",
-        in_legend=False,
-    )
-
-
-def _add_expected(canvas: Canvas, group: Group, axis: TimeColumn, time: str) -> None:
-    """Add a band and its middle. In the legend, the line of a group stands for its band, too."""
-    rows = group.rows.drop_nulls(["low", "high"])
-    name, times = group.name or "expected", axis.at(rows[time])
-    low, middle, high = (floats(rows[each]) for each in ("low", "expected", "high"))
-    shade = translucent(group.colour, _BAND_OPACITY)
-    canvas.add(Band(name, times, low, high, shade, in_legend=not group.name))
-    canvas.add(
-        Line(
-            "middle", times, middle, group.colour, width=1, dash="dot", group=name, in_legend=False
+    def __init__(
+        self,
+        title: str,
+        rows: pl.DataFrame,
+        about: About,
+        headings: Sequence[str] = ("",),
+        *,
+        drawn: str = "",
+    ) -> None:
+        self._about = about
+        self.y = ValueAxis(about, rows[drawn or about.column])
+        self.canvas, self.time = over_time(
+            title,
+            rows[about.time],
+            Axis(self.y.title, from_zero=about.is_seconds),
+            headings=headings,
+            panel_height=max(PANEL_HEIGHT // len(headings), _SMALL_PANEL),
         )
-    )
+
+    def line(self, name: str, rows: pl.DataFrame, column: str, colour: str) -> Line:
+        """Return a column as a line."""
+        times = self.time.at(rows[self._about.time])
+        return Line(name, times, self.y.at(rows[column]), colour, unit=self.y.unit)
+
+    def add_values(self, group: Group, panel: int = 0) -> None:
+        """Add samples as a line, and single events, such as requests, as a cloud of dots."""
+        column = self._about.column
+        rows = group.rows.sort(self._about.time, maintain_order=True)
+        line = self.line(group.name or shortened(column), rows, column, group.colour)
+        line = replace(line, panel=panel, in_legend=not group.name)  # a heading names the group
+        if len(rows) <= _MOST_JOINED or has_fixed_interval(np.asarray(line.x)):
+            add_line(self.canvas, line)
+            return
+        kept = np.arange(len(rows))
+        if len(rows) > MAX_POINTS:  # an even choice keeps the density, and `shape_of` the peaks
+            peaks = shape_of(line.y, MAX_POINTS // 10)
+            even = np.linspace(0, len(rows) - 1, MAX_POINTS - len(peaks)).astype(int)
+            kept = np.union1d(peaks, even)
+            if (note := "the dots are a sample") not in self.canvas.notes:
+                self.canvas.notes.append(note)
+        x, y = np.asarray(line.x)[kept], np.asarray(line.y)[kept]
+        size = 3 if len(kept) > MAX_POINTS // 10 else 5
+        dots = Points(line.name, x, y, translucent(group.colour, 0.6), marker=Marker(size))
+        self.canvas.add(replace(dots, panel=panel, unit=line.unit, in_legend=line.in_legend))
+
+    def add_band(self, rows: pl.DataFrame, panel: int) -> None:
+        """Add the range in which the values were expected."""
+        known = rows.drop_nulls(["low", "high"]).sort(self._about.time)
+        low, high = self.y.at(known["low"]), self.y.at(known["high"])
+        low = low.clip(min=0) if self._about.is_seconds else low
+        times, shade = self.time.at(known[self._about.time]), translucent(BLUE, _BAND_OPACITY)
+        self.canvas.add(Band("expected", times, low, high, shade, panel=panel))
+
+    def mark_unusual(self, rows: pl.DataFrame, panel: int) -> None:
+        """Add a ring around each value; of too many, around those with the highest scores."""
+        shown = rows
+        if "score" in rows.columns:  # of `anomalies`, it is negative for low values
+            shown = rows.sort(pl.col("score").abs(), descending=True)
+        shown = shown.head(_MOST_MARKS)
+        if len(shown) < len(rows):
+            self.canvas.notes.append(f"{len(shown):,} of {len(rows):,} unusual values")
+        if len(shown):
+            line = self.line("unusual", shown, self._about.column, RED)
+            rings = Points(line.name, line.x, line.y, RED, marker=Marker(8, "circle-open"))
+            self.canvas.add(replace(rings, panel=panel, unit=line.unit))
 
 
-def _mark_unusual(
-    canvas: Canvas, rows: pl.DataFrame, axis: TimeColumn, time: str, column: str
-) -> None:
-    shown = rows
-    if "score" in rows.columns:  # of `anomalies`, it is negative for low values
-        shown = rows.sort(pl.col("score").abs(), descending=True)
-    shown = shown.head(_MOST_MARKS)
-    if len(shown) < len(rows):
-        canvas.notes.append(f"{len(shown):,} of {len(rows):,} unusual values")
-    times, values = axis.at(shown[time]), shown[column].to_numpy()
-    canvas.add(Points("unusual", times, values, RED, marker=Marker(8, "circle-open")))
+def _in_panels(
+    title: str, rows: pl.DataFrame, about: About, *, has_scores: bool = False
+) -> tuple[_Plot, list[Group]]:
+    """Return a plot with a panel for each group, and the groups; scores get a further panel."""
+    parts = parts_of(rows, about.groups)
+    groups = [Group(name, part, GREY) for name, part in parts[:_MOST_PANELS]]
+    headings = [group.name for group in groups]
+    plot = _Plot(title, rows, about, [*headings, ""] if has_scores else headings)
+    if len(groups) < len(parts):
+        plot.canvas.notes.append(f"the first {len(groups)} of {len(parts)} groups")
+    return plot, groups

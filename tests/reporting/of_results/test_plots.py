@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import plotly.graph_objects as go
@@ -41,7 +42,7 @@ RESULTS = {
     "Cumulative distribution": lambda c: analytics.cdf(c, by="service"),
     "Distribution over time": lambda c: analytics.heat_map(c, window="1m", bins=5, scale="log"),
     "Difference of the second to the first": lambda c: analytics.compare(c.head(300), c.tail(300)),
-    "Trends: change per second": lambda c: analytics.trends(c, "duration", by="service"),
+    "Trends": lambda c: analytics.trends(c, "duration", by="service"),
     "Means": analytics.steady_state,
     "Correlations": lambda c: analytics.correlations(c, by="service", window="5s", max_lag="10s"),
     "Services": analytics.service_map,
@@ -53,9 +54,10 @@ RESULTS = {
 
 
 @pytest.mark.parametrize("title", RESULTS)
-def test_result_of_calls_has_a_figure(calls, title):
+def test_result_of_calls_is_recognised_by_its_columns(calls, title):
     result = RESULTS[title](calls)
-    for each in (result, result.lazy(), result.to_pandas()):
+    assert charts.plot(result).data
+    for each in (result.clone(), result.lazy(), result.to_pandas()):  # these have only columns
         figure = charts.plot(each)
         assert figure.layout.title.text == title
         assert figure.data
@@ -118,7 +120,7 @@ def test_rows_that_are_left_out_are_counted_in_the_subtitle():
         (analytics.percentiles(calls, by="host"), "the first 30 of 50 rows"),
         (analytics.heat_map(calls, by="host", bins=2), "the first 6 of 50 groups"),
     ):
-        assert charts.plot(result).layout.title.subtitle.text == note
+        assert charts.plot(result).layout.title.subtitle.text.endswith(note)
 
 
 def test_windows_of_several_groups_have_a_line_each(calls):
@@ -131,15 +133,16 @@ def test_windows_of_several_groups_have_a_line_each(calls):
 def test_moving_averages_of_several_groups_have_a_line_each(average):
     load = pl.DataFrame({"time": [0, 0, 1, 1], "host": ["a", "b"] * 2, "cpu": [1, 9, 2, 8]})
     found = average(load, "cpu", by="host")
-    lines = charts.plot(found, column="cpu").data
-    assert [(line.name, list(line.y)) for line in lines[::2]] == [("a", [1, 2]), ("b", [9, 8])]
-    assert [(line.name, line.y[0]) for line in lines[1::2]] == [("a", 1), ("b", 9)]
+    for figure in (charts.plot(found), charts.plot(found.clone())):
+        lines = [(line.name, list(line.y)) for line in figure.data]
+        assert lines == [("a", pytest.approx([1, 1.5], 0.01)), ("b", pytest.approx([9, 8.5], 0.01))]
     numbered = found.with_columns(host=pl.Series([1, 2] * 2))
-    assert [line.name for line in charts.plot(numbered, by="host").data] == ["1", "1", "2", "2"]
+    figure = charts.plot(numbered, column="cpu", by="host")
+    assert [line.name for line in figure.data] == ["1", "2"]
 
 
 @pytest.mark.parametrize("by", [None, "host"])
-def test_scores_and_anomalies_of_several_groups_have_a_line_each(by):
+def test_scores_and_anomalies_of_several_groups_have_a_panel_each(by):
     load = pl.DataFrame({"time": [n // 2 for n in range(200)], "host": ["a", "b"] * 100})
     load = load.with_columns(cpu=pl.col("time") % 5 + 50 * (pl.col("host") == "b"))
     load[150, "cpu"] = 30
@@ -150,9 +153,11 @@ def test_scores_and_anomalies_of_several_groups_have_a_line_each(by):
         charts.plot(scores, column="cpu", by=by),
         charts.plot(usual, column="cpu", by=by),
         charts.plot(found, load, "cpu", by=by),
+        charts.plot(found.clone(), load, "cpu", by=by),
+        *map(charts.plot, (scores, usual, found)),
     ):
-        lines = {line.name: line for line in figure.data if line.showlegend is not False}
-        assert list(lines) == ["a", "b", "unusual"]
+        lines = {line.name: line for line in figure.data}
+        assert lines["a"].yaxis == lines["unusual"].yaxis != lines["b"].yaxis
         assert [max(lines[name].y) for name in "ab"] == [30, 54]
         assert len(lines["a"].x) == 100
         assert list(lines["unusual"].y) == [30]
@@ -168,7 +173,7 @@ def test_analyses_of_rates_are_drawn_and_not_the_rates(calls):
     rates = analytics.red_metrics(calls, window="10s")
     rates[30, "p50"] = 9.0
     average = charts.plot(analytics.moving_average(rates, "p50", "1m"), column="p50")
-    assert [line.name for line in average.data] == ["p50", "moving_average"]
+    assert [line.name for line in average.data] == ["p50", "moving average"]
     found = charts.plot(analytics.anomalies(rates, "p50"), rates, "p50")
     assert [line.name for line in found.data] == ["p50", "unusual"]
     assert [line.name for line in charts.plot(rates, column="p50").data] == ["p50"]
@@ -218,17 +223,17 @@ def test_single_window_is_visible(calls):
 def test_difference_of_a_quantile_is_drawn_with_its_interval(calls):
     found = analytics.quantile_difference(calls.head(300), calls.tail(300), q=0.5)
     (point,) = charts.plot(found).data
-    assert list(point.x) == [found.difference]
+    assert list(point.x) == pytest.approx([1000 * found.difference])
 
 
 def test_column_must_be_given_where_there_are_several():
     scores = analytics.anomaly_scores(LOAD, "cpu", time="timestamp")
     with pytest.raises(ValueError, match=r"give column=, one of \['cpu', 'disk'\]"):
-        charts.plot(scores)
+        charts.plot(scores.clone())
     with pytest.raises(ValueError, match="column='gpu' is not a column"):
         charts.plot(LOAD, column="gpu")
     with pytest.raises(ValueError, match="give it: charts"):
-        charts.plot(analytics.trend(LOAD, "cpu", time="timestamp"))
+        charts.plot(replace(analytics.trend(LOAD, "cpu", time="timestamp")))
 
 
 def test_long_series_is_downsampled_and_keeps_its_extremes():

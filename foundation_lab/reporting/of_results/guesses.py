@@ -1,0 +1,123 @@
+"""What a frame without an `About` probably is, by the names of its columns."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+import polars as pl
+
+from foundation_lab.analytics.frames import holds_seconds
+from foundation_lab.analytics.subjects import measures_of
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.analytics.display import About
+
+_ADDING: Final = {
+    "is_start": "anomalies",
+    "expected low high": "baseline",
+    "moving_average": "moving_average",
+    "ewma": "ewma",
+}
+"""The analyses that add columns to a frame, which may be the result of another analysis."""
+
+_TABLES: Final = {
+    "caller service errors": "service_map",
+    "first second lag": "correlations",
+    "lag pearson": "lag_correlation",
+    "time dropped mean low high effective": "steady_state",
+    "time count rate error_ratio mean": "red_metrics",
+    "count mean min max": "percentiles",
+    "time low high count": "heat_map",
+    "low high count share": "histogram",
+    "value share": "cdf",
+    "statistic first second difference low high is_significant": "compare_samples",
+    "direction slope_per_second low high tau": "trends",
+    "kind service self_time": "self_times",
+    "sequence time event service cause": "events",
+    "window start end count rate": "tumbling",
+    "before after low high": "change_points",
+    "resource utilisation mean_queue mean_wait p95_wait": "resource_usage",
+    "service utilisation own_work waiting waits_for": "worker_pools",
+    "agent sent handled dropped": "agent_activity",
+    "from to outcome sent": "messages",
+    "calls prompt_tokens completion_tokens": "model_usage",
+}
+"""The columns that identify a result; those before them are its groups. The first match counts."""
+
+_STEPS: Final = {"start", "time", "duration", "kind", "service", "outcome", "sequence"}
+"""The columns of a critical path."""
+
+_USUAL_NAMES: Final = ("value", "duration")
+_RESULTS: Final = (
+    "score", "expected", "low", "high", "baseline", "spread", "points", "episode",
+    "moving_average", "ewma", "start", "end",
+)  # fmt: skip
+
+
+def about_rows(rows: pl.DataFrame, known: About) -> About:
+    """Return what is known, with the analysis that gives such columns and with its groups."""
+    names = set(rows.columns)
+    if names - {"operation"} == _STEPS:
+        return replace(known, analysis="critical_path")
+    for columns, analysis in _ADDING.items():
+        if names.issuperset(columns.split()):
+            return replace(known, analysis=analysis)
+    for columns, analysis in _TABLES.items():
+        if names.issuperset(needed := columns.split()):
+            first = min(rows.columns.index(name) for name in needed)
+            return replace(
+                known, analysis=analysis, groups=known.groups or (*rows.columns[:first],)
+            )
+    if names >= {"parent", *_STEPS}:
+        by = ("service",) if rows["service"].n_unique() > 1 else ()
+        return replace(known, analysis="calls", groups=known.groups or by)
+    return replace(known, seconds=[name for name in names if holds_seconds(rows, None, name)])
+
+
+def groups(rows: pl.DataFrame, time: str) -> tuple[str, ...]:
+    """Return the columns by which a series is probably grouped."""
+    if {"window", "start"} <= set(rows.columns):  # the result of `tumbling`
+        return tuple(rows.columns[: rows.columns.index("window")])
+    if {"metric", "labels"} <= set(rows.columns):  # imported samples
+        return ("metric", "labels")
+    texts = rows.drop(time).select(pl.col(pl.String, pl.Categorical, pl.Enum))
+    has_groups = texts.width == 1 and texts.n_unique() < len(rows)
+    return tuple(texts.columns) if has_groups else ()
+
+
+def measures(rows: pl.DataFrame, about: About) -> list[str]:
+    """Return the columns of a frame that are worth a line."""
+    if about.analysis == "align":  # a service may have any name
+        return [name for name in rows.columns if name != about.time]
+    others = {about.time, *about.groups, "start", "end", "stale_after"}
+    return [name for name in measures_of(rows) if name not in others]
+
+
+def require_measures(rows: pl.DataFrame, columns: Sequence[str]) -> None:
+    """Raise a `ValueError` unless there are columns to draw, and the frame has them."""
+    if not columns:
+        raise ValueError(f"the frame has no column with numbers; it has {rows.columns}")
+    for column in columns:
+        value_column(rows, "time", column)
+
+
+def value_column(rows: pl.DataFrame, time: str, given: str | None) -> str:
+    """Return the column to draw: the given one, the usual one, or the only one with numbers.
+
+    Raises:
+        ValueError: There is no such column, or there are several.
+    """
+    numeric = [name for name in measures_of(rows) if name not in {time, *_RESULTS}]
+    if given is not None:
+        if given not in rows.columns:
+            message = f"column={given!r} is not a column of the frame; it has {numeric}"
+            raise ValueError(message)
+        return given
+    usual = [name for name in _USUAL_NAMES if name in numeric]
+    if not usual and len(numeric) != 1:
+        message = f"the frame has several columns with numbers; give column=, one of {numeric}"
+        raise ValueError(message)
+    return (usual or numeric)[0]

@@ -1,0 +1,120 @@
+"""Plots of how much was used: resources, workers, agents, their messages and language models."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+import polars as pl
+
+from foundation_lab.analytics.series.windows import round_window
+from foundation_lab.analytics.wording import length_text
+from foundation_lab.reporting.drawing.canvas import Canvas
+from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.marks import Bars
+from foundation_lab.reporting.of_results.parts import MOST_ROWS, floats, group_name, over_time
+from foundation_lab.reporting.palette import BLUE, GREEN, GREY, ORANGE, RED, SKY
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from foundation_lab.analytics.display import About
+    from foundation_lab.reporting.drawing.chart import Arrangement, Chart
+
+    Measures = Mapping[str, tuple[pl.Expr, str]]
+    """The bars of a row by name: how each is computed, and its colour."""
+
+_MESSAGE_COLOURS: Final = {"handled": GREEN, "dropped": RED, "waiting": ORANGE, "in_flight": GREY}
+_WHOLE: Final = (0, 100)
+
+
+def resource_usage(usage: pl.DataFrame, _about: About) -> Chart:
+    """Return the utilisation and the waits of each resource."""
+    waits = {
+        "mean wait": (pl.col("mean_wait"), SKY),
+        "p95 of the waits": (pl.col("p95_wait"), ORANGE),
+    }
+    panels: list[tuple[Axis, Measures]] = [(Axis("wait (units of model time)"), waits)]
+    if usage["utilisation"].count():
+        in_use = {"utilisation": (100 * pl.col("utilisation"), BLUE)}
+        panels.insert(0, (Axis("utilisation (%)", range=_WHOLE), in_use))
+    return _bars("Utilisation and waits", usage, ["resource"], panels, "group")
+
+
+def worker_pools(pools: pl.DataFrame, _about: About) -> Chart:
+    """Return how busy the workers of each server were, and with what."""
+    own, waiting = pl.col("own_work"), pl.col("waiting").fill_null(0)
+    shares = {
+        "own work": (100 * own, GREEN),
+        "the call that they waited for most": (100 * waiting, ORANGE),
+        "other calls": (100 * (1 - own - waiting).clip(lower_bound=0), GREY),
+    }
+    panels: list[tuple[Axis, Measures]] = [
+        (Axis("share of the busy time (%)", range=_WHOLE), shares)
+    ]
+    if pools["utilisation"].count():
+        in_use = {"utilisation": (100 * pl.col("utilisation"), BLUE)}
+        panels.insert(0, (Axis("utilisation (%)", range=_WHOLE), in_use))
+    name = pl.concat_str("service", "waits_for", separator=" → ", ignore_nulls=True)
+    return _bars(
+        "How busy the workers were", pools.with_columns(name), ["service"], panels, "stack"
+    )
+
+
+def agent_activity(agents: pl.DataFrame, _about: About) -> Chart:
+    """Return the numbers of messages from and to each agent."""
+    counts = {
+        "sent": (pl.col("sent"), BLUE),
+        "handled": (pl.col("handled"), GREEN),
+        "dropped on the way to it": (pl.col("dropped"), RED),
+    }
+    return _bars("Messages of each agent", agents, ["agent"], [(Axis("messages"), counts)], "group")
+
+
+def model_usage(usage: pl.DataFrame, _about: About) -> Chart:
+    """Return the tokens of each group."""
+    tokens = {
+        "prompt": (pl.col("prompt_tokens"), BLUE),
+        "completion": (pl.col("completion_tokens"), ORANGE),
+    }
+    groups = usage.columns[: usage.columns.index("calls")]
+    return _bars("Use of language models", usage, groups, [(Axis("tokens"), tokens)], "stack")
+
+
+def messages(rows: pl.DataFrame, _about: About) -> Chart:
+    """Return the number of messages in each window of time, by outcome."""
+    sent = rows.select("outcome", time="sent")
+    length = round_window(sent)
+    middles = sent.with_columns(((pl.col("time") / length).floor() + 0.5) * length)
+    counts = middles.group_by("outcome", "time").len().sort("time")
+    canvas, time = over_time("Messages", counts["time"], Axis(f"sent in {length_text(length)}"))
+    (width,) = time.at(pl.Series([0.9 * length]))
+    for outcome, colour in _MESSAGE_COLOURS.items():
+        if len(own := counts.filter(outcome=outcome)):
+            name = outcome.replace("_", " ")
+            canvas.add(Bars(name, time.at(own["time"]), floats(own["len"]), colour, width=width))
+    return canvas.finish()
+
+
+def _bars(
+    title: str,
+    rows: pl.DataFrame,
+    keys: Sequence[str],
+    panels: Sequence[tuple[Axis, Measures]],
+    arrangement: Arrangement,
+) -> Chart:
+    """Return panels above each other, each with a row of bars for each row of a frame."""
+    shown = rows.head(MOST_ROWS)
+    names = [group_name(key) for key in shown.select(keys).iter_rows()] if keys else ["all"]
+    y = Axis(scale="category", categories=list(dict.fromkeys(names)), is_reversed=True)
+    height = 50 + 32 * len(names)
+    canvas = Canvas(title, y=y, headings=[""] * len(panels), panel_height=height, gap=80)
+    if len(shown) < len(rows):
+        canvas.notes.append(f"the first {len(shown)} of {len(rows)} rows")
+    for panel, (x, measures) in enumerate(panels):
+        canvas.set_axes(panel, x=x)
+        for name, (measure, colour) in measures.items():
+            lengths = floats(shown.select(measure).to_series())
+            bars = Bars(name, names, lengths, colour, is_horizontal=True, panel=panel)
+            canvas.add(replace(bars, in_legend=len(measures) > 1))
+    return canvas.finish(bars=arrangement)
