@@ -36,16 +36,16 @@ _LARGE_SHARE: Final = 0.2
 """A service with this share of all own work changes the latency even without a queue."""
 
 
-def fit_of(system: System, scenario: Scenario, least_requests: int = 0) -> pl.DataFrame:
+def measure_fit(system: System, scenario: Scenario, least_requests: int = 0) -> pl.DataFrame:
     """Run the model, and return its results beside the recorded ones; see `Model.fit`.
 
     A small model runs with up to 20 seeds, until it has served about `least_requests`.
     """
-    recorded = _recorded(system)
+    recorded = _select_recorded(system)
     seeds = min(least_requests // len(recorded) + 1, _MAX_SEEDS)
     share_of_horizon = min(1, _MAX_SERVED * system.quality.sample_rate / len(recorded))
     until = scenario.horizon * share_of_horizon
-    runs = [_simulated(scenario, scenario.seed + number, until) for number in range(seeds)]
+    runs = [_simulate(scenario, scenario.seed + number, until) for number in range(seeds)]
 
     both = _figures(recorded).join(
         _figures(pl.concat(runs)),
@@ -60,7 +60,7 @@ def fit_of(system: System, scenario: Scenario, least_requests: int = 0) -> pl.Da
     return both.select(columns)
 
 
-def services_of(system: System) -> pl.DataFrame:
+def assess_services(system: System) -> pl.DataFrame:
     """Return the workers and the load of each service; see `Model.services`."""
     work = _own_work(system)
     total_work = max(sum(work.values()), 1)
@@ -114,12 +114,12 @@ def _busy_workers(system: System, service: str) -> float:
     return float(busiest / period / system.quality.sample_rate)
 
 
-def _recorded(system: System) -> pl.DataFrame:
+def _select_recorded(system: System) -> pl.DataFrame:
     duration = (pl.col("end") - pl.col("start")) * NANO
     return system.traffic.requests.select("outcome", endpoint="target", duration=duration)
 
 
-def _simulated(scenario: Scenario, seed: int, until: float) -> pl.DataFrame:
+def _simulate(scenario: Scenario, seed: int, until: float) -> pl.DataFrame:
     sim = build(scenario.model_copy(update={"seed": seed}))
     sim.run(until=until)
     sim.telemetry.seal()

@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
 
-from foundation_lab.learning.groups import column, numbered
+from foundation_lab.learning.groups import column, number_labels
 from foundation_lab.learning.limits.ceilings import is_closed_loop, quickest
+from foundation_lab.learning.limits.workers import network_time
 from foundation_lab.recording.traces.requests import NANO
 from foundation_lab.reporting.units import duration_text, share_text
 
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.traces.requests import Request
 
 _BUSY: Final = 2
-"""A busy moment has so many standard deviations more recent arrivals than the mean."""
+"""A busy moment has this many standard deviations more recent arrivals than the mean."""
 
 _FEWEST_TRACES: Final = 100
 """The traces from which a time is tested, so that the statistic is nearly normal."""
@@ -49,7 +50,7 @@ _MAX_NAMED: Final = 5
 """More names make a sentence unreadable."""
 
 
-def cautions_of(system: System, deciding: list[str]) -> list[dict[str, Any]]:
+def collect_cautions(system: System, deciding: list[str]) -> list[dict[str, Any]]:
     """Return the cautions as in the section `learned` of a scenario file.
 
     Args:
@@ -57,83 +58,89 @@ def cautions_of(system: System, deciding: list[str]) -> list[dict[str, Any]]:
         deciding: The services that decide a forecast.
     """
     return [
-        *_of_growing_times(system),
-        *_of_workers(system, deciding),
-        *_of_pools(system),
-        *_of_cores(system),
-        *_of_load(system),
-        *_of_abandoned_work(system),
+        *_check_growing_times(system),
+        *_check_workers(system, deciding),
+        *_check_pools(system),
+        *_check_cores(system),
+        *_check_load(system),
+        *_check_abandoned_work(system),
     ]
 
 
-def cautions_of_sample(sample: System, whole: System) -> Iterator[dict[str, Any]]:
+def check_sample(sample: System, whole: System) -> Iterator[dict[str, Any]]:
     """Yield a caution if the requests from outside fared differently in a sample of periods."""
-    of_all = observations_of(whole)["workloads"]
-    for name, of_sample in observations_of(sample)["workloads"].items():
+    of_all = summarise_observations(whole)["workloads"]
+    for name, of_sample in summarise_observations(sample)["workloads"].items():
         target = sample.workloads[name]
         if len(sample.entries[target]) < _FEWEST_COMPARED:
             continue
-        own, other = of_sample.get("p95", 0), of_all[name].get("p95", 0)
-        errors = 1 - of_sample["success"], 1 - of_all[name]["success"]
-        if abs(own - other) > _OTHER_P95 * other or abs(errors[0] - errors[1]) > _OTHER_ERRORS:
+        sampled_p95 = of_sample.get("p95", 0)
+        real_p95 = of_all[name].get("p95", 0)
+        sampled_errors = 1 - of_sample["success"]
+        real_errors = 1 - of_all[name]["success"]
+        has_other_p95 = abs(sampled_p95 - real_p95) > _OTHER_P95 * real_p95
+        has_other_errors = abs(sampled_errors - real_errors) > _OTHER_ERRORS
+        if has_other_p95 or has_other_errors:
             text = (
-                f"The sampled periods are not typical of {target}: p95 is {duration_text(own)} and "
-                f"{share_text(errors[0])} fail, but {duration_text(other)} and "
-                f"{share_text(errors[1])} in all requests. Learn from a period without an "
-                "incident, or raise max_requests."
+                f"The sampled periods are not typical of {target}: p95 is "
+                f"{duration_text(sampled_p95)} and {share_text(sampled_errors)} fail, but "
+                f"{duration_text(real_p95)} and {share_text(real_errors)} in all requests. "
+                "Learn from a period without an incident, or raise max_requests."
             )
             yield {"when": "always", "text": text}
             return
 
 
-def observations_of(system: System) -> dict[str, Any]:
-    """Return the keys `workloads`, `consumers` and `in_progress` of that section."""
+def summarise_observations(system: System) -> dict[str, Any]:
+    """Return the keys `workloads`, `consumers` and `in_progress` of the section `learned`."""
     seconds = system.horizon * system.quality.sample_rate
     traffic = system.traffic
     workloads = {}
     for name, target in system.workloads.items():
         requests = traffic.from_outside[target]
         times = _lengths(requests.filter(outcome="ok")) * NANO
-        workloads[name] = _figures(requests, times, seconds)
+        workloads[name] = _summarise(requests, times, seconds)
     consumers = {
-        name: _figures(traffic.services[name], _times_of_jobs(requests), seconds)
+        name: _summarise(traffic.services[name], _measure_jobs(requests), seconds)
         for name, requests in system.services.items()
         if any(each.is_detached for each in requests)
     }
-    in_progress = {
-        name: float(_lengths(traffic.services[name]).sum(dtype=float)) * NANO / seconds
-        for name in system.services
-    }
+    in_progress = {}
+    for name in system.services:
+        busy_time = _lengths(traffic.services[name]).sum(dtype=float)
+        in_progress[name] = float(busy_time) * NANO / seconds
     observed = {"workloads": workloads, "consumers": consumers, "in_progress": in_progress}
     return {key: value for key, value in observed.items() if value}
 
 
-def growing_times(system: System) -> list[str]:
+def find_growing_times(system: System) -> list[str]:
     """Return the times that are fixed in the model, but were longer in busy moments.
 
     The one with the largest excess is the first.
     """
     requests = [each for own in system.services.values() for each in own]
-    traces, starts, ends = (column(requests, name) for name in ("trace", "start", "end"))
+    traces = column(requests, "trace")
+    starts = column(requests, "start")
     is_root = column(requests, "is_root") > 0
     arrivals = np.sort(starts[is_root])
     trace_starts = np.zeros(traces.max() + 1, dtype=np.int64)
     trace_starts[traces[is_root]] = starts[is_root]
     trace_ends = trace_starts.copy()
-    np.maximum.at(trace_ends, traces, ends)
+    np.maximum.at(trace_ends, traces, column(requests, "end"))
     durations = trace_ends - trace_starts
     usual = float(durations[traces[is_root]].mean())
 
     excesses = {}
-    for name, rows in _fixed_times(system).items():
-        of_traces, lengths = np.fromiter(chain.from_iterable(rows), dtype=np.int64).reshape(-1, 2).T
+    for name, rows in _collect_fixed_times(system).items():
+        numbers = np.fromiter(chain.from_iterable(rows), dtype=np.int64)
+        row_traces, lengths = numbers.reshape(-1, 2).T
         # The times of one trace are not independent, so each trace counts once.
-        own, places = np.unique(of_traces, return_inverse=True)
+        own, places = np.unique(row_traces, return_inverse=True)
         times = np.bincount(places, lengths) / np.bincount(places)
         moments = trace_starts[own]
         # The queue may be one for all requests, or only for those that have this time.
-        of_all = _recent(arrivals, moments, usual)
-        of_its_own = _recent(np.sort(moments), moments, durations[own].mean())
+        of_all = _count_recent(arrivals, moments, usual)
+        of_its_own = _count_recent(np.sort(moments), moments, durations[own].mean())
         excess = max(_excess_when_busy(times, of_all), _excess_when_busy(times, of_its_own))
         if excess > _LEAST_EXCESS * usual:
             excesses[name] = excess
@@ -144,7 +151,7 @@ def _lengths(requests: pl.DataFrame) -> Numbers:
     return (requests["end"] - requests["start"]).to_numpy()
 
 
-def _figures(requests: pl.DataFrame, times: Numbers, seconds: float) -> dict[str, float]:
+def _summarise(requests: pl.DataFrame, times: Numbers, seconds: float) -> dict[str, float]:
     succeeded = len(requests.filter(outcome="ok"))
     figures = {"rate": len(requests) / seconds, "success": succeeded / len(requests)}
     if len(times):
@@ -152,20 +159,20 @@ def _figures(requests: pl.DataFrame, times: Numbers, seconds: float) -> dict[str
     return figures
 
 
-def _times_of_jobs(requests: list[Request]) -> Numbers:
+def _measure_jobs(requests: list[Request]) -> Numbers:
     """Return the seconds of a consumer's requests as a run measures them: without the delivery.
 
     Only the quickest delivery is left out, since a longer one may be a wait that the model lacks.
     """
     deliveries = np.array([each.start - each.sent if each.is_detached else 0 for each in requests])
-    hosts = numbered((each.instance, each.is_detached) for each in requests)
+    hosts = number_labels((each.instance, each.is_detached) for each in requests)
     waits = np.maximum(deliveries - quickest(deliveries, hosts), 0)
     lengths = np.array([each.end - each.start for each in requests])
     seconds: Numbers = (waits + lengths) * NANO
     return seconds
 
 
-def _fixed_times(system: System) -> dict[str, list[tuple[int, int]]]:
+def _collect_fixed_times(system: System) -> dict[str, list[tuple[int, int]]]:
     """Return the trace and the length of each time that the model repeats, by its description."""
     times: dict[str, list[tuple[int, int]]] = defaultdict(list)
     for target, plans in system.plans.items():
@@ -179,23 +186,22 @@ def _fixed_times(system: System) -> dict[str, list[tuple[int, int]]]:
             own.append((trace, sum(plan.works)))
             for call in plan.request.calls:
                 if call.holds is None and call.has_span and call.is_timed_by_caller:
-                    times[f"the way to {call.service}"].append((trace, _way(call)))
+                    times[f"the way to {call.service}"].append((trace, _time_in_transit(call)))
     return {name: rows for name, rows in times.items() if rows}
 
 
-def _way(call: Request) -> int:
+def _time_in_transit(call: Request) -> int:
     """Return the time from sending until a message is handled, or that of a call in the network."""
     if call.is_detached:
         return call.start - call.sent
-    return max((call.received - call.sent) - (call.end - call.start), 0)
+    return max(network_time(call), 0)
 
 
-def _recent(arrivals: Numbers, moments: Numbers, window: float) -> Numbers:
+def _count_recent(arrivals: Numbers, moments: Numbers, window: float) -> Numbers:
     """Return the number of arrivals within a window before each moment."""
-    counts: Numbers = np.searchsorted(arrivals, moments) - np.searchsorted(
-        arrivals, moments - window
-    )
-    return counts
+    so_far = np.searchsorted(arrivals, moments)
+    long_ago = np.searchsorted(arrivals, moments - window)
+    return np.asarray(so_far - long_ago)
 
 
 def _excess_when_busy(times: Numbers, recent_arrivals: Numbers) -> float:
@@ -207,29 +213,30 @@ def _excess_when_busy(times: Numbers, recent_arrivals: Numbers) -> float:
     lengths = times - times.min()
     logs = np.log1p(lengths / max(lengths.mean(), 1))
     products = (logs - logs.mean()) * scores
-    if products.sum() <= _STANDARD_ERRORS * np.sqrt((products**2).sum()):
+    standard_error = np.sqrt((products**2).sum())
+    if products.sum() <= _STANDARD_ERRORS * standard_error:
         return 0.0
     return float(_BUSY * (times * scores).mean())
 
 
-def _of_growing_times(system: System) -> Iterator[dict[str, Any]]:
-    if names := growing_times(system):
+def _check_growing_times(system: System) -> Iterator[dict[str, Any]]:
+    if names := find_growing_times(system):
         text = (
-            f"In busy moments, these times were longer: {_listed(names, '; ')}. The model treats "
-            "them as fixed and lacks the queue behind them, so its forecasts for more load are too "
-            "good."
+            f"In busy moments, these times were longer: {_join_names(names, '; ')}. "
+            "The model treats them as fixed and lacks the queue behind them, so its forecasts for "
+            "more load are too good."
         )
         yield {"when": "busier", "text": text}
 
 
-def _of_workers(system: System, deciding: list[str]) -> Iterator[dict[str, Any]]:
-    unknown = [
-        name
+def _check_workers(system: System, deciding: list[str]) -> Iterator[dict[str, Any]]:
+    unknown = {
+        name: workers
         for name, workers in system.workers.items()
         if workers.number is None and name not in system.on_demand
-    ]
+    }
     for name in deciding:
-        path = ".".join((*system.path_of(name), "workers"))
+        path = ".".join((*system.server_path(name), "workers"))
         if name in unknown:
             text = (
                 f"The traces do not show the workers of {name}, so the model has no limit there. "
@@ -239,12 +246,13 @@ def _of_workers(system: System, deciding: list[str]) -> Iterator[dict[str, Any]]
         elif system.workers[name].basis == "estimated":
             text = f"The workers of {name} were estimated; compare {path} with the real number."
             yield {"service": name, "when": "busier", "text": text}
-    if others := [name for name in unknown if name not in deciding]:
-        text = f"These less busy services showed no limit of workers: {_listed(others, ', ')}."
+    named = set(deciding)
+    if others := [name for name in unknown if name not in named]:
+        text = f"These less busy services showed no limit of workers: {_join_names(others, ', ')}."
         yield {"when": "busier", "text": text}
 
 
-def _of_pools(system: System) -> Iterator[dict[str, Any]]:
+def _check_pools(system: System) -> Iterator[dict[str, Any]]:
     for name, pool in system.pools.items():
         if pool.size is None:
             text = (
@@ -254,7 +262,7 @@ def _of_pools(system: System) -> Iterator[dict[str, Any]]:
             yield {"service": pool.service, "when": "busier", "text": text}
 
 
-def _of_cores(system: System) -> Iterator[dict[str, Any]]:
+def _check_cores(system: System) -> Iterator[dict[str, Any]]:
     for name, (key, _) in system.contention.items():
         text = (
             f"`{key}` of {name} is an estimate, which lacks computation outside of spans. Near "
@@ -263,7 +271,7 @@ def _of_cores(system: System) -> Iterator[dict[str, Any]]:
         yield {"service": name, "when": "busier", "text": text}
 
 
-def _of_load(system: System) -> Iterator[dict[str, Any]]:
+def _check_load(system: System) -> Iterator[dict[str, Any]]:
     quality = system.quality
     if quality.sample_rate < 1:
         text = (
@@ -282,15 +290,16 @@ def _of_load(system: System) -> Iterator[dict[str, Any]]:
         yield {"when": "always", "text": text}
 
 
-def _of_abandoned_work(system: System) -> Iterator[dict[str, Any]]:
+def _check_abandoned_work(system: System) -> Iterator[dict[str, Any]]:
     if names := system.assumed_to_serve:
         text = (
-            f"These services are assumed to complete abandoned requests: {_listed(names, ', ')}. "
+            "These services are assumed to complete abandoned requests: "
+            f"{_join_names(names, ', ')}. "
             "For one that cancels them, as gRPC and Go servers can, set abandoned: dropped."
         )
         yield {"when": "abandoned", "text": text}
 
 
-def _listed(names: list[str], separator: str) -> str:
+def _join_names(names: list[str], separator: str) -> str:
     more = len(names) - _MAX_NAMED
     return separator.join(names[:_MAX_NAMED]) + (f" and {more} more" if more > 0 else "")

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.traces.requests import Request
 
 
-def changed_copies(
+def copy_requests(
     requests: list[Request],
     changes: Callable[[Request], Mapping[str, int | str]],
 ) -> dict[Request, Request]:

@@ -12,7 +12,7 @@ import json
 import textwrap
 from typing import Any, Final, NamedTuple
 
-from foundation_lab.learning.scenario_text import entered
+from foundation_lab.learning.scenario_text import mark_as_entered
 
 Keys = tuple[str, ...]
 
@@ -52,18 +52,20 @@ def has_record(text: str) -> bool:
     return _TITLE in text
 
 
-def record_of(parsed: dict[str, Any], kept: list[Keys]) -> str:
+def write_record(parsed: dict[str, Any], kept: list[Keys]) -> str:
     """Return the record for the parsed data of a model without edits.
 
     The settings in `kept` remain the user's, even if the traces now show the same value.
     """
-    hashes = _hashes(parsed, ()) | {_path_hash(path): _ENTERED for path in kept}
+    hashes = _hash_settings(parsed, ())
+    for place in kept:
+        hashes[_hash_path(place)] = _ENTERED
     words = " ".join(path + value for path, value in hashes.items())
     lines = textwrap.wrap(words, _WIDTH, initial_indent="# ", subsequent_indent="# ")
     return "\n".join([_TITLE, *lines]) + "\n"
 
 
-def with_edits(data: dict[str, Any], earlier: dict[str, Any], text: str) -> Edited:
+def merge_edits(data: dict[str, Any], earlier: dict[str, Any], text: str) -> Edited:
     """Return the data of a model with the edits in an earlier file.
 
     Args:
@@ -71,11 +73,20 @@ def with_edits(data: dict[str, Any], earlier: dict[str, Any], text: str) -> Edit
         earlier: The parsed data of the earlier file.
         text: Its text, which has a record.
     """
-    comments = [line for line in text.partition(_TITLE)[2].splitlines() if line.startswith("#")]
-    words = (word for line in comments for word in line.split())
-    merger = _Merger({word[:_PATH_DIGITS]: word[_PATH_DIGITS:] for word in words})
-    merged = merger.merged(data, earlier, ())
+    merger = _Merger(_read_record(text))
+    merged = merger.merge(data, earlier, ())
     return Edited(merged, merger.kept, merger.lost)
+
+
+def _read_record(text: str) -> dict[str, str]:
+    """Return the hash of each learned value by the hash of its path."""
+    _, _, after_title = text.partition(_TITLE)
+    record = {}
+    for line in after_title.splitlines():
+        if line.startswith("#"):
+            for word in line.split():
+                record[word[:_PATH_DIGITS]] = word[_PATH_DIGITS:]
+    return record
 
 
 class _Merger:
@@ -84,35 +95,38 @@ class _Merger:
         self.kept: list[Keys] = []
         self.lost: list[Keys] = []
 
-    def merged(self, new: dict[str, Any], old: dict[str, Any], path: Keys) -> dict[str, Any]:
+    def merge(self, new: dict[str, Any], old: dict[str, Any], path: Keys) -> dict[str, Any]:
         """Return the new entries of a group, with the edits among the old ones."""
         merged = {}
         for key, value in new.items():
-            if key not in old and _path_hash((*path, key)) in self._record:  # deleted
-                self.kept.append((*path, key))
+            place = (*path, key)
+            was_deleted = key not in old and _hash_path(place) in self._record
+            if was_deleted:
+                self.kept.append(place)
             else:
                 merged[key] = value
 
         for key, value in old.items():
             place = (*path, key)
-            learned = self._record.get(_path_hash(place))
-            if place == ("learned",) or learned == _value_hash(value):
+            learned = self._record.get(_hash_path(place))
+            if place == ("learned",) or learned == _hash_value(value):
                 continue
             if learned != _GROUP or not _is_group(place, value):
-                merged[key] = entered(value)
+                merged[key] = mark_as_entered(value)
                 self.kept.append(place)
             elif _is_group(place, new.get(key)) and self._is_same_kind(new[key], value, place):
-                merged[key] = self.merged(new[key], value, place)
+                merged[key] = self.merge(new[key], value, place)
             else:
                 within = _Merger(self._record)
-                within.merged({}, value, place)
+                within.merge({}, value, place)
                 self.lost += [*within.kept, *within.lost]
         return merged
 
     def _is_same_kind(self, new: dict[str, Any], old: dict[str, Any], path: Keys) -> bool:
         """Return false if a server has become a replica set, or the reverse, by learning."""
         kind = old.get("kind")
-        is_learned = self._record.get(_path_hash((*path, "kind"))) == _value_hash(kind)
+        learned = self._record.get(_hash_path((*path, "kind")))
+        is_learned = learned == _hash_value(kind)
         return not is_learned or new.get("kind") == kind
 
 
@@ -124,24 +138,26 @@ def _is_group(path: Keys, value: Any) -> bool:
     return path[-1] in _GROUPS or [*value] == ["recorded"]
 
 
-def _hashes(group: dict[str, Any], path: Keys) -> dict[str, str]:
+def _hash_settings(group: dict[str, Any], path: Keys) -> dict[str, str]:
     hashes: dict[str, str] = {}
     for key, value in group.items():
         place = (*path, key)
         if _is_group(place, value):
-            hashes |= {_path_hash(place): _GROUP, **_hashes(value, place)}
+            hashes[_hash_path(place)] = _GROUP
+            hashes |= _hash_settings(value, place)
         elif place != ("learned",):
-            hashes[_path_hash(place)] = _value_hash(value)
+            hashes[_hash_path(place)] = _hash_value(value)
     return hashes
 
 
-def _path_hash(path: Keys) -> str:
+def _hash_path(path: Keys) -> str:
     return _hash(path)[:_PATH_DIGITS]
 
 
-def _value_hash(value: Any) -> str:
+def _hash_value(value: Any) -> str:
     return _hash(value)[:_VALUE_DIGITS]
 
 
 def _hash(value: Any) -> str:
-    return hashlib.sha256(json.dumps(value, default=str).encode()).hexdigest()
+    text = json.dumps(value, default=str)
+    return hashlib.sha256(text.encode()).hexdigest()

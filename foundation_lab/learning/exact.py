@@ -33,20 +33,20 @@ class ExactSteps:
         self._holds = holds
         self._pools = pools
 
-    def of(self, plan: Plan) -> list[Any]:
+    def write(self, plan: Plan) -> list[Any]:
         """Return the steps of a plan."""
         steps = _work(plan.works[0])
         for place, stage in enumerate(plan.stages, 1):
             if len(stage) == 1:
-                steps += self._of_branch(stage[0])
+                steps += self._write_branch(stage[0])
             else:
-                steps.append({"parallel": [self._of_branch(calls) for calls in stage]})
+                steps.append({"parallel": [self._write_branch(calls) for calls in stage]})
             steps += _work(plan.works[place])
         if plan.fails:
             steps.append({"error_rate": 1})
         return steps
 
-    def _of_branch(self, calls: list[Call]) -> list[Any]:
+    def _write_branch(self, calls: list[Call]) -> list[Any]:
         steps = []
         for call in calls:
             steps += _work(call.work)
@@ -57,7 +57,7 @@ class ExactSteps:
                 rows = [self._rows[attempt] for attempt in call.attempts]
                 steps.append({"call": call.target, "rows": rows})
             else:
-                inside = self.of(self._holds[first])
+                inside = self.write(self._holds[first])
                 steps.append(hold_step(first.holds, self._pools[first.holds], inside))
         return steps
 

@@ -14,10 +14,10 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-def grouped(items: Iterable[T], key: Callable[[T], str]) -> dict[str, list[T]]:
+def group_by(items: Iterable[T], key: Callable[[T], str]) -> dict[str, list[T]]:
     """Return the items by their keys.
 
-    >>> grouped(["ant", "Bee", "Ant"], str.lower)
+    >>> group_by(["ant", "Bee", "Ant"], str.lower)
     {'ant': ['ant', 'Ant'], 'bee': ['Bee']}
     """
     groups = defaultdict(list)
@@ -26,14 +26,15 @@ def grouped(items: Iterable[T], key: Callable[[T], str]) -> dict[str, list[T]]:
     return dict(groups)
 
 
-def numbered(labels: Iterable[Hashable]) -> np.ndarray[Any, Any]:
+def number_labels(labels: Iterable[Hashable]) -> np.ndarray[Any, Any]:
     """Return a number for each label, from 0 on; equal labels get equal numbers.
 
-    >>> numbered("abab").tolist()
+    >>> number_labels("abab").tolist()
     [0, 1, 0, 1]
     """
     numbers: dict[Hashable, int] = {}
-    return np.array([numbers.setdefault(each, len(numbers)) for each in labels], dtype=int)
+    found = [numbers.setdefault(label, len(numbers)) for label in labels]
+    return np.array(found, dtype=int)
 
 
 def column(items: Iterable[object], name: str) -> np.ndarray[Any, Any]:

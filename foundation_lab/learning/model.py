@@ -16,13 +16,13 @@ import polars as pl
 from foundation_lab.analytics.investigation.survey import Survey
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.formats import read
-from foundation_lab.learning.arrivals import spread_within_ticks, without_gaps, without_streams
-from foundation_lab.learning.assessment import MORE_LOAD, PERCENTILES, fit_of, services_of
-from foundation_lab.learning.cautions import cautions_of, cautions_of_sample, observations_of
-from foundation_lab.learning.edits import Edited, has_record, record_of, with_edits
+from foundation_lab.learning.arrivals import close_gaps, drop_streams, spread_within_ticks
+from foundation_lab.learning.assessment import MORE_LOAD, PERCENTILES, assess_services, measure_fit
+from foundation_lab.learning.cautions import check_sample, collect_cautions, summarise_observations
+from foundation_lab.learning.edits import Edited, has_record, merge_edits, write_record
 from foundation_lab.learning.limits.search import Quality
-from foundation_lab.learning.periods import sample_of
-from foundation_lab.learning.readable.correlation import CALIBRATED, calibrated, with_correlations
+from foundation_lab.learning.periods import choose_sample
+from foundation_lab.learning.readable.correlation import CALIBRATED, apply_correlations, calibrate
 from foundation_lab.learning.scenario_text import HEADER, INDENT, scenario_text
 from foundation_lab.learning.system import System
 from foundation_lab.output.ownership import MANIFEST, Kind
@@ -229,13 +229,13 @@ class Model:
         self.name = valid_name(recording.facts.name, set())
         self.form = form
 
-        recording, of_period = _normal_period(recording)
+        recording, of_period = _choose_normal_period(recording)
         is_imported = bool(recording.facts.files)
         rows, self._originals, of_spans = table_of(recording)
-        rows, of_flaws, is_coarse = _without_flaws(rows) if is_imported else (rows, [], False)
+        rows, of_flaws, is_coarse = _remove_flaws(rows) if is_imported else (rows, [], False)
         self._notes = [*of_period, *of_spans, *of_flaws]
 
-        with _without_collections():
+        with _pause_collections():
             self._learn(rows, Quality(sample_rate, is_coarse, is_imported), max_requests)
         if form == "readable":
             self._calibrate(self._describe())
@@ -249,7 +249,7 @@ class Model:
         """
         # The exact form repeats the same requests, so more seeds would add nothing.
         least_requests = 0 if self.form == "exact" else _LEAST_REQUESTS
-        fit = fit_of(self._sample, self._scenario_of(self._sample), least_requests)
+        fit = measure_fit(self._sample, self._load_scenario(self._sample), least_requests)
         if self._sample is self._system:
             return fit
         return fit.update(self._system.traffic.counts(), on="endpoint")
@@ -257,11 +257,11 @@ class Model:
     @property
     def text(self) -> str:
         """The scenario file."""
-        return self._text_of(self._system)
+        return self._write_text(self._system)
 
     def scenario(self, **changes: Any) -> Scenario:
         """Return the scenario, with changes as in `load_scenario`: `variant`, `overrides`, ..."""
-        return self._scenario_of(self._system, **changes)
+        return self._load_scenario(self._system, **changes)
 
     def save(self, path: str | Path, *, force: bool = False) -> Path:
         """Write the scenario file, and return its path.
@@ -280,24 +280,24 @@ class Model:
             output = stack.enter_context(reserved(path, SCENARIO, force=force))
             table = table_beside(output.path)
             data = self._data(self._system, table.name)
-            edited = _with_edits_of(output.path, data)
+            edited = _merge_edits_from(output.path, data)
             comments = self._comments()
             as_learned = read_yaml(scenario_text(data, comments)).data
             text = scenario_text(edited.data, comments | dict.fromkeys(edited.kept, _ENTERED))
 
             file = stack.enter_context(output.written())
-            file.write_text(text + record_of(as_learned, edited.kept), "utf-8")
+            file.write_text(text + write_record(as_learned, edited.kept), "utf-8")
             if self.form == "exact":
                 with reserved(table, TABLE, force=force) as other, other.written() as aside:
-                    self._system.with_all_arrivals(self._table).write_parquet(aside)
+                    self._system.add_all_arrivals(self._table).write_parquet(aside)
         _warn_of_misfits(output.path, edited)
         return output.path
 
     def edits_in(self, path: str | Path) -> list[str]:
         """Return the paths of the values that `save` would carry over from an earlier file."""
         file = expanded(path)
-        edited = _with_edits_of(file, self._data(self._system, table_beside(file).name))
-        return [_dotted(each) for each in edited.kept]
+        edited = _merge_edits_from(file, self._data(self._system, table_beside(file).name))
+        return [_join_path(each) for each in edited.kept]
 
     def __repr__(self) -> str:
         """Return the tables `fit` and `services` as text, with remarks."""
@@ -324,7 +324,7 @@ class Model:
                 "that decide p99. If they are a sample, give the sample rate."
             )
 
-        if remedies := self._for_wider_intervals():
+        if remedies := self._list_remedies():
             remarks.append(f"{_NARROW} To widen them, {' and '.join(remedies)}.")
         return [*remarks, *self._notes]
 
@@ -332,18 +332,18 @@ class Model:
 
     def _learn(self, rows: pl.DataFrame, quality: Quality, max_requests: int) -> None:
         """Find the system. `_sample` is the same with only the load of the sampled periods."""
-        sample = sample_of(rows, max_requests)
+        sample = choose_sample(rows, max_requests)
         requests = requests_in(rows if sample is None else sample.rows)
         self._sample = self._system = System(requests, quality, by_site=self.form == "readable")
         if sample is not None:
-            self._system = self._sample.with_traffic_of(rows, sample.repeated)
+            self._system = self._sample.add_traffic(rows, sample.repeated)
 
-        self.services = services_of(self._system)
+        self.services = assess_services(self._system)
         deciding = self.services.filter("decides")["service"].to_list()
-        self._cautions = cautions_of(self._system, deciding)
-        self._observations = observations_of(self._system)
+        self._cautions = collect_cautions(self._system, deciding)
+        self._observations = summarise_observations(self._system)
         if sample is not None:
-            self._cautions += cautions_of_sample(self._sample, self._system)
+            self._cautions += check_sample(self._sample, self._system)
             self._notes.append(
                 f"Steps, limits and the latencies in the first table come from {sample.periods} "
                 "periods, which include peaks; arrivals, counts and utilisation come from all "
@@ -352,16 +352,16 @@ class Model:
         if self.form == "exact":
             self._table = self._sample.table()
 
-    def _text_of(self, system: System) -> str:
+    def _write_text(self, system: System) -> str:
         table = table_beside(Path(self.name))
         return scenario_text(self._data(system, table.name), self._comments())
 
-    def _scenario_of(self, system: System, **changes: Any) -> Scenario:
+    def _load_scenario(self, system: System, **changes: Any) -> Scenario:
         with TemporaryDirectory() as folder:
             path = Path(folder, f"{self.name}.yaml")
-            path.write_text(self._text_of(system), "utf-8")
+            path.write_text(self._write_text(system), "utf-8")
             if self.form == "exact":
-                system.with_all_arrivals(self._table).write_parquet(table_beside(path))
+                system.add_all_arrivals(self._table).write_parquet(table_beside(path))
             return load_scenario(path, **changes)
 
     def _shared_resources(self) -> list[str]:
@@ -372,7 +372,7 @@ class Model:
             if pool.is_lock:
                 sentences.append(f"Requests to {pool.service} waited for a lock, {name}.")
             elif pool.size is not None:
-                size = count_text(system.size_of(name), "connection")
+                size = count_text(system.pool_size(name), "connection")
                 sentences.append(f"Requests to {pool.service} waited for {name}, of {size}.")
         for name, (key, value) in system.contention.items():
             shared = f"they share {value:g} cores"
@@ -381,7 +381,7 @@ class Model:
             sentences.append(f"Requests to {name} slow each other down: {shared}.")
         return sentences
 
-    def _for_wider_intervals(self) -> list[str]:
+    def _list_remedies(self) -> list[str]:
         """Return the edits that remove what all seeds have in common with the recording."""
         if self.form == "exact":
             return ["use the readable form"]
@@ -418,14 +418,14 @@ class Model:
         uncorrelated = self._sections
 
         def shortfall(values: list[float]) -> Numbers:
-            self._sections = with_correlations(uncorrelated, steps, values)
-            scenario = self._scenario_of(self._sample, seed=_CALIBRATION_SEED)
-            fit = fit_of(self._sample, scenario, _LEAST_REQUESTS)
+            self._sections = apply_correlations(uncorrelated, steps, values)
+            scenario = self._load_scenario(self._sample, seed=_CALIBRATION_SEED)
+            fit = measure_fit(self._sample, scenario, _LEAST_REQUESTS)
             ratios = [pl.col(name) / pl.col(f"{name}_model") for name in CALIBRATED]
             return fit.filter(endpoint=busiest).select(ratios).to_numpy().ravel()
 
-        best = calibrated(steps, shortfall)
-        self._sections = with_correlations(uncorrelated, steps, best)
+        best = calibrate(steps, shortfall)
+        self._sections = apply_correlations(uncorrelated, steps, best)
 
     def _summary(self) -> str:
         system = self._system
@@ -468,12 +468,12 @@ class Model:
     def _comments(self) -> dict[tuple[str, ...], str]:
         """Return the comments of the scenario file by the paths of their keys."""
         comments: dict[tuple[str, ...], str] = {}
-        if self._for_wider_intervals():
+        if self._list_remedies():
             comments["seed",] = _NARROW
 
         system = self._system
         for name, basis, least in self.services["service", "basis", "at_least"].iter_rows():
-            server = system.path_of(name)
+            server = system.server_path(name)
             of_replica = math.ceil(least / system.workers[name].replicas)
             comments[*server, "workers"] = _BASIS_COMMENTS[basis].format(least=of_replica)
             if name in system.on_demand:
@@ -482,18 +482,18 @@ class Model:
             for key in ("serial", "cores"):
                 comments[*server, key] = "estimated: requests slowed each other down"
         for name in system.assumed_to_serve:
-            comments[*system.path_of(name), "abandoned"] = "assumed; dropped if it cancels work"
+            comments[*system.server_path(name), "abandoned"] = "assumed; dropped if it cancels work"
         for name, pool in system.pools.items():
             text = "unknown: the traces never show it full" if pool.size is None else "observed"
             comments["services", name, "size"] = text
-            comments[*system.path_of(pool.service), "pools", name] = text
+            comments[*system.server_path(pool.service), "pools", name] = text
 
         for target, original in (self._originals | system.sites).items():
             service, _, endpoint = target.partition(".")
             if not endpoint:
                 comments["services", service] = original
             elif service in system.workers:
-                comments[*system.path_of(service), "endpoints", endpoint] = original
+                comments[*system.server_path(service), "endpoints", endpoint] = original
         return comments
 
 
@@ -503,7 +503,7 @@ def table_beside(scenario: Path) -> Path:
 
 
 @contextmanager
-def _without_collections() -> Iterator[None]:
+def _pause_collections() -> Iterator[None]:
     """Pause the garbage collector, which would traverse millions of new objects repeatedly."""
     was_enabled = gc.isenabled()
     gc.disable()
@@ -514,7 +514,7 @@ def _without_collections() -> Iterator[None]:
             gc.enable()
 
 
-def _normal_period(recording: Recording) -> tuple[Recording, list[str]]:
+def _choose_normal_period(recording: Recording) -> tuple[Recording, list[str]]:
     """Return a recording, or of a large one the busiest time without an incident, with a note."""
     calls = imported_calls(recording)
     if calls <= MAX_SPANS:
@@ -528,10 +528,10 @@ def _normal_period(recording: Recording) -> tuple[Recording, list[str]]:
     ]
 
 
-def _without_flaws(imported: pl.DataFrame) -> tuple[pl.DataFrame, list[str], bool]:
+def _remove_flaws(imported: pl.DataFrame) -> tuple[pl.DataFrame, list[str], bool]:
     """Return the requests to learn from, remarks, and whether their clock hides queues."""
     notes = []
-    requests, streams = without_streams(imported)
+    requests, streams = drop_streams(imported)
     if streams:
         notes.append(f"Left out, as longer than all other traffic: {', '.join(streams)}.")
 
@@ -542,7 +542,7 @@ def _without_flaws(imported: pl.DataFrame) -> tuple[pl.DataFrame, list[str], boo
             f"Times are {resolution}, which hide queues; arrivals were spread within them."
         )
 
-    requests, gaps = without_gaps(requests)
+    requests, gaps = close_gaps(requests)
     if gaps:
         length = duration_text(sum(gaps))
         number = count_text(len(gaps), "gap")
@@ -550,17 +550,17 @@ def _without_flaws(imported: pl.DataFrame) -> tuple[pl.DataFrame, list[str], boo
     return requests, notes, tick is not None
 
 
-def _with_edits_of(file: Path, data: dict[str, Any]) -> Edited:
+def _merge_edits_from(file: Path, data: dict[str, Any]) -> Edited:
     """Return the data of a model with the edits in the file that it replaces, if there is one."""
     text = file.read_text("utf-8", errors="replace") if file.is_file() else ""
     if not has_record(text):
         return Edited(data, [], [])
-    return with_edits(data, read_yaml(file).data, text)
+    return merge_edits(data, read_yaml(file).data, text)
 
 
 def _warn_of_misfits(file: Path, edited: Edited) -> None:
     if edited.lost:
-        names = ", ".join(map(_dotted, edited.lost))
+        names = ", ".join(map(_join_path, edited.lost))
         message = f"{file}: the new model has no place for these edits; enter them again: {names}"
         warnings.warn(message, stacklevel=3)
     if edited.kept:
@@ -571,7 +571,7 @@ def _warn_of_misfits(file: Path, edited: Edited) -> None:
             warnings.warn(message, stacklevel=3)
 
 
-def _dotted(path: tuple[str, ...]) -> str:
+def _join_path(path: tuple[str, ...]) -> str:
     return ".".join(map(str, path))
 
 
@@ -600,7 +600,7 @@ def _fit_text(fit: pl.DataFrame) -> str:
                 share_text(errors_of_model),
             ]
         )
-    return _aligned(rows)
+    return _align_columns(rows)
 
 
 def _services_text(services: pl.DataFrame, on_demand: set[str]) -> str:
@@ -618,14 +618,14 @@ def _services_text(services: pl.DataFrame, on_demand: set[str]) -> str:
             ]
         )
     has_replicas = (services["replicas"] > 1).any()
-    return _aligned(rows if has_replicas else [row[:-1] for row in rows])
+    return _align_columns(rows if has_replicas else [row[:-1] for row in rows])
 
 
 def _whole_percent(share: float) -> str:
     return share_text(round(share, 2))
 
 
-def _aligned(rows: list[list[str]]) -> str:
+def _align_columns(rows: list[list[str]]) -> str:
     """Return a table whose first column is aligned left, and the others right."""
     columns = zip(*rows, strict=True)
     name_width, *widths = [max(map(len, column)) for column in columns]

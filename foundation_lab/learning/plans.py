@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 from msgspec.structs import replace
 
-from foundation_lab.learning.policies import GIVEN_UP, attempts_of
+from foundation_lab.learning.policies import GIVEN_UP, group_attempts
 from foundation_lab.recording.traces.requests import TOLERANCE, Request
 
 if TYPE_CHECKING:
@@ -104,7 +104,7 @@ class Plan(msgspec.Struct, frozen=True, gc=False):
     @property
     def shapes(self) -> tuple[Shape, ...]:
         """The shape of each stage."""
-        return tuple(tuple(map(targets_of, stage)) for stage in self.stages)
+        return tuple(tuple(map(list_targets, stage)) for stage in self.stages)
 
     @property
     def is_cut_short(self) -> bool:
@@ -112,17 +112,17 @@ class Plan(msgspec.Struct, frozen=True, gc=False):
         return self.request.outcome != "ok" and not self.fails
 
 
-def plans_of(requests: list[Request], policies: dict[str, Policy]) -> list[Plan]:
+def build_plans(requests: list[Request], policies: dict[str, Policy]) -> list[Plan]:
     """Return the plans of the requests to one endpoint, in the same order."""
     calls = [_calls(request, policies) for request in requests]
-    parallel = _parallel_pairs(calls)
+    parallel = _find_parallel_pairs(calls)
     plans = []
     for request, own in zip(requests, calls, strict=True):
-        plans.append(_plan(request, own, parallel))
-    return _completed(plans)
+        plans.append(_build_plan(request, own, parallel))
+    return _complete_plans(plans)
 
 
-def targets_of(branch: list[Call]) -> tuple[str, ...]:
+def list_targets(branch: list[Call]) -> tuple[str, ...]:
     """Return the targets of the calls in a branch."""
     return tuple(call.target for call in branch)
 
@@ -130,7 +130,7 @@ def targets_of(branch: list[Call]) -> tuple[str, ...]:
 def _calls(request: Request, policies: dict[str, Policy]) -> list[Call]:
     if not request.calls:
         return []
-    found = attempts_of(request, policies)
+    found = group_attempts(request, policies)
     targets = [attempts[0].target for attempts in found]
     totals: dict[str, int] = {}
     numbers = []
@@ -148,8 +148,8 @@ def _calls(request: Request, policies: dict[str, Policy]) -> list[Call]:
 def _call(caller: Request, attempts: list[Request], label: Label, policy: Policy) -> Call:
     """Return a call whose times lie within the time for which its caller had a worker."""
     last = attempts[-1]
-    sent = _clamped(attempts[0].sent, caller.begin, caller.end)
-    received = sent if policy.background else _clamped(last.received, sent, caller.end)
+    sent = _clamp(attempts[0].sent, caller.begin, caller.end)
+    received = sent if policy.background else _clamp(last.received, sent, caller.end)
 
     waited = min(last.received - last.sent, received - sent)
     served = last.end - last.start
@@ -160,13 +160,13 @@ def _call(caller: Request, attempts: list[Request], label: Label, policy: Policy
     return Call(label, sent, received, network, is_fatal, attempts)
 
 
-def _clamped(time: int, earliest: int, latest: int) -> int:
+def _clamp(time: int, earliest: int, latest: int) -> int:
     if earliest <= time <= latest:
         return time
     return min(max(time, earliest), latest)
 
 
-def _parallel_pairs(requests: list[list[Call]]) -> _Pairs:
+def _find_parallel_pairs(requests: list[list[Call]]) -> _Pairs:
     """Return the pairs of labels of calls that do not wait for each other, in both orders."""
     all_pairs = sum(len(calls) ** 2 // 2 for calls in requests)
     stride = 1 + all_pairs // _MAX_PAIRS
@@ -187,7 +187,7 @@ def _parallel_pairs(requests: list[list[Call]]) -> _Pairs:
     return parallel
 
 
-def _plan(request: Request, calls: list[Call], parallel: _Pairs) -> Plan:
+def _build_plan(request: Request, calls: list[Call], parallel: _Pairs) -> Plan:
     stages: list[Stage] = []
     works: list[int] = []
     stage_start = request.begin
@@ -215,7 +215,7 @@ def _plan(request: Request, calls: list[Call], parallel: _Pairs) -> Plan:
     # The order in which branches start is chance, and must not make two plans differ.
     for stage in stages:
         if len(stage) > 1:
-            stage.sort(key=targets_of)
+            stage.sort(key=list_targets)
     return Plan(request, stages, works, _fails_by_itself(request, calls))
 
 
@@ -233,7 +233,7 @@ def _fails_by_itself(request: Request, calls: list[Call]) -> bool:
     return request.outcome != "ok" or caller_saw_an_error
 
 
-def _completed(plans: list[Plan]) -> list[Plan]:
+def _complete_plans(plans: list[Plan]) -> list[Plan]:
     """Return the plans; each that was cut short is continued like one that was not.
 
     In the model, the call may succeed. Without its remaining steps, a cure would look too fast.
@@ -255,13 +255,13 @@ def _completed(plans: list[Plan]) -> list[Plan]:
     completed = []
     for plan in plans:
         if plan.is_cut_short:
-            completed.append(_continued(plan, donors.get(plan.shapes, iter(()))))
+            completed.append(_continue_plan(plan, donors.get(plan.shapes, iter(()))))
         else:
             completed.append(plan)
     return completed
 
 
-def _continued(plan: Plan, donors: Iterator[Plan]) -> Plan:
+def _continue_plan(plan: Plan, donors: Iterator[Plan]) -> Plan:
     """Return a plan with the remaining steps of the next suitable donor, which begins like it."""
     done = len(plan.stages)
     last_work = plan.works[done]

@@ -57,58 +57,66 @@ class _Call(msgspec.Struct, gc=False):
     last: Request
 
 
-def policies_of(requests: list[Request]) -> dict[str, Policy]:
+def infer_policies(requests: list[Request]) -> dict[str, Policy]:
     """Return the policy for each target that the requests of one endpoint call."""
     calls: dict[str, list[_Call]] = defaultdict(list)
     for request in requests:
-        for attempts in attempts_of(request):
+        for attempts in group_attempts(request):
             target = attempts[0].target
             calls[target].append(_Call(request, attempts, attempts[-1]))
-    return {target: _PLAIN if own[0].last.holds else _policy(own) for target, own in calls.items()}
+    policies = {}
+    for target, own in calls.items():
+        is_hold = bool(own[0].last.holds)
+        policies[target] = _PLAIN if is_hold else _infer_policy(own)
+    return policies
 
 
-def attempts_of(request: Request, policies: dict[str, Policy] | None = None) -> list[list[Request]]:
+def group_attempts(
+    request: Request, policies: dict[str, Policy] | None = None
+) -> list[list[Request]]:
     """Return the calls of a request, each as a list of its attempts.
 
     A call after a failed one to the same target is another attempt, unless `policies` has no retry.
     """
     calls: list[list[Request]] = []
-    failed: list[list[Request]] = []  # the calls that another attempt may continue
+    # The calls that another attempt may continue, by their target.
+    failed: dict[str, list[list[Request]]] = defaultdict(list)
     for call in request.calls:
-        for attempts in failed:
-            if _may_repeat(call, attempts[-1]):
-                failed.remove(attempts)
-                attempts.append(call)
-                break
-        else:
-            attempts = [call]
+        attempts = _take_failed_call(failed[call.target], call) if failed else None
+        if attempts is None:
+            attempts = []
             calls.append(attempts)
+        attempts.append(call)
         if call.answer == "ok":
             continue
         if policies is None or policies[call.target].retry:
-            failed.append(attempts)
+            failed[call.target].append(attempts)
     return calls
 
 
-def _may_repeat(call: Request, failed: Request) -> bool:
-    return failed.target == call.target and failed.received <= call.sent + TOLERANCE
+def _take_failed_call(failed: list[list[Request]], call: Request) -> list[Request] | None:
+    """Remove and return the first failed call that had ended when `call` was sent."""
+    for place, attempts in enumerate(failed):
+        if attempts[-1].received <= call.sent + TOLERANCE:
+            return failed.pop(place)
+    return None
 
 
-def _policy(calls: list[_Call]) -> Policy:
+def _infer_policy(calls: list[_Call]) -> Policy:
     attempts = [attempt for call in calls for attempt in call.attempts]
     failed = [call for call in calls if call.last.answer != "ok"]
     ignored = sum(call.caller.outcome == "ok" for call in failed)
     # A caller that fails may leave any call behind, so only the others show the background.
     of_successes = [call for call in calls if call.caller.outcome == "ok"]
     return Policy(
-        retry=_retry(calls),
-        timeout=_timeout(attempts),
+        retry=_infer_retry(calls),
+        timeout=_infer_timeout(attempts),
         ignore_errors=_is_majority(ignored, len(failed)),
-        background=_in_background(of_successes),
+        background=_runs_in_background(of_successes),
     )
 
 
-def _in_background(calls: list[_Call]) -> bool:
+def _runs_in_background(calls: list[_Call]) -> bool:
     """Return whether callers do not wait for their calls, even if many of these end in time."""
     detached = sum(call.last.is_detached for call in calls)
     if _is_majority(detached, len(calls)):
@@ -123,7 +131,7 @@ def _in_background(calls: list[_Call]) -> bool:
         return False
 
     # A wrong clock makes short calls as late as long ones.
-    lengths = np.array([_waited(call.last) for call in calls])
+    lengths = np.array([_waiting_time(call.last) for call in calls])
     margin = _STANDARD_ERRORS * lengths.std() / np.sqrt(late)
     are_long = lengths[is_late].mean() > lengths.mean() + margin
 
@@ -134,7 +142,7 @@ def _in_background(calls: list[_Call]) -> bool:
     return bool(are_long and not are_awaited)
 
 
-def _retry(calls: list[_Call]) -> dict[str, Any] | None:
+def _infer_retry(calls: list[_Call]) -> dict[str, Any] | None:
     """Return a retry if failed calls are repeated more often than not."""
     repeated = [call.attempts for call in calls if len(call.attempts) > 1]
     single = [call for call in calls if len(call.attempts) == 1]
@@ -150,11 +158,11 @@ def _retry(calls: list[_Call]) -> dict[str, Any] | None:
         return None
     return {
         "max_attempts": max(map(len, repeated)),
-        "backoff": _backoff(repeated),
+        "backoff": _infer_backoff(repeated),
     }
 
 
-def _backoff(repeated: list[list[Request]]) -> dict[str, Any]:
+def _infer_backoff(repeated: list[list[Request]]) -> dict[str, Any]:
     first = _pauses(repeated, before=1)
     second = _pauses(repeated, before=2)
     base = fmean(first)
@@ -173,12 +181,12 @@ def _pauses(calls: list[list[Request]], before: int) -> list[float]:
     return pauses
 
 
-def _timeout(attempts: list[Request]) -> float | None:
+def _infer_timeout(attempts: list[Request]) -> float | None:
     """Return the duration at which attempts were given up, if none succeeded after more time."""
-    given_up = [_waited(each) for each in attempts if each.answer in GIVEN_UP]
+    given_up = [_waiting_time(each) for each in attempts if each.answer in GIVEN_UP]
     if not given_up:
         return None
-    succeeded = [_waited(each) for each in attempts if each.answer == "ok"]
+    succeeded = [_waiting_time(each) for each in attempts if each.answer == "ok"]
     # An attempt that was given up sooner than another one succeeded had a different reason.
     shortest_limit = (1 - _TIMER_ERROR) * max(succeeded, default=0)
     lengths = [each for each in given_up if each >= shortest_limit and each > 0]
@@ -192,7 +200,7 @@ def _timeout(attempts: list[Request]) -> float | None:
     return limit * NANO
 
 
-def _waited(attempt: Request) -> int:
+def _waiting_time(attempt: Request) -> int:
     return attempt.received - attempt.sent
 
 

@@ -61,12 +61,12 @@ class _Entered(float):
     """A number that is written with all its digits."""
 
 
-def entered(value: Any) -> Any:
+def mark_as_entered(value: Any) -> Any:
     """Return a copy of a value from a user, whose numbers `scenario_text` does not round."""
     if isinstance(value, dict):
-        return {key: entered(each) for key, each in value.items()}
+        return {key: mark_as_entered(each) for key, each in value.items()}
     if isinstance(value, list):
-        return [entered(each) for each in value]
+        return [mark_as_entered(each) for each in value]
     return _Entered(value) if isinstance(value, float) else value
 
 
@@ -116,10 +116,10 @@ def _entry(key: str, value: Any, path: tuple[str, ...], comments: Comments) -> I
 def _comment(text: str) -> str:
     """Return a comment without characters that could end it or control a terminal."""
     shown = text[:_LONGEST_COMMENT]
-    return "  # " + "".join(map(_escaped, shown))
+    return "  # " + "".join(map(_escape, shown))
 
 
-def _escaped(character: str) -> str:
+def _escape(character: str) -> str:
     if character.isprintable():
         return character
     return json.dumps(character).strip('"')

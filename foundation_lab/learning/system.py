@@ -8,6 +8,7 @@ the same servers and policies; they differ in the endpoints' steps and in the ar
 from __future__ import annotations
 
 import math
+from collections import defaultdict
 from copy import copy
 from typing import TYPE_CHECKING, Any, Final
 
@@ -15,18 +16,18 @@ import msgspec
 import numpy as np
 import polars as pl
 
-from foundation_lab.learning.arrivals import entries_of, rates_of
+from foundation_lab.learning.arrivals import estimate_rates, find_entries
 from foundation_lab.learning.exact import PER_SECOND, ExactSteps, hold_step
-from foundation_lab.learning.groups import grouped
-from foundation_lab.learning.limits.contention import contention_of
-from foundation_lab.learning.limits.instances import algorithm_of, end_to_end, instances_of
-from foundation_lab.learning.limits.search import limits_of
+from foundation_lab.learning.groups import group_by
+from foundation_lab.learning.limits.contention import find_contention
+from foundation_lab.learning.limits.instances import chain_queues, find_instances, infer_algorithm
+from foundation_lab.learning.limits.search import find_limits
 from foundation_lab.learning.limits.workers import has_workers
-from foundation_lab.learning.plans import plans_of
-from foundation_lab.learning.policies import GIVEN_UP, policies_of
-from foundation_lab.learning.readable.call_sites import by_call_site
-from foundation_lab.learning.readable.durations import duration_of
-from foundation_lab.learning.readable.steps import readable_of
+from foundation_lab.learning.plans import build_plans
+from foundation_lab.learning.policies import GIVEN_UP, infer_policies
+from foundation_lab.learning.readable.call_sites import split_by_call_site
+from foundation_lab.learning.readable.durations import describe_durations
+from foundation_lab.learning.readable.steps import describe_plans
 from foundation_lab.learning.traffic import SampledTraffic, Traffic, horizon_after
 from foundation_lab.quantities import MOST_OBJECTS
 from foundation_lab.recording.traces.requests import valid_name
@@ -71,29 +72,31 @@ class System:
         sites: A description of each endpoint that `by_site` has added, by target.
         on_demand: The services that have no workers to limit.
         plans: The plans by target, also those of holds.
-        traffic: The requests as columns; after `with_traffic_of`, also those beyond a sample.
+        traffic: The requests as columns; after `add_traffic`, also those beyond a sample.
     """
 
     def __init__(self, requests: list[Request], quality: Quality, *, by_site: bool = False) -> None:
         self.quality = quality
         horizon = horizon_after(max(each.end for each in requests if each.is_root))
-        with_holds, self.workers, self.pools = limits_of(requests, quality)
+        with_holds, self.workers, self.pools = find_limits(requests, quality)
         self.sites: dict[str, str] = {}
         if by_site:
-            with_holds, self.sites = by_call_site(with_holds)
+            with_holds, self.sites = split_by_call_site(with_holds)
 
         real = [each for each in with_holds if each.holds is None]
-        self.services = grouped(real, lambda each: each.service)
-        self.endpoints = grouped(real, lambda each: each.target)
-        self.entries = entries_of(self.endpoints)
+        self.services = group_by(real, lambda each: each.service)
+        self.endpoints = group_by(real, lambda each: each.target)
+        self.entries = find_entries(self.endpoints)
         self.traffic = Traffic.of(self.endpoints, horizon)
         names: set[str] = set()
         self.workloads = {valid_name(target, names): target for target in self.entries}
         self.on_demand = {name for name, own in self.services.items() if not has_workers(own)}
-        self._instances = {name: instances_of(own) for name, own in self.services.items()}
+        self._instances = {name: find_instances(own) for name, own in self.services.items()}
 
         self.plans: dict[str, list[Plan]] = {}
         self._policy_services: dict[str, dict[str, Any]] = {}
+        self._names = {*self.services, *self.pools}  # those that a policy cannot get
+        self._targets: dict[str, list[str]] = defaultdict(list)  # of the plans, by service
         self._calls: dict[str, dict[str, Any]] = {}  # the step by caller and callee
         for target, own in self.endpoints.items():
             self._add_plans(target, own)
@@ -103,7 +106,7 @@ class System:
             if quality.allows_counting and name not in self.on_demand and own[0].has_span:
                 self._add_contention(name)
 
-    def with_traffic_of(self, rows: pl.DataFrame, repeated: pl.DataFrame) -> System:
+    def add_traffic(self, rows: pl.DataFrame, repeated: pl.DataFrame) -> System:
         """Return a system that was learned from a `Sample`, with the load of all rows."""
         whole = copy(self)
         whole.traffic = SampledTraffic(rows, self.traffic, repeated)
@@ -119,14 +122,14 @@ class System:
         """The services whose spans do not show what they do with abandoned requests."""
         if not self.quality.is_imported:
             return []
-        return [name for name in self.services if not self._abandoned(name)]
+        return [name for name in self.services if not self._select_abandoned(name)]
 
-    def path_of(self, service: str) -> tuple[str, ...]:
+    def server_path(self, service: str) -> tuple[str, ...]:
         """Return the path of a service's server in the scenario."""
         is_replicated = self.workers[service].replicas > 1
         return ("services", service, "backend") if is_replicated else ("services", service)
 
-    def size_of(self, pool: str) -> int:
+    def pool_size(self, pool: str) -> int:
         """Return the size of a pool in the scenario, which is that of one replica."""
         service, size, is_lock, _ = self.pools[pool]
         if size is None:
@@ -136,21 +139,24 @@ class System:
     def readable(self, kinds: int) -> tuple[dict[str, Any], list[Own]]:
         """Return `services` and `workloads` in the readable form, and the steps with quantiles."""
         found = {
-            target: self._readable(target, self._calls[target], kinds) for target in self.endpoints
+            target: self._describe_endpoint(target, self._calls[target], kinds)
+            for target in self.endpoints
         }
-        servers = self._servers({target: each.steps for target, each in found.items()})
+        servers = self._describe_servers({target: each.steps for target, each in found.items()})
 
         # Over as many requests as were recorded, a run is like the recording in another order.
         for target, each in found.items():
             recorded = len(self.plans[target])
             if recorded >= _STRATIFIED and each.own:
                 service, _, endpoint = target.partition(".")
-                number = recorded / self.quality.sample_rate / self.workers[service].replicas
-                strata = min(math.ceil(round(number, 6)), MOST_OBJECTS)
-                servers[service].setdefault("stratify", {})[endpoint] = strata
+                real = recorded / self.quality.sample_rate
+                per_replica = round(real / self.workers[service].replicas, 6)
+                strata = servers[service].setdefault("stratify", {})
+                strata[endpoint] = min(math.ceil(per_replica), MOST_OBJECTS)
 
         with_quantiles = [step for each in found.values() for step in each.own]
-        return {"services": self._services(servers), "workloads": self.load(None)}, with_quantiles
+        sections = {"services": self._describe_services(servers), "workloads": self.load(None)}
+        return sections, with_quantiles
 
     def exact(self, file: str) -> dict[str, Any]:
         """Return `services` and `workloads` in the exact form, which reads `table` from a file."""
@@ -160,12 +166,13 @@ class System:
             if calls:
                 recorded["calls"] = calls
             steps[target] = {"recorded": recorded}
-        return {"services": self._services(self._servers(steps)), "workloads": self.load(file)}
+        servers = self._describe_servers(steps)
+        return {"services": self._describe_services(servers), "workloads": self.load(file)}
 
     def load(self, file: str | None) -> dict[str, Any]:
         """Return `workloads`, with the arrivals of `table` in a file, or else with their rates."""
         return {
-            name: {"call": [target], "arrivals": self._arrivals(target, file)}
+            name: {"call": [target], "arrivals": self._describe_arrivals(target, file)}
             for name, target in self.workloads.items()
         }
 
@@ -181,14 +188,15 @@ class System:
             for row, request in enumerate(requests):
                 # A request that a full queue rejected borrows the steps of another one.
                 plan = plan_of.get(request) or plans[row % len(plans)]
-                steps.append(msgspec.json.encode(exact.of(plan)).decode())
+                json = msgspec.json.encode(exact.write(plan))
+                steps.append(json.decode())
                 is_arrival = is_entry and request.is_root
                 arrivals.append(request.start / PER_SECOND if is_arrival else None)
         types = (pl.String, pl.Float64, pl.String)
         schema = dict(zip(COLUMNS, types, strict=True))
         return pl.DataFrame([targets, arrivals, steps], schema=schema, orient="col")
 
-    def with_all_arrivals(self, table: pl.DataFrame) -> pl.DataFrame:
+    def add_all_arrivals(self, table: pl.DataFrame) -> pl.DataFrame:
         """Return the `table` of a sample with a row for every request from outside."""
         if not isinstance(self.traffic, SampledTraffic):
             return table
@@ -196,9 +204,10 @@ class System:
         parts = [table.with_columns(arrival=pl.lit(None, pl.Float64))]
         for (name,), own in table.group_by("endpoint", maintain_order=True):
             if (target := str(name)) in self.entries:
-                originals = self.traffic.originals(target, self.endpoints[target])
-                starts = self.traffic.from_outside[target]["start"].to_numpy().clip(0)
-                parts.append(own[originals].with_columns(arrival=starts / PER_SECOND))
+                originals = self.traffic.choose_originals(target, self.endpoints[target])
+                starts = self.traffic.from_outside[target]["start"].to_numpy()
+                arrivals = starts.clip(0) / PER_SECOND
+                parts.append(own[originals].with_columns(arrival=arrivals))
         return pl.concat(parts)
 
     # -- learning ------------------------------------------------------------------------------
@@ -208,11 +217,13 @@ class System:
         parts = list(requests)
         for part in parts:  # grows by its holds
             parts += [call for call in part.calls if call.holds is not None]
-        policies = policies_of(parts)
-        holds = grouped(parts[len(requests) :], lambda each: each.target)
+        policies = infer_policies(parts)
+        holds = group_by(parts[len(requests) :], lambda each: each.target)
 
-        self.plans[target] = plans_of(self._admitted(requests), policies)
-        self.plans |= {name: plans_of(own, policies) for name, own in holds.items()}
+        self.plans[target] = build_plans(self._select_admitted(requests), policies)
+        for name, own in holds.items():
+            self.plans[name] = build_plans(own, policies)
+        self._targets[requests[0].service] += [target, *holds]
         self._calls[target] = {
             callee: self._add_call(callee, policy)
             for callee, policy in policies.items()
@@ -221,12 +232,10 @@ class System:
 
     def _add_contention(self, name: str) -> None:
         """Add the cores of a service, if its requests share any, and shorten their own times."""
-        targets = [each for each, plans in self.plans.items() if plans[0].request.service == name]
-        requests, shifts = end_to_end(self._instances[name].queues)
-        found = contention_of(
-            [plan for target in targets for plan in self.plans[target]],
-            dict(zip(requests, shifts.tolist(), strict=True)),
-        )
+        targets = self._targets[name]
+        plans = [plan for target in targets for plan in self.plans[target]]
+        requests, shifts = chain_queues(self._instances[name].queues)
+        found = find_contention(plans, dict(zip(requests, shifts.tolist(), strict=True)))
         if found is None:
             return
         # The processes of a replica become one server with the capacity of all.
@@ -234,9 +243,10 @@ class System:
         value = found.value * processes if found.key == "cores" else found.value / processes
         self.contention[name] = (found.key, float(f"{value:.3g}"))
         for target in targets:
-            self.plans[target] = [found.plans.get(p.request, p) for p in self.plans[target]]
+            recorded = self.plans[target]
+            self.plans[target] = [found.plans.get(plan.request, plan) for plan in recorded]
 
-    def _admitted(self, requests: list[Request]) -> list[Request]:
+    def _select_admitted(self, requests: list[Request]) -> list[Request]:
         """Return the requests to an endpoint, without those that the model rejects by itself."""
         service = requests[0].service
         if self.workers[service].queue_limit is None:
@@ -258,32 +268,34 @@ class System:
         if policy.background:
             options["background"] = True
 
-        if policy.background and (delay := self._delivery(target)):
+        if policy.background and (delay := self._describe_delivery(target)):
             call = {"call": [*through, target]} if through else target
             return {"steps": [{"delay": delay}, call], **options}
         if not through and not options:
             return target
         return {"call": [*through, target], **options}
 
-    def _delivery(self, target: str) -> Any:
+    def _describe_delivery(self, target: str) -> Any:
         """Return the time from publishing a message until it is in the queue, if that matters."""
         messages = [each for each in self.endpoints[target] if each.is_timed_by_caller]
         delays = np.array([max(each.start - each.sent, 0) for each in messages])
         handling = sum(each.end - each.begin for each in messages)
-        return duration_of(delays) if delays.sum() > _LEAST_DELIVERY * handling else None
+        if delays.sum() <= _LEAST_DELIVERY * handling:
+            return None
+        return describe_durations(delays)
 
     def _add_policy(self, target: str, kind: str, keys: dict[str, Any]) -> str:
         """Add a service that stands in front of a target, and return its name."""
         service, _, _ = target.partition(".")
-        taken = {*self.services, *self.pools, *self._policy_services}
-        name = valid_name(f"{service}_{kind}", taken)
+        name = valid_name(f"{service}_{kind}", self._names)
         self._policy_services[name] = {"kind": kind, **keys}
         return name
 
     def _queues_per_replica(self, service: str) -> int:
-        return math.ceil(self._instances[service].concurrent / self.workers[service].replicas)
+        queues = self._instances[service].concurrent
+        return math.ceil(queues / self.workers[service].replicas)
 
-    def _abandoned(self, service: str) -> list[Request]:
+    def _select_abandoned(self, service: str) -> list[Request]:
         """Return the requests whose own spans show what happened after their callers gave up."""
         return [
             each
@@ -293,14 +305,15 @@ class System:
 
     def _serves_abandoned(self, service: str) -> bool:
         """Return whether a service completes such requests. Most real servers do not notice."""
-        abandoned = self._abandoned(service)
+        abandoned = self._select_abandoned(service)
         if not abandoned:
             return self.quality.is_imported
-        return 2 * sum(each.outcome not in GIVEN_UP for each in abandoned) > len(abandoned)
+        completed = sum(each.outcome not in GIVEN_UP for each in abandoned)
+        return 2 * completed > len(abandoned)
 
     # -- the scenario --------------------------------------------------------------------------
 
-    def _readable(self, target: str, calls: dict[str, Any], kinds: int) -> Readable:
+    def _describe_endpoint(self, target: str, calls: dict[str, Any], kinds: int) -> Readable:
         """Return the steps of an endpoint or of a hold, with those of the holds within it."""
         plans = self.plans[target]
         holds = {
@@ -309,22 +322,23 @@ class System:
             for call in plan.request.calls
             if call.holds is not None
         }
-        inner = {name: self._readable(name, calls, kinds) for name in holds}
+        inner = {name: self._describe_endpoint(name, calls, kinds) for name in holds}
         steps = {
             name: hold_step(pool, self.pools[pool], inner[name].steps)
             for name, pool in holds.items()
         }
-        found = readable_of(plans, calls | steps, kinds)
-        return found._replace(own=[*found.own, *(own for i in inner.values() for own in i.own)])
+        found = describe_plans(plans, calls | steps, kinds)
+        inner_steps = [step for hold in inner.values() for step in hold.own]
+        return found._replace(own=found.own + inner_steps)
 
-    def _servers(self, steps: dict[str, Any]) -> dict[str, dict[str, Any]]:
-        servers = {name: self._server(name) for name in self.workers}
+    def _describe_servers(self, steps: dict[str, Any]) -> dict[str, dict[str, Any]]:
+        servers = {name: self._describe_server(name) for name in self.workers}
         for target, own in steps.items():
             service, _, endpoint = target.partition(".")
             servers[service].setdefault("endpoints", {})[endpoint] = own
         return servers
 
-    def _server(self, name: str) -> dict[str, Any]:
+    def _describe_server(self, name: str) -> dict[str, Any]:
         """Return the keys of one replica of a service, without its endpoints."""
         workers = self.workers[name]
         number = None if workers.number is None else workers.number // workers.replicas
@@ -336,34 +350,34 @@ class System:
             keys[key] = value
         if self._serves_abandoned(name):
             keys["abandoned"] = "served"
-        own_pools = [each for each in self.pools if self._owner_of(each) == name]
+        own_pools = [each for each in self.pools if self._find_owner(each) == name]
         if own_pools:
-            keys["pools"] = {each: self.size_of(each) for each in own_pools}
+            keys["pools"] = {each: self.pool_size(each) for each in own_pools}
         return keys
 
-    def _owner_of(self, pool: str) -> str | None:
+    def _find_owner(self, pool: str) -> str | None:
         """Return the service whose replicas each have a pool; ``None`` if there is only one."""
         service, _, is_lock, _ = self.pools[pool]
         return service if self.workers[service].replicas > 1 and not is_lock else None
 
-    def _services(self, servers: dict[str, Any]) -> dict[str, Any]:
-        services = {name: self._replicated(name, server) for name, server in servers.items()}
+    def _describe_services(self, servers: dict[str, Any]) -> dict[str, Any]:
+        services = {name: self._replicate(name, server) for name, server in servers.items()}
         pools = {
             name: {
                 "kind": "connection_manager",
-                "size": self.size_of(name),
+                "size": self.pool_size(name),
                 "checkout_timeout": None,
             }
             for name in self.pools
-            if self._owner_of(name) is None
+            if self._find_owner(name) is None
         }
         return services | pools | self._policy_services
 
-    def _replicated(self, name: str, server: dict[str, Any]) -> dict[str, Any]:
+    def _replicate(self, name: str, server: dict[str, Any]) -> dict[str, Any]:
         replicas = self.workers[name].replicas
         if replicas == 1:
             return server
-        algorithm = algorithm_of(self._instances[name].of_replicas)
+        algorithm = infer_algorithm(self._instances[name].of_replicas)
         return {
             "kind": "replica_set",
             "replicas": replicas,
@@ -371,11 +385,11 @@ class System:
             "backend": server,
         }
 
-    def _arrivals(self, target: str, file: str | None) -> dict[str, Any]:
+    def _describe_arrivals(self, target: str, file: str | None) -> dict[str, Any]:
         sample_rate = self.quality.sample_rate  # the arrivals of a sample are a part of the load
         if file is None or sample_rate < 1 or not self.traffic.has_arrivals(target):
             starts = self.traffic.from_outside[target]["start"].to_numpy()
-            return rates_of(starts, self.horizon, sample_rate)
+            return estimate_rates(starts, self.horizon, sample_rate)
         return {
             "kind": "recorded",
             "file": file,

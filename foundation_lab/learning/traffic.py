@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from functools import cached_property
+from itertools import chain
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
@@ -53,21 +54,24 @@ class Traffic:
     @classmethod
     def of(cls, endpoints: dict[str, list[Request]], horizon: float) -> Traffic:
         """Return the traffic of some requests, which are given by their target."""
-        requests = [each for own in endpoints.values() for each in own]
+        requests = list(chain(*endpoints.values()))
         columns = {name: list(map(attrgetter(name), requests)) for name in _SCHEMA}
-        places = np.repeat(np.arange(len(endpoints)), list(map(len, endpoints.values())))
+        sizes = list(map(len, endpoints.values()))
+        places = np.repeat(np.arange(len(endpoints)), sizes)
         targets = pl.Series("target", list(endpoints)).gather(places)
-        return cls(pl.DataFrame(columns, _SCHEMA).with_columns(targets), horizon)
+        rows = pl.DataFrame(columns, _SCHEMA)
+        return cls(rows.with_columns(targets), horizon)
 
     @cached_property
     def services(self) -> dict[str, pl.DataFrame]:
         """The columns `start`, `begin`, `end` and `outcome` by service."""
-        return _by("service", self.requests.select("service", "start", "begin", "end", "outcome"))
+        rows = self.requests.select("service", "start", "begin", "end", "outcome")
+        return _split_by("service", rows)
 
     @cached_property
     def from_outside(self) -> dict[str, pl.DataFrame]:
         """The requests without a caller by target, in order of their start."""
-        return _by("target", self.requests.filter("is_root"))
+        return _split_by("target", self.requests.filter("is_root"))
 
     def counts(self) -> pl.DataFrame:
         """Return the number of `requests` to each `endpoint`."""
@@ -91,30 +95,37 @@ class SampledTraffic(Traffic):
     def __init__(self, rows: pl.DataFrame, sample: Traffic, repeated: pl.DataFrame) -> None:
         start, begin, end = pl.col("start"), pl.col("begin"), pl.col("end")
         key = ["target", "is_root"]
-        recorded = rows.select(
-            *(name for name in _SCHEMA if name != "begin"),
-            "trace",
-            target=pl.format("{}.{}", "service", "endpoint"),
-        )
-        # The readable form may have divided a recorded target among several endpoints.
+        names = [name for name in _SCHEMA if name != "begin"]
+        target = pl.format("{}.{}", "service", "endpoint")
+        recorded = rows.select(*names, "trace", target=target)
         learned = sample.requests.select(
-            "sequence", endpoint="target", length=end - start, work=end - begin
+            "sequence",
+            endpoint="target",  # the readable form may have divided a recorded target
+            length=end - start,
+            work=end - begin,
         )
         both = recorded.join(learned, on="sequence", maintain_order="left")
+
+        span, work = end - start, pl.col("work")
+        before_span = pl.col("length") - span
         waits = both.group_by(key).agg(
-            before_span=(pl.col("length") - (end - start)).sum() // pl.len(),
-            work=pl.col("work").sum() // pl.len(),
-            has_waits=(pl.col("work") != end - start).any(),
+            before_span=before_span.sum() // pl.len(),
+            work=work.sum() // pl.len(),
+            has_waits=(work != span).any(),
         )
         # Where requests wait, the length of a span does not say how long it had a worker.
-        requests = recorded.join(waits, on=key, how="left", maintain_order="left").select(
+        with_waits = recorded.join(waits, on=key, how="left", maintain_order="left")
+        requests = with_waits.select(
             pl.exclude("start", "before_span", "work", "has_waits"),
             start=start - pl.col("before_span"),
-            begin=pl.when("has_waits").then(end - pl.col("work")).otherwise(start),
+            begin=pl.when("has_waits").then(end - work).otherwise(start),
         )
-        super().__init__(requests, horizon_after(rows.filter("is_root")["end"].to_numpy().max()))
+
+        root_ends = rows.filter("is_root")["end"].to_numpy()
+        super().__init__(requests, horizon_after(root_ends.max()))
         self._sampled = both.group_by("target", "endpoint").len()
-        self._queued = set(waits.filter("is_root", pl.col("before_span") > 0)["target"])
+        queued = waits.filter("is_root", pl.col("before_span") > 0)
+        self._queued = set(queued["target"])
         self._repeated = repeated
 
     def counts(self) -> pl.DataFrame:
@@ -125,31 +136,40 @@ class SampledTraffic(Traffic):
         return self._sampled.join(totals, on="target").select("endpoint", requests=number)
 
     def has_arrivals(self, target: str) -> bool:
-        """Return whether they are; a queue in front of the spans has made their starts even."""
+        """Return false if a queue in front of the spans has delayed their starts."""
         return target not in self._queued
 
-    def originals(self, target: str, sampled: list[Request]) -> Numbers:
+    def choose_originals(self, target: str, sampled: list[Request]) -> Numbers:
         """Return for each request `from_outside` the place of the sampled one that it repeats."""
-        places = pl.DataFrame({"sequence": [each.sequence for each in sampled]}).with_row_index()
+        sequences = [each.sequence for each in sampled]
+        places = pl.DataFrame({"sequence": sequences}).with_row_index()
         requests = (
             self.from_outside[target]
             .join(places, on="sequence", how="left", maintain_order="left")
             .join(self._repeated, on="trace", how="left", maintain_order="left")
         )
-        own_places = requests["index"].fill_null(0).to_numpy()
-        periods = requests["period"].fill_null(-1).to_numpy()
-        is_sampled = requests["index"].is_not_null().to_numpy()
-        is_usual = requests["period"].is_not_null().to_numpy()
-        is_repeated = requests["trace"].is_in(self._repeated["trace"].implode()).to_numpy()
+        place, period = requests["index"], requests["period"]
+        own_places = place.fill_null(0).to_numpy()
+        periods = period.fill_null(-1).to_numpy()
+        is_sampled = place.is_not_null().to_numpy()
+        is_usual = period.is_not_null().to_numpy()
+        repeated_traces = self._repeated["trace"].implode()
+        is_repeated = requests["trace"].is_in(repeated_traces).to_numpy()
         has_failed = requests["outcome"].ne_missing("ok").to_numpy()
 
         originals = own_places.copy()
         for is_alike in (has_failed, ~has_failed):
-            of_sample = (is_alike & each for each in (is_usual, is_repeated, is_sampled))
-            choices = (*of_sample, is_sampled)
-            donors = np.flatnonzero(next(each for each in choices if each.any()))
+            by_preference = [
+                is_alike & is_usual,
+                is_alike & is_repeated,
+                is_alike & is_sampled,
+                is_sampled,
+            ]
+            is_donor = next(each for each in by_preference if each.any())
+            donors = np.flatnonzero(is_donor)
             others = np.flatnonzero(is_alike & ~is_repeated)
-            originals[others] = own_places[_in_turn(others, donors, periods[donors])]
+            chosen = _assign_donors(others, donors, periods[donors])
+            originals[others] = own_places[chosen]
         return originals
 
 
@@ -162,18 +182,22 @@ def horizon_after(last_end: int) -> float:
     return (math.floor(length / unit) + 2) * unit
 
 
-def _in_turn(rows: Numbers, donors: Numbers, periods: Numbers) -> Numbers:
+def _assign_donors(rows: Numbers, donors: Numbers, periods: Numbers) -> Numbers:
     """Return a donor for each row; those of the nearest period take turns.
 
     The nearest donor itself would be repeated many times in a row, and a slow one cause a queue.
     """
-    firsts = np.flatnonzero(np.r_[True, np.diff(periods) != 0])
+    starts_period = np.append(True, np.diff(periods) != 0)
+    firsts = np.flatnonzero(starts_period)
     counts = np.diff(firsts, append=len(donors))
-    borders = (donors[firsts[1:] - 1] + donors[firsts[1:]]) / 2
+    later = firsts[1:]
+    borders = (donors[later - 1] + donors[later]) / 2
     nearest = np.searchsorted(borders, rows)
-    chosen: Numbers = donors[firsts[nearest] + np.arange(len(rows)) % counts[nearest]]
+    turns = np.arange(len(rows)) % counts[nearest]
+    chosen: Numbers = donors[firsts[nearest] + turns]
     return chosen
 
 
-def _by(column: str, rows: pl.DataFrame) -> dict[str, pl.DataFrame]:
-    return {str(name): own for (name,), own in rows.partition_by(column, as_dict=True).items()}
+def _split_by(column: str, rows: pl.DataFrame) -> dict[str, pl.DataFrame]:
+    parts = rows.partition_by(column, as_dict=True)
+    return {str(name): part for (name,), part in parts.items()}

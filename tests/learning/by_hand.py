@@ -6,8 +6,8 @@ import numpy as np
 import polars as pl
 from msgspec.structs import asdict, astuple
 
-from foundation_lab.learning.plans import plans_of
-from foundation_lab.learning.policies import policies_of
+from foundation_lab.learning.plans import build_plans
+from foundation_lab.learning.policies import infer_policies
 from foundation_lab.recording.traces.requests import Request
 
 MS = 10**6
@@ -88,4 +88,4 @@ def sequence(*steps, **more):
 def plans(*requests):
     """Return the plans of requests to one endpoint, each of which is a trace."""
     traces(*requests)
-    return plans_of(list(requests), policies_of(list(requests)))
+    return build_plans(list(requests), infer_policies(list(requests)))

@@ -4,11 +4,11 @@ import numpy as np
 import pytest
 
 from foundation_lab.learning.arrivals import (
-    entries_of,
-    rates_of,
+    close_gaps,
+    drop_streams,
+    estimate_rates,
+    find_entries,
     spread_within_ticks,
-    without_gaps,
-    without_streams,
 )
 from foundation_lab.recording.traces.requests import requests_in
 from tests.learning.by_hand import MS, request, rows, traces
@@ -34,7 +34,7 @@ def at_rates(*phases):
 def test_stream_is_rare_and_outlasts_the_busiest_entry(others, lengths, is_stream):
     streams = [request(0, each, "api.events", request(0, 1, "db.get")) for each in lengths]
     requests = traces(*streams, *steady(others, first=100))
-    kept, names = without_streams(rows(requests))
+    kept, names = drop_streams(rows(requests))
     assert names == ["api.events"] * is_stream
     assert len(kept) == others + (0 if is_stream else 2 * len(lengths))
 
@@ -42,7 +42,7 @@ def test_stream_is_rare_and_outlasts_the_busiest_entry(others, lengths, is_strea
 def test_first_request_moves_to_0_with_all_times_of_its_trace():
     call = request(103, 107, "db.get", sent=102, received=108)
     requests = traces(request(100, 110, "api.get", call))
-    found, gaps = without_gaps(rows(requests))
+    found, gaps = close_gaps(rows(requests))
     root, moved = requests_in(found)
     times = moved.sent, moved.start, moved.begin, moved.end, moved.received
     assert times == (2 * MS, 3 * MS, 3 * MS, 7 * MS, 8 * MS)
@@ -52,23 +52,23 @@ def test_first_request_moves_to_0_with_all_times_of_its_trace():
 @pytest.mark.parametrize(("count", "idle", "gaps"), [(15, 291, [0.291]), (15, 290, [])])
 def test_gap_is_longer_than_all_other_time(count, idle, gaps):
     requests = traces(*steady(count, first=50), *steady(count, first=195 + idle))
-    moved, found = without_gaps(rows(requests))
+    moved, found = close_gaps(rows(requests))
     assert found == pytest.approx(gaps)
     assert moved["start"][count] == (145 if gaps else 145 + idle) * MS
 
 
 def test_few_requests_have_no_gaps():
-    assert without_gaps(rows(traces(*steady(28), request(9000, 9001))))[1] == []
+    assert close_gaps(rows(traces(*steady(28), request(9000, 9001))))[1] == []
 
 
 def test_time_within_a_long_request_is_not_a_gap():
-    assert without_gaps(rows(traces(request(0, 9000), *steady(30), request(8000, 8001))))[1] == []
+    assert close_gaps(rows(traces(request(0, 9000), *steady(30), request(8000, 8001))))[1] == []
 
 
 @pytest.mark.parametrize(("groups", "gaps"), [(11, 10), (12, 0)])
 def test_many_gaps_are_a_pattern_of_the_traffic(groups, gaps):
     requests = [each for n in range(groups) for each in steady(3, first=n * 10_000)]
-    assert len(without_gaps(rows(traces(*requests)))[1]) == gaps
+    assert len(close_gaps(rows(traces(*requests)))[1]) == gaps
 
 
 @pytest.mark.parametrize("stated", ["start", "end"])
@@ -107,23 +107,23 @@ def test_inner_endpoint_is_an_entry_if_many_of_its_requests_have_no_caller(start
     roots = [request(each, each + 1, "db.get") for each in starts]
     called = [request(1, 2, "db.get", is_root=False)] * inner
     api = [request(0, 10), request(995, 1000)]
-    entries = entries_of({"api.get": api, "db.get": roots + called})
+    entries = find_entries({"api.get": api, "db.get": roots + called})
     assert entries == {"api.get": api} | ({"db.get": roots} if is_entry else {})
 
 
 def test_only_roots_are_entries_if_there_are_no_others():
     root, inner = request(0, 10), request(1, 2, is_root=False)
-    assert entries_of({"api.get": [root, inner, inner], "db.get": [inner]}) == {"api.get": [root]}
+    assert find_entries({"api.get": [root, inner, inner], "db.get": [inner]}) == {"api.get": [root]}
 
 
 @pytest.mark.parametrize(("sample_rate", "rate"), [(1, 20), (0.1, 200)])
 def test_steady_load_is_one_rate_for_all_traces(sample_rate, rate):
-    assert rates_of(at_rates((10, 20)), 10, sample_rate) == {"kind": "poisson", "rate": rate}
+    assert estimate_rates(at_rates((10, 20)), 10, sample_rate) == {"kind": "poisson", "rate": rate}
 
 
 @pytest.mark.parametrize(("sample_rate", "factor"), [(1, 1), (0.1, 10)])
 def test_changing_load_is_a_table_for_all_traces_that_ends_with_the_mean(sample_rate, factor):
-    found = rates_of(at_rates((10, 10), (4, 50), (6, 25 / 1.5)), 20, sample_rate)
+    found = estimate_rates(at_rates((10, 10), (4, 50), (6, 25 / 1.5)), 20, sample_rate)
     times, rates = np.array(found["table"]).T
     assert found["kind"] == "piecewise"
     assert times == pytest.approx([0, 10, 14, 20])
@@ -133,11 +133,11 @@ def test_changing_load_is_a_table_for_all_traces_that_ends_with_the_mean(sample_
 @pytest.mark.parametrize(("fewer", "kind"), [(83, "poisson"), (75, "piecewise"), (76, "poisson")])
 def test_rate_changes_at_three_and_a_half_standard_deviations(fewer, kind):
     # Of 200 requests, 100 are expected in each half, with a standard deviation of 7.07.
-    assert rates_of(at_rates((1, fewer), (1, 200 - fewer)), 2, 1)["kind"] == kind
+    assert estimate_rates(at_rates((1, fewer), (1, 200 - fewer)), 2, 1)["kind"] == kind
 
 
 def test_large_changing_load_is_the_recorded_counts():
-    assert rates_of(at_rates((25, 20), (25, 60)), 50, 1) == {
+    assert estimate_rates(at_rates((25, 20), (25, 60)), 50, 1) == {
         "kind": "counts",
         "interval": 0.5,
         "repeats": True,
@@ -155,9 +155,9 @@ def test_large_changing_load_is_the_recorded_counts():
     ids=["sampled", "too few", "short peak"],
 )
 def test_counts_are_not_used_if_they_are_noisy_or_hide_a_peak(phases, sample_rate):
-    assert rates_of(at_rates(*phases), 100, sample_rate)["kind"] == "piecewise"
+    assert estimate_rates(at_rates(*phases), 100, sample_rate)["kind"] == "piecewise"
 
 
 def test_table_of_a_very_large_load_has_500_bins():
-    table = rates_of(at_rates((50, 110), (0.1, 10_000), (49.9, 110)), 100, 1)["table"]
+    table = estimate_rates(at_rates((50, 110), (0.1, 10_000), (49.9, 110)), 100, 1)["table"]
     assert [time for time, _ in table] == pytest.approx([0, 50, 50.2, 100])

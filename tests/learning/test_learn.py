@@ -6,7 +6,7 @@ import pytest
 
 from foundation_lab import formats, lab
 from foundation_lab.learning.limits.search import Quality
-from foundation_lab.learning.readable.correlation import correlations
+from foundation_lab.learning.readable.correlation import find_correlations
 from foundation_lab.learning.system import System
 from foundation_lab.recording.traces.requests import traces_of
 from foundation_lab.scenario.documents.document import read_yaml
@@ -272,7 +272,7 @@ def test_correlation_across_services_survives_a_limit_on_kinds_of_requests(kinds
     api = server(alike, "a", alike, "b", *({"call": name, "chance": 0.5} for name in "cdef"))
     recording = run(api=api, a=server(alike), **dict.fromkeys("bcdef", server(0.001)))
     _, own = System(traces_of(recording).requests, Quality()).readable(kinds)
-    assert correlations(own, np.ones(2)) == pytest.approx([0.9] * 3, abs=0.15)
+    assert find_correlations(own, np.ones(2)) == pytest.approx([0.9] * 3, abs=0.15)
 
 
 def test_exact_form_has_variants_and_repeats_its_arrivals():

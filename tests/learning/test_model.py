@@ -117,7 +117,7 @@ def test_sample_rate_raises_the_load(learn):
 
 @pytest.mark.parametrize(("form", "least"), [("exact", 0), ("readable", 100_000)])
 def test_only_the_readable_form_is_judged_on_many_requests(learn, form, least, monkeypatch):
-    monkeypatch.setattr(models, "fit_of", lambda _, scenario, number: (scenario.seed, number))
+    monkeypatch.setattr(models, "measure_fit", lambda _, scenario, number: (scenario.seed, number))
     assert learn(*shop(), form=form).fit == (1, least)
 
 
@@ -148,8 +148,8 @@ def test_calibration_runs_the_correlated_model_and_compares_the_busiest_entry(le
         seen["shortfall"] = shortfall([0.3])
         return [0.6]
 
-    monkeypatch.setattr(models, "fit_of", fit_of)
-    monkeypatch.setattr(models, "calibrated", calibrated)
+    monkeypatch.setattr(models, "measure_fit", fit_of)
+    monkeypatch.setattr(models, "calibrate", calibrated)
     model = learn(request(0, 1, "api.rare"), sequence(10), sequence(30), form="readable")
     assert seen["run"] == (100, 0.3)
     assert np.array_equal(seen["shortfall"], [0.5, 3])

@@ -8,7 +8,7 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.learning import Model, model as models
-from foundation_lab.learning.periods import sample_of
+from foundation_lab.learning.periods import choose_sample
 from foundation_lab.recording.traces.requests import Table
 from foundation_lab.scenario.documents.document import read_yaml
 from tests.learning.by_hand import MS, first_come_first_served, random_queue, request, rows, traces
@@ -44,7 +44,7 @@ def arrivals(model, folder):
 
 
 def test_sample_has_whole_traces_of_periods_from_the_whole_time_without_gaps():
-    sample = sample_of(rows(traces(*steady())), 1000)
+    sample = choose_sample(rows(traces(*steady())), 1000)
     roots = sample.rows.filter("is_root")
     numbers = roots["trace"].to_numpy()
     assert len(sample.rows) == 2 * len(roots) == pytest.approx(1000, rel=0.05)
@@ -54,9 +54,9 @@ def test_sample_has_whole_traces_of_periods_from_the_whole_time_without_gaps():
 
 
 def test_all_is_used_if_it_is_not_too_much_or_if_traces_outlast_the_periods():
-    assert sample_of(rows(traces(*steady(500))), 1000) is None
-    assert sample_of(rows(traces(*steady(600, length=300))), 1000) is None
-    assert sample_of(rows(traces(*steady(600, length=200))), 1000).periods == 2
+    assert choose_sample(rows(traces(*steady(500))), 1000) is None
+    assert choose_sample(rows(traces(*steady(600, length=300))), 1000) is None
+    assert choose_sample(rows(traces(*steady(600, length=200))), 1000).periods == 2
 
 
 @pytest.mark.parametrize("time", [7_000, 7_600])
@@ -71,7 +71,7 @@ def test_short_burst_shows_the_workers_and_is_not_repeated_elsewhere(learn, time
 
 def test_endpoint_outside_the_periods_keeps_all_its_arrivals(learn, tmp_path):
     rare = [request(each + 5, each + 6, "api.export") for each in (3_000, 11_000, 20_000)]
-    sample = sample_of(rows(traces(*steady(), *rare)), 1000)
+    sample = choose_sample(rows(traces(*steady(), *rare)), 1000)
     assert sample.rows.filter(endpoint="export")["trace"].to_list() == [2500]
     found = arrivals(learn(*steady(), *rare), tmp_path).filter(endpoint="api.export")
     assert found["arrival"].to_list() == [3.005, 11.005, 20.005]
@@ -111,7 +111,7 @@ def test_readable_form_has_the_rates_of_all_requests(learn, monkeypatch):
 
 def test_sample_that_is_not_typical_gets_a_caution(learn, monkeypatch):
     monkeypatch.setattr("foundation_lab.learning.cautions._FEWEST_COMPARED", 100)
-    sampled = set(sample_of(rows(traces(*steady())), 1000).rows["trace"])
+    sampled = set(choose_sample(rows(traces(*steady())), 1000).rows["trace"])
     model = learn(*steady(outcome=lambda n: "ok" if n in sampled else "error"))
     (caution,) = (each for each in model.remarks() if "not typical of api.get" in each)
     assert "0 % fail, but 4 ms and 79" in caution

@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab.learning.plans import plans_of
+from foundation_lab.learning.plans import build_plans
 from foundation_lab.learning.policies import Policy
 from tests.learning.by_hand import MS, plans, request, sequence, snapshot
 
@@ -25,7 +25,7 @@ def outline(plan):
 
 def only_call(each, **policy):
     options = {"retry": None, "timeout": None, "ignore_errors": False, "background": False}
-    (plan,) = plans_of([each], {"a.get": Policy(**options | policy)})
+    (plan,) = build_plans([each], {"a.get": Policy(**options | policy)})
     ((found,),) = plan.stages[0]
     return plan, found
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from foundation_lab.learning.policies import Policy, attempts_of, policies_of
+from foundation_lab.learning.policies import Policy, group_attempts, infer_policies
 from tests.learning.by_hand import request
 
 
@@ -15,7 +15,7 @@ def caller(*calls, outcome="ok", end=1000):
 
 
 def policy(*callers):
-    return policies_of(list(callers))["db.get"]
+    return infer_policies(list(callers))["db.get"]
 
 
 def retried(*pauses):
@@ -36,9 +36,9 @@ def test_attempt_follows_a_failed_call_to_the_same_target():
     failed, beside, other = db(0, 10, "error"), db(9, 12), request(10, 11, "mail.get")
     again, later = db(10, 20), db(20, 30)
     calls = caller(failed, beside, other, again, later)
-    assert attempts_of(calls) == [[failed, again], [beside], [other], [later]]
+    assert group_attempts(calls) == [[failed, again], [beside], [other], [later]]
     without_retry = {"db.get": policy(caller(db(0, 1)))}
-    assert len(attempts_of(calls, without_retry)) == 5
+    assert len(group_attempts(calls, without_retry)) == 5
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from foundation_lab.learning import assessment
-from foundation_lab.learning.assessment import fit_of, services_of
+from foundation_lab.learning.assessment import assess_services, measure_fit
 from foundation_lab.learning.limits.search import Quality
 from foundation_lab.learning.limits.workers import Workers
 from foundation_lab.learning.system import System
@@ -177,7 +177,7 @@ def assessed(*roots, workers=(), sample_rate=1):
         *roots, request(9998.5, 9998.5, "end.get"), is_coarse=True, sample_rate=sample_rate
     )
     found.workers |= dict(workers)
-    return {row["service"]: row for row in services_of(found).iter_rows(named=True)}
+    return {row["service"]: row for row in assess_services(found).iter_rows(named=True)}
 
 
 @pytest.mark.parametrize(("sample_rate", "utilisation"), [(1, 0.1), (0.25, 0.4)])
@@ -221,7 +221,7 @@ def constant_model(horizon):
 def test_fit_has_the_percentiles_of_successes_beside_those_of_the_model():
     good = [request(5, 5 + 10 * n) for n in range(11)]
     found = system(*good, request(5, 900, outcome="error"), request(0, 7, "db.get"))
-    api, db = fit_of(found, constant_model(2)).sort("endpoint").to_dicts()
+    api, db = measure_fit(found, constant_model(2)).sort("endpoint").to_dicts()
     expected = {"endpoint": "api.get", "requests": 12}
     for name, value in {"p50": 0.05, "p95": 0.095, "p99": 0.099}.items():
         expected |= {name: value, f"{name}_model": 0.25}
@@ -239,13 +239,13 @@ def test_small_model_runs_with_more_seeds_and_a_huge_one_stops_early(
 ):
     found = system(*(request(n, n + 1) for n in range(10)), sample_rate=sample_rate, is_coarse=True)
     runs = []
-    recorded = assessment._recorded(found)
-    monkeypatch.setattr(assessment, "_simulated", lambda _, *run: runs.append(run) or recorded)
-    fit_of(found, constant_model(2), least)
+    recorded = assessment._select_recorded(found)
+    monkeypatch.setattr(assessment, "_simulate", lambda _, *run: runs.append(run) or recorded)
+    measure_fit(found, constant_model(2), least)
     assert runs == [(7 + n, pytest.approx(until)) for n in range(seeds)]
 
 
 def test_run_of_a_fit_has_its_seed_and_its_end():
-    counts = [len(assessment._simulated(constant_model(2), seed, 20)) for seed in (1, 2)]
+    counts = [len(assessment._simulate(constant_model(2), seed, 20)) for seed in (1, 2)]
     assert counts[0] != counts[1]
     assert counts == pytest.approx([100, 100], abs=30)

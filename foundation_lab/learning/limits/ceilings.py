@@ -32,13 +32,13 @@ start at once as not, so that eight in a row are chance in 1 of 250 cases at mos
 # -- With the times of sending
 
 _BELOW_PEAK: Final = 2
-"""The limit may lie so far below the peak, because a span can end just after its slot was freed."""
+"""The limit may lie this far below the peak, as a span can end just after its slot was freed."""
 
 _BRIEF_OVERLAP: Final = 0.1
 """Such an overlap is shorter than this share of the mean time between ends in the full state."""
 
 _WAITS_PER_OVERLAP: Final = 10
-"""For so many requests that found the state full, one may clearly exceed the limit."""
+"""One interval may clearly exceed the limit for this many that found the state full."""
 
 _QUICKEST: Final = 0.05
 """This quantile of the times from sending to the start certainly has no wait."""
@@ -53,7 +53,7 @@ _FEWEST_EXPECTED: Final = 12
 required than of those that senders show."""
 
 _NEIGHBOURS: Final = 75
-"""The rate at a start is estimated from so many starts on each side, which gives it to 8 %."""
+"""The rate at a start is estimated from this many starts on each side, which gives it to 8 %."""
 
 _WINDOWS: Final = (0.01, 0.02, 0.05, 0.1, 0.2, 0.4)
 """The longest turnarounds that are tried, as shares of the mean time between two starts."""
@@ -62,7 +62,7 @@ _STANDARD_ERRORS: Final = 4
 """How much more often than by chance an end must be followed at once by a start."""
 
 _SWEEPS: Final = 200
-"""Each arrival is moved so often; this suffices for runs of about 20 requests that waited."""
+"""Each arrival is moved this many times, enough for runs of about 20 requests that waited."""
 
 _CLOSED_LOOP: Final = 0.9
 """If a larger share of all requests follows an end at once, the number is probably that of the
@@ -86,7 +86,7 @@ class Ceiling(NamedTuple):
     evidence: int
 
 
-def ceiling_behind_senders(
+def find_ceiling_behind_senders(
     sent: Numbers, starts: Numbers, ends: Numbers, groups: Numbers
 ) -> Ceiling | None:
     """Return the limit that intervals waited for after they were asked for, if they show one.
@@ -103,7 +103,7 @@ def ceiling_behind_senders(
 
         >>> sent = np.repeat(np.arange(10) * 1000, 2) + np.tile([0, 10], 10)
         >>> starts = sent + np.tile([0, 90], 10)
-        >>> found = ceiling_behind_senders(sent, starts, starts + 100, np.zeros(20))
+        >>> found = find_ceiling_behind_senders(sent, starts, starts + 100, np.zeros(20))
         >>> found.number, found.waits[:4].tolist()
         (1, [0, 90, 0, 90])
     """
@@ -111,24 +111,45 @@ def ceiling_behind_senders(
         return None
     intervals = _Intervals(starts, ends)
     earliest = sent + quickest(starts - sent, groups)
+    lowest = max(intervals.peak - _BELOW_PEAK, 1)
     found = []
-    for number in range(intervals.peak, max(intervals.peak - _BELOW_PEAK, 1) - 1, -1):
-        free = intervals.free(number)
-        usual = _quantile_by_group(starts - earliest, groups, 0.5, among=free <= earliest)
-        due = earliest + usual  # the start without a limit
-        waited = due + TOLERANCE < free
-        evidence = int((waited & (intervals.open_at(due) >= number)).sum())
-        overlaps = free - starts > _BRIEF_OVERLAP * intervals.mean_length / number
-        if evidence < max(FEWEST_WAITS, _WAITS_PER_OVERLAP * overlaps.sum()):
-            continue
-        gaps = (starts - free)[waited]
-        if np.median(gaps) <= _LONGEST_TURNAROUND * intervals.mean_length:
-            waits = np.where(waited, np.maximum(starts - due, 0), 0)
-            found.append(Ceiling(number, waits, _turnaround(gaps, intervals), evidence))
+    for number in reversed(range(lowest, intervals.peak + 1)):
+        ceiling = _test_number(number, intervals, earliest, groups)
+        if ceiling is not None:
+            found.append(ceiling)
     return max(found, key=lambda each: each.evidence, default=None)
 
 
-def ceiling_at_entry(starts: Numbers, ends: Numbers) -> Ceiling | None:
+def _test_number(
+    number: int,
+    intervals: _Intervals,
+    earliest: Numbers,
+    groups: Numbers,
+) -> Ceiling | None:
+    """Return a limit of `number` if the intervals, which could start at `earliest`, support it."""
+    starts = intervals.starts
+    free = intervals.free_since(number)
+    found_a_slot = free <= earliest
+    usual_delay = _quantile_by_group(starts - earliest, groups, 0.5, among=found_a_slot)
+    due = earliest + usual_delay  # the start without a limit
+    waited = due + TOLERANCE < free
+    was_full = intervals.count_open(due) >= number
+    evidence = int((waited & was_full).sum())
+
+    brief = _BRIEF_OVERLAP * intervals.mean_length / number
+    overlaps = (free - starts > brief).sum()
+    if evidence < max(FEWEST_WAITS, _WAITS_PER_OVERLAP * overlaps):
+        return None
+
+    gaps = (starts - free)[waited]
+    if np.median(gaps) > _LONGEST_TURNAROUND * intervals.mean_length:
+        return None
+    delays = np.maximum(starts - due, 0)
+    waits = np.where(waited, delays, 0)
+    return Ceiling(number, waits, _mean_turnaround(gaps, intervals), evidence)
+
+
+def find_ceiling_at_entry(starts: Numbers, ends: Numbers) -> Ceiling | None:
     """Return the limit that intervals without recorded senders waited for, if they show one.
 
     Arrivals must have been expected in the full state, and its ends must be followed at once by
@@ -143,25 +164,28 @@ def ceiling_at_entry(starts: Numbers, ends: Numbers) -> Ceiling | None:
     if expected < _FEWEST_EXPECTED:
         return None
 
-    free = intervals.free(number)
-    waited = _handed_over(intervals, free, rates)
+    free = intervals.free_since(number)
+    waited = _find_handovers(intervals, free, rates)
     if not waited.any() or waited.mean() > _CLOSED_LOOP:
         return None
-    turnaround = _turnaround((starts - free)[waited], intervals)
-    waits = _estimated_waits(starts, waited, intervals.order)
+    gaps = starts - free
+    turnaround = _mean_turnaround(gaps[waited], intervals)
+    waits = _draw_waits(starts, waited, intervals.order)
     return Ceiling(number, waits, turnaround, round(expected))
 
 
 def is_closed_loop(starts: Numbers, ends: Numbers) -> bool:
     """Return whether nearly every interval starts as soon as another one has ended."""
     intervals = _Intervals(starts, ends)
-    waited = _handed_over(intervals, intervals.free(intervals.peak), intervals.rates())
+    free = intervals.free_since(intervals.peak)
+    waited = _find_handovers(intervals, free, intervals.rates())
     return bool(waited.mean() > _CLOSED_LOOP)
 
 
 def quickest(times: Numbers, groups: Numbers) -> Numbers:
-    """Return for each of some times one of the shortest of its group."""
-    return _quantile_by_group(times, groups, _QUICKEST, among=np.ones(len(times), dtype=bool))
+    """Return, for each time, a low quantile of the times in its group."""
+    every = np.ones(len(times), dtype=bool)
+    return _quantile_by_group(times, groups, _QUICKEST, among=every)
 
 
 class _Intervals:
@@ -185,66 +209,77 @@ class _Intervals:
         self.present = np.maximum(self._ranks - self._ended, 0)
         self.peak = int(self.present.max()) + 1
 
-    def free(self, slots: int) -> Numbers:
-        """Return since when one of some slots has been free for each interval.
+    def free_since(self, slots: int) -> Numbers:
+        """Return since when a slot has been free for each interval, if there are `slots` of them.
 
         The first intervals find a free slot; each later one needs one more end than the last.
         """
-        since: Numbers = np.r_[np.full(slots, LONG_AGO), self._sorted_ends][self._ranks]
-        return since
+        releases = np.append(np.full(slots, LONG_AGO), self._sorted_ends)
+        return np.asarray(releases[self._ranks])
 
-    def open_at(self, times: Numbers) -> Numbers:
-        """Return the number of intervals that are open at each of some times."""
+    def count_open(self, times: Numbers) -> Numbers:
+        """Return how many intervals are open at each time."""
         started = np.searchsorted(self._sorted_starts, times, side="right")
-        counts: Numbers = started - np.searchsorted(self._sorted_ends, times, side="right")
-        return counts
+        ended = np.searchsorted(self._sorted_ends, times, side="right")
+        return np.asarray(started - ended)
 
     def next_end(self) -> Numbers:
         """Return the first end of any interval after each start."""
-        ends: Numbers = self._sorted_ends[np.minimum(self._ended, len(self.starts) - 1)]
-        return ends
+        places = np.minimum(self._ended, len(self.starts) - 1)
+        return np.asarray(self._sorted_ends[places])
 
     def rates(self) -> Numbers:
         """Return the starts per nanosecond around each start."""
         first = np.maximum(self._ranks - _NEIGHBOURS, 0)
         last = np.minimum(self._ranks + _NEIGHBOURS, len(self.starts) - 1)
         periods = self._sorted_starts[last] - self._sorted_starts[first]
-        rates: Numbers = np.maximum(last - first, 1) / np.maximum(periods, 1)
-        return rates
+        counts = np.maximum(last - first, 1)
+        return np.asarray(counts / np.maximum(periods, 1))
 
 
-def _turnaround(gaps: Numbers, intervals: _Intervals) -> int:
+def _mean_turnaround(gaps: Numbers, intervals: _Intervals) -> int:
     """Return the mean of the times for which slots stayed free although requests were waiting.
 
     Their mean decides the capacity, and is often twice their median. A pause of the host counts
     only up to the longest turnaround.
     """
     longest = _LONGEST_TURNAROUND * intervals.mean_length
-    return max(int(np.minimum(gaps, longest).mean()), 0)
+    mean = np.minimum(gaps, longest).mean()
+    return max(int(mean), 0)
 
 
 def _quantile_by_group(values: Numbers, groups: Numbers, share: float, among: Numbers) -> Numbers:
     """Return for each value a quantile of some values of its group; 0 if there are none."""
     rows = pl.DataFrame({"value": values, "group": groups, "among": among})
-    quantile = pl.col("value").filter("among").quantile(share, "lower").over("group")
-    return rows.select(quantile.fill_null(0).cast(pl.Int64)).to_series().to_numpy()
+    chosen = pl.col("value").filter("among")
+    quantile = chosen.quantile(share, "lower").over("group")
+    found = rows.select(quantile.fill_null(0).cast(pl.Int64))
+    return found.to_series().to_numpy()
 
 
-def _handed_over(intervals: _Intervals, free: Numbers, rates: Numbers) -> Numbers:
+def _find_handovers(intervals: _Intervals, free: Numbers, rates: Numbers) -> Numbers:
     """Return which intervals took over a slot at once; none if chance could explain them.
 
     *At once* is the window after an end of the full state in which starts exceed chance most.
     """
     gaps = (intervals.starts - free) * rates
-    releases = int((intervals.present == intervals.peak - 1).sum())
-    window = max(_WINDOWS, key=lambda each: (gaps < each).sum() - each * releases)
+    fills = intervals.present == intervals.peak - 1
+    releases = int(fills.sum())
+
+    def excess(window: float) -> float:
+        return float((gaps < window).sum() - window * releases)
+
+    window = max(_WINDOWS, key=excess)
     at_once: Numbers = gaps < window
-    standard_error = math.sqrt(releases * window * (1 - window))
-    needed = max(FEWEST_WAITS, window * releases + _STANDARD_ERRORS * standard_error)
-    return at_once if at_once.sum() >= needed else np.zeros_like(at_once)
+    by_chance = window * releases
+    standard_error = math.sqrt(by_chance * (1 - window))
+    needed = max(FEWEST_WAITS, by_chance + _STANDARD_ERRORS * standard_error)
+    if at_once.sum() < needed:
+        return np.zeros_like(at_once)
+    return at_once
 
 
-def _estimated_waits(starts: Numbers, waited: Numbers, order: Numbers) -> Numbers:
+def _draw_waits(starts: Numbers, waited: Numbers, order: Numbers) -> Numbers:
     """Return waits for the intervals that took over a slot.
 
     Such a request arrived between its neighbours and before its own start. For arrivals at random
@@ -252,12 +287,16 @@ def _estimated_waits(starts: Numbers, waited: Numbers, order: Numbers) -> Number
     Engine", 1990). One is drawn by moving each arrival within its bounds again and again.
     """
     latest = starts[order].astype(float)
-    due = np.r_[latest, np.inf]
+    due = np.append(latest, np.inf)
     ranks = np.flatnonzero(waited[order])
-    halves = [ranks[ranks % 2 == 0], ranks[ranks % 2 == 1]]  # no two of one half are neighbours
+    is_even = ranks % 2 == 0
+    halves = [ranks[is_even], ranks[~is_even]]  # no two of one half are neighbours
     random = np.random.default_rng(0)  # noqa: TID251  (a fixed seed; no simulation runs here)
     for half in halves * _SWEEPS:
-        due[half] = random.uniform(due[half - 1], np.minimum(due[half + 1], latest[half]))
+        lower = due[half - 1]
+        upper = np.minimum(due[half + 1], latest[half])
+        due[half] = random.uniform(lower, upper)
     waits = np.zeros_like(starts)
-    waits[order[ranks]] = (latest - due[:-1])[ranks].round()
+    drawn = latest[ranks] - due[ranks]
+    waits[order[ranks]] = drawn.round()
     return waits

@@ -11,15 +11,16 @@ time is shortened to that of a request that is alone. Two kinds of limits are tr
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 from msgspec.structs import replace
 
-from foundation_lab.learning.groups import numbered
+from foundation_lab.learning.groups import number_labels
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Iterator, Mapping
 
     from foundation_lab.learning.limits.ceilings import Numbers
     from foundation_lab.learning.plans import Plan
@@ -46,11 +47,15 @@ host, even requests that sleep delay each other a little."""
 _SHORTEST: Final = 100_000
 """Nanoseconds that are added to own times, so that the noise in tiny ones does not dominate."""
 
+_LEAST_ERROR: Final = 1e-3
+"""Added to a standard error, so that the rounding errors of constant times do not count."""
+
 _HALVINGS: Final = 10
 """Finds a limit to a thousandth of its range."""
 
 _BETTER_FIT: Final = 3
-"""The logarithm of the likelihood ratio from which `cores` is preferred: 20 to 1."""
+"""The logarithm of the likelihood ratio from which `cores` is preferred. 20 to 1 is strong evidence
+on the scale of Kass and Raftery, "Bayes Factors" (1995)."""
 
 
 class Contention(NamedTuple):
@@ -71,7 +76,7 @@ def slow_each_other(found: Numbers, times: Numbers, groups: Numbers) -> bool:
     return _dependence(found, times, groups) >= _STANDARD_ERRORS
 
 
-def contention_of(plans: list[Plan], shifts: Mapping[Request, int]) -> Contention | None:
+def find_contention(plans: list[Plan], shifts: Mapping[Request, int]) -> Contention | None:
     """Return the limit that the requests of a service share, if they slow each other down.
 
     Args:
@@ -84,22 +89,31 @@ def contention_of(plans: list[Plan], shifts: Mapping[Request, int]) -> Contentio
     if not work.is_contended():
         return None
 
-    share = _root(lambda each: work.dependence(_serial_speeds(each, work.peak)), 1, 0)
-    cores = _root(lambda each: work.dependence(_core_speeds(each, work.peak)), 1, work.peak)
-    key, value, speeds = "serial", share, _serial_speeds(share, work.peak)
-    on_cores = _core_speeds(cores, work.peak)
-    if work.likelihood(on_cores) > work.likelihood(speeds) + _BETTER_FIT:
-        key, value, speeds = "cores", cores, on_cores
-
-    alone = work.alone(speeds)
+    key, value, speeds = _fit_limit(work)
+    alone = work.time_alone(speeds)
     own_time = work.lengths.sum()
-    duration = sum(each.end - each.begin for each in shifts)
     explained = own_time - alone.sum()
-    is_beyond_doubt = work.dependence(np.ones(work.peak + 1)) >= _BEYOND_DOUBT
-    is_clear = is_beyond_doubt or explained >= _LEAST_OF_OWN_TIME * own_time
-    if not is_clear or explained < _LEAST_OF_DURATION * duration:
+    duration = sum(each.end - each.begin for each in shifts)
+    if explained < _LEAST_OF_DURATION * duration:
         return None
-    return Contention(key, value, work.plans_with(alone))
+
+    full_speeds = np.ones(work.peak + 1)
+    is_beyond_doubt = work.dependence(full_speeds) >= _BEYOND_DOUBT
+    is_large = explained >= _LEAST_OF_OWN_TIME * own_time
+    if not is_beyond_doubt and not is_large:
+        return None
+    return Contention(key, value, work.shorten_plans(alone))
+
+
+def _fit_limit(work: _Work) -> tuple[str, float, Numbers]:
+    """Return the key and the value of the likelier kind of limit, and the speeds under it."""
+    serial = partial(_serial_speeds, most=work.peak)
+    shared = partial(_core_speeds, most=work.peak)
+    share = _bisect(lambda each: work.dependence(serial(each)), 1, 0)
+    cores = _bisect(lambda each: work.dependence(shared(each)), 1, work.peak)
+    if work.likelihood(shared(cores)) > work.likelihood(serial(share)) + _BETTER_FIT:
+        return "cores", cores, shared(cores)
+    return "serial", share, serial(share)
 
 
 class _Work:
@@ -113,38 +127,34 @@ class _Work:
     def __init__(self, plans: list[Plan], shifts: Mapping[Request, int]) -> None:
         # The later times of a plan that was cut short are borrowed from another one.
         complete = {plan.request: plan for plan in plans if not plan.is_cut_short}
-        owners = [each for each in shifts if each in complete]
-        self._plans: list[Plan] = []
-        numbers, ends, lengths = [], [], []
-        for number, owner in enumerate(owners):
-            parts = [owner]
-            for part in parts:  # grows by its holds
-                plan = complete[part]
-                self._plans.append(plan)
-                numbers += [number] * len(plan.works)
-                lengths += plan.works
-                for stage in plan.stages:
-                    ends.append(min([branch[0].sent for branch in stage]))  # noqa: PERF401
-                ends.append(part.end)
-                if part.calls:
-                    parts += [call for call in part.calls if call.holds and call in complete]
-        self._owners, self.lengths = np.array(numbers, dtype=int), np.array(lengths, dtype=int)
-        of_owners = np.array([shifts[each] for each in owners], dtype=int)
-        self._ends = np.array(ends, dtype=int) + of_owners[self._owners]
-        self._begins = self._ends - self.lengths
-        self._endpoints = numbered(each.endpoint for each in owners)
+        requests = [each for each in shifts if each in complete]
+        self._endpoints = number_labels(each.endpoint for each in requests)
 
-        times = np.sort(np.r_[self._begins, self._ends])
-        self._times = times[np.diff(times, prepend=times[:1] - 1) > 0]  # `np.unique` is far slower
-        self._at_work = _count_until(self._begins, self._times) - _count_until(
-            self._ends, self._times
-        )
+        self._plans: list[Plan] = []
+        owners: list[int] = []
+        ends: list[int] = []
+        lengths: list[int] = []
+        for number, request in enumerate(requests):
+            shift = shifts[request]
+            for plan in _walk_holds(request, complete):
+                self._plans.append(plan)
+                owners += [number] * len(plan.works)
+                lengths += plan.works
+                ends += [end + shift for end in _list_ends_of_work(plan)]
+        self.lengths = np.array(lengths, dtype=int)
+        self._owners = np.array(owners, dtype=int)  # the number of each interval's request
+        self._ends = np.array(ends, dtype=int)
+        self._begins = self._ends - self.lengths
+
+        times = np.sort(np.append(self._begins, self._ends))
+        is_new = np.diff(times, prepend=times[:1] - 1) > 0
+        self._times = times[is_new]  # `np.unique` is far slower
+        begun = _count_until(self._begins, self._times)
+        ended = _count_until(self._ends, self._times)
+        self._at_work = begun - ended
         self.peak = int(self._at_work.max(initial=0))
-        just_before = np.r_[0, self._at_work][np.searchsorted(self._times, self._begins)]
         self._weights = self._usual_lengths()
-        # A request that has just ended one interval must not find itself.
-        follows = np.r_[False, (np.diff(self._owners) == 0) & (self._begins[1:] == self._ends[:-1])]
-        self._found = self._mean_by_owner(np.maximum(just_before - follows, 0))
+        self._found = self._mean_by_owner(self._count_others_at_work())
 
     def is_contended(self) -> bool:
         """Return whether requests are slower among many, and after many arrivals.
@@ -156,52 +166,74 @@ class _Work:
         totals = np.bincount(self._owners, self.lengths)
         if not slow_each_other(self._found, totals, self._endpoints):
             return False
-        firsts = self._begins[np.unique(self._owners, return_index=True)[1]]
-        recent = _count_until(firsts, self._begins) - _count_until(
-            firsts, self._begins - 2 * totals.mean()
-        )
-        arrivals = self._mean_by_owner(recent)
-        return _dependence(arrivals, totals, self._endpoints) >= _STANDARD_ERRORS_OF_ARRIVALS
+        _, first_intervals = np.unique(self._owners, return_index=True)
+        arrivals = self._begins[first_intervals]
+        window = 2 * totals.mean()
+        so_far = _count_until(arrivals, self._begins)
+        long_ago = _count_until(arrivals, self._begins - window)
+        recent = self._mean_by_owner(so_far - long_ago)
+        return _dependence(recent, totals, self._endpoints) >= _STANDARD_ERRORS_OF_ARRIVALS
 
-    def alone(self, speeds: Numbers) -> Numbers:
+    def time_alone(self, speeds: Numbers) -> Numbers:
         """Return the length of each interval without others; `speeds` is by the number at work."""
-        progress = np.r_[0, (speeds[self._at_work[:-1]] * np.diff(self._times)).cumsum()]
-        at_end = progress[np.searchsorted(self._times, self._ends)]
-        lengths: Numbers = at_end - progress[np.searchsorted(self._times, self._begins)]
-        return lengths
+        speed = speeds[self._at_work[:-1]]
+        steps = speed * np.diff(self._times)
+        progress = np.append(0, steps.cumsum())
+        at_begin = progress[self._locate(self._begins)]
+        at_end = progress[self._locate(self._ends)]
+        return np.asarray(at_end - at_begin)
 
     def dependence(self, speeds: Numbers) -> float:
         """Return how clearly the work that remains still rises with the requests found."""
-        totals = np.bincount(self._owners, self.alone(speeds))
-        return _dependence(self._found, totals, self._endpoints)
+        return _dependence(self._found, self._total_alone(speeds), self._endpoints)
 
     def likelihood(self, speeds: Numbers) -> float:
         """Return the log-likelihood of the ends of requests, if their work is log-normal.
 
         The density of an end is that of the work, times the speed at that moment.
         """
-        logs = np.log(np.bincount(self._owners, self.alone(speeds)) + _SHORTEST)
-        variance = _centred(logs, self._endpoints).var() + np.finfo(float).eps
-        at_end = speeds[self._at_work[np.searchsorted(self._times, self._ends) - 1]]
-        of_speeds = self._mean_by_owner(np.log(at_end)).sum()
-        return float(of_speeds - logs.sum() - len(logs) * np.log(variance) / 2)
+        logs = np.log(self._total_alone(speeds) + _SHORTEST)
+        residuals = _centre(logs, self._endpoints)
+        variance = residuals.var() + np.finfo(float).eps
+        before_end = self._locate(self._ends) - 1
+        last_speeds = speeds[self._at_work[before_end]]
+        speed_term = self._mean_by_owner(np.log(last_speeds)).sum()
+        variance_term = len(logs) * np.log(variance) / 2
+        return float(speed_term - logs.sum() - variance_term)
 
-    def plans_with(self, lengths: Numbers) -> dict[Request, Plan]:
+    def shorten_plans(self, lengths: Numbers) -> dict[Request, Plan]:
         """Return the plans with other lengths for their intervals."""
         remaining = iter(lengths.round().astype(int).tolist())
-        return {
-            plan.request: replace(plan, works=[next(remaining) for _ in plan.works])
-            for plan in self._plans
-        }
+        plans = {}
+        for plan in self._plans:
+            works = [next(remaining) for _ in plan.works]
+            plans[plan.request] = replace(plan, works=works)
+        return plans
+
+    def _locate(self, moments: Numbers) -> Numbers:
+        return np.searchsorted(self._times, moments)
+
+    def _total_alone(self, speeds: Numbers) -> Numbers:
+        return np.bincount(self._owners, self.time_alone(speeds))
+
+    def _count_others_at_work(self) -> Numbers:
+        """Return how many other requests are at work just before each interval begins."""
+        before = np.append(0, self._at_work)
+        found = before[self._locate(self._begins)]
+        # A request that has just ended one interval must not find itself.
+        has_same_owner = np.diff(self._owners) == 0
+        has_no_pause = self._begins[1:] == self._ends[:-1]
+        found[1:] -= has_same_owner & has_no_pause
+        return np.asarray(np.maximum(found, 0))
 
     def _usual_lengths(self) -> Numbers:
         """Return for each interval the mean length of those at its position in its endpoint."""
-        positions = np.arange(len(self._owners)) - np.searchsorted(self._owners, self._owners)
-        kinds = np.unique(
-            self._endpoints[self._owners] * (positions.max(initial=0) + 1) + positions,
-            return_inverse=True,
-        )[1]
-        means: Numbers = self.lengths - _centred(self.lengths, kinds) + 1
+        owners = self._owners
+        positions = np.arange(len(owners)) - np.searchsorted(owners, owners)
+        longest_plan = positions.max(initial=0) + 1
+        keys = self._endpoints[owners] * longest_plan + positions
+        _, kinds = np.unique(keys, return_inverse=True)
+        means: Numbers = self.lengths - _centre(self.lengths, kinds) + 1
         return means
 
     def _mean_by_owner(self, values: Numbers) -> Numbers:
@@ -211,13 +243,29 @@ class _Work:
         return means
 
 
+def _walk_holds(request: Request, plans: Mapping[Request, Plan]) -> Iterator[Plan]:
+    """Yield the plan of a request, and then those of the holds within it."""
+    parts = [request]
+    for part in parts:  # grows by its holds
+        yield plans[part]
+        parts += [call for call in part.calls if call.holds and call in plans]
+
+
+def _list_ends_of_work(plan: Plan) -> list[int]:
+    """Return when each own time ended: with the first call of a stage, or with the request."""
+    ends = [min(branch[0].sent for branch in stage) for stage in plan.stages]
+    return [*ends, plan.request.end]
+
+
 def _serial_speeds(share: float, most: int) -> Numbers:
     """Return the speed of each of n requests, for n from 0 to `most`."""
-    speeds, at_the_station = [1.0], 0.0
+    speeds = [1.0]
+    at_the_station = 0.0
     for requests in range(1, most + 1):
         stay = share * (1 + at_the_station)
-        speeds.append(1 / (1 - share + stay))
-        at_the_station = requests * stay * speeds[-1]
+        speed = 1 / (1 - share + stay)
+        speeds.append(speed)
+        at_the_station = requests * stay * speed
     return np.array(speeds)
 
 
@@ -226,25 +274,30 @@ def _core_speeds(cores: float, most: int) -> Numbers:
     return speeds
 
 
-def _root(rising: Callable[[float], float], low: float, high: float) -> float:
+def _bisect(rising: Callable[[float], float], low: float, high: float) -> float:
     """Return where a function that rises from `low` to `high` is 0; `low` may be the larger."""
     for _ in range(_HALVINGS):
         middle = (low + high) / 2
-        low, high = (low, middle) if rising(middle) > 0 else (middle, high)
+        if rising(middle) > 0:
+            high = middle
+        else:
+            low = middle
     return low
 
 
 def _dependence(found: Numbers, times: Numbers, groups: Numbers) -> float:
     """Return the standard errors by which, within groups, log-times rise with a number."""
-    products = _centred(np.log(times + _SHORTEST), groups) * _centred(found, groups)
-    # The addend keeps the rounding errors of constant times from counting.
-    return float(products.sum() / (np.sqrt((products**2).sum()) + 1e-3))
+    logs = np.log(times + _SHORTEST)
+    products = _centre(logs, groups) * _centre(found, groups)
+    standard_error = np.sqrt((products**2).sum())
+    return float(products.sum() / (standard_error + _LEAST_ERROR))
 
 
-def _centred(values: Numbers, groups: Numbers) -> Numbers:
-    means = np.bincount(groups, values) / np.maximum(np.bincount(groups), 1)
-    centred: Numbers = values - means[groups]
-    return centred
+def _centre(values: Numbers, groups: Numbers) -> Numbers:
+    """Subtract the mean of its group from each value."""
+    sizes = np.maximum(np.bincount(groups), 1)
+    means = np.bincount(groups, values) / sizes
+    return np.asarray(values - means[groups])
 
 
 def _count_until(times: Numbers, moments: Numbers) -> Numbers:

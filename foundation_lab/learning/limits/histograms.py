@@ -48,14 +48,14 @@ _THIRD_DIFFERENCES: Final = np.diff(np.eye(_BINS)[1:], 3, axis=0)
 """Without the first bin, which begins at 0 and so has no width on a logarithmic scale."""
 
 
-def edges_for(nanoseconds: Numbers) -> Numbers:
+def choose_edges(nanoseconds: Numbers) -> Numbers:
     """Return the edges of bins: one from 0, and then bins of equal width on a logarithmic scale."""
     low, high = np.quantile(nanoseconds, [_SHORTEST, 1]) + _MARGIN
     edges: Numbers = np.r_[0, np.geomspace(low / 2, high, _BINS)]
     return edges
 
 
-def smooth_shares(
+def fit_shares(
     densities: Numbers,
     edges: Numbers,
     guess: Numbers,
@@ -65,7 +65,7 @@ def smooth_shares(
 
     Args:
         densities: The density of each observation (row) if its time lies in each bin (column).
-        edges: The result of `edges_for`.
+        edges: The result of `choose_edges`.
         guess: Times from whose log-normal distribution the search starts.
         stiffness: The weight of the penalty.
     """

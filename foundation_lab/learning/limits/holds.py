@@ -19,24 +19,24 @@ import re
 from collections import defaultdict
 from functools import lru_cache
 from heapq import heappop, heappush
-from itertools import pairwise
+from itertools import compress
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 from msgspec.structs import replace
 
-from foundation_lab.learning.copies import changed_copies
-from foundation_lab.learning.groups import grouped, numbered
+from foundation_lab.learning.copies import copy_requests
+from foundation_lab.learning.groups import column, group_by, number_labels
 from foundation_lab.learning.limits.ceilings import (
     FEWEST_WAITS,
     Ceiling,
-    ceiling_behind_senders,
+    find_ceiling_behind_senders,
     quickest,
 )
-from foundation_lab.learning.limits.instances import end_to_end, instances_of
-from foundation_lab.learning.limits.workers import Sender, has_workers
-from foundation_lab.learning.policies import attempts_of
+from foundation_lab.learning.limits.instances import chain_queues, find_instances
+from foundation_lab.learning.limits.workers import Sender, has_workers, network_time
+from foundation_lab.learning.policies import group_attempts
 from foundation_lab.recording.traces.requests import TOLERANCE, valid_name
 
 if TYPE_CHECKING:
@@ -99,8 +99,12 @@ class _Use(NamedTuple):
     until: int
 
     @property
+    def first(self) -> Request:
+        return self.calls[0]
+
+    @property
     def waits_in_a_call(self) -> bool:
-        return self.asked == self.calls[0].sent < self.start
+        return self.asked == self.first.sent < self.start
 
 
 class _Found(NamedTuple):
@@ -113,66 +117,67 @@ class _Found(NamedTuple):
         return 0 if self.ceiling is None else self.ceiling.evidence
 
 
-def with_pools_of_calls(held: Held, waits_for_worker: Callable[[Request], bool]) -> Held:
+def add_call_pools(held: Held, waits_for_worker: Callable[[Request], bool]) -> Held:
     """Add the pools that services use for their calls to other traced services."""
     found: list[tuple[str, _Found]] = []
-    for service, callers, shifts in _callers(held.requests, _has_both_spans):
-        pools = _of_callees(_uses_of_calls(callers), shifts, waits_for_worker)
+    for service, callers, shifts in _find_callers(held.requests, _has_both_spans):
+        pools = _find_pools(_list_callee_spans(callers), shifts, waits_for_worker)
         found += [(service, each) for each in pools]
-    return _with_holds(held, found, "pool")
+    return _add_holds(held, found, "pool")
 
 
-def with_semaphores(held: Held) -> Held:
+def add_semaphores(held: Held) -> Held:
     """Add the pools for such calls at which a request waits before its client's span begins."""
     found: list[tuple[str, _Found]] = []
-    for service, callers, shifts in _callers(held.requests, _has_both_spans):
-        uses = [use for each in callers for use in _guarded_calls(each)]
-        found += [(service, each) for each in _of_callees(uses, shifts, lambda _: False)]
-    return _with_holds(held, found, "pool")
+    for service, callers, shifts in _find_callers(held.requests, _has_both_spans):
+        uses = [use for each in callers for use in _list_client_spans(each)]
+        found += [(service, each) for each in _find_pools(uses, shifts, lambda _: False)]
+    return _add_holds(held, found, "pool")
 
 
-def with_pools_of_databases(held: Held, *, can_count: bool) -> Held:
+def add_database_pools(held: Held, *, can_count: bool) -> Held:
     """Add the pools for services without spans; without `can_count`, their sizes stay unknown."""
     found: list[tuple[str, _Found]] = []
-    for service, callers, shifts in _callers(held.requests, _is_statement):
+    for service, callers, shifts in _find_callers(held.requests, _is_statement):
         taken: set[Request] = set()  # a call belongs to one pool
-        for database in _databases(callers):
-            checkouts = [use for each in callers for use in _checkouts(each, database)]
-            candidates = [checkouts] if checkouts else _borrowings(callers, database)
-            best = _best(candidates, shifts) if can_count else None
+        for database in _list_databases(callers):
+            checkouts = [use for each in callers for use in _list_checkouts(each, database)]
+            candidates = [checkouts] if checkouts else _list_borrowings(callers, database)
+            best = _choose_best(candidates, shifts) if can_count else None
             if best is None and checkouts:
                 best = _Found(checkouts, None)
             if best is not None:
-                found.append((service, _without(best, taken)))
+                found.append((service, _drop_taken(best, taken)))
                 taken.update(call for use in best.uses for call in use.calls)
-    return _with_holds(held, found, "pool")
+    return _add_holds(held, found, "pool")
 
 
-def with_locks(held: Held) -> Held:
+def add_locks(held: Held) -> Held:
     """Add the locks that a statement takes, and that are held until its transaction ends."""
     by_statement: dict[tuple[str, str], list[_Use]] = defaultdict(list)
-    for caller in (each for each in held.requests if any(map(_is_statement, each.calls))):
-        for use in _statements(caller):
-            by_statement[caller.service, use.calls[0].target].append(use)
+    for caller in held.requests:
+        if any(map(_is_statement, caller.calls)):
+            for use in _list_statements(caller):
+                by_statement[caller.service, use.first.target].append(use)
 
     locks = []
     for (service, _), uses in by_statement.items():
         # Statements of one name may touch different tables in different endpoints.
-        by_endpoint = [*grouped(uses, lambda use: use.caller.endpoint).values()]
-        for some in [uses, *by_endpoint] if len(by_endpoint) > 1 else by_endpoint:
-            best = _best([some], None)
+        for candidate in _list_whole_and_parts(uses, lambda use: use.caller.endpoint):
+            best = _choose_best([candidate], None)
             # Any larger number is rather that of the pool around the statement.
-            if best is not None and best.ceiling is not None and best.ceiling.number == 1:
+            if best and best.ceiling and best.ceiling.number == 1:
                 locks.append((service, best))
+    locks.sort(key=lambda each: each[1].evidence, reverse=True)
 
     found = []
     locked: set[Request] = set()
-    for service, lock in sorted(locks, key=lambda each: -each[1].evidence):
+    for service, lock in locks:
         callers = {use.caller for use in lock.uses}
         if locked.isdisjoint(callers):
             found.append((service, lock))
             locked |= callers
-    return _with_holds(held, found, "lock")
+    return _add_holds(held, found, "lock")
 
 
 def is_checkout(call: Request) -> bool:
@@ -180,7 +185,7 @@ def is_checkout(call: Request) -> bool:
     return not call.has_span and _is_name_of_checkout(call.endpoint)
 
 
-def senders_of(requests: list[Request], services: set[str]) -> dict[Request, Sender]:
+def find_senders(requests: list[Request], services: set[str]) -> dict[Request, Sender]:
     """Return the senders of the calls to some services that have no span of a client.
 
     Such a call was sent at some time after its caller was ready for it.
@@ -190,58 +195,69 @@ def senders_of(requests: list[Request], services: set[str]) -> dict[Request, Sen
         calls = caller.calls
         if not calls or all(each.is_timed_by_caller for each in calls):
             continue
-        target = caller.target
-        for place, (call, ready) in enumerate(zip(calls, _ready(caller), strict=True)):
+        for call, ready in zip(calls, _find_ready_times(caller), strict=True):
             if not call.is_timed_by_caller and call.service in services:
-                senders[call] = Sender(call.sent - ready, (target, call.target, place == 0))
+                kind = (caller.target, call.target, call is calls[0])
+                senders[call] = Sender(call.sent - ready, kind)
     return senders
 
 
 # -- The intervals ---------------------------------------------------------------------------------
 
 
-def _callers(
+def _find_callers(
     requests: list[Request], is_wanted: Callable[[Request], bool]
 ) -> Iterator[tuple[str, list[Request], dict[Request, int]]]:
-    """Yield each service that makes wanted calls, its requests, and their shifts (`end_to_end`)."""
-    calling = {each.service for each in requests for call in each.calls if is_wanted(call)}
-    real = (each for each in requests if each.service in calling and each.holds is None)
-    for own in grouped((each for each in real if each.has_span), attrgetter("service")).values():
-        if has_workers(own):
-            callers, shifts = end_to_end(instances_of(own).queues)
-            yield own[0].service, callers, dict(zip(callers, shifts.tolist(), strict=True))
+    """Yield each service that makes wanted calls, with its requests and their shifts in time."""
+    calling = {each.service for each in requests if any(map(is_wanted, each.calls))}
+    real = [each for each in requests if each.has_span and each.holds is None]
+    for service, own in group_by(real, attrgetter("service")).items():
+        if service in calling and has_workers(own):
+            callers, shifts = chain_queues(find_instances(own).queues)
+            yield service, callers, dict(zip(callers, shifts.tolist(), strict=True))
 
 
-def _uses_of_calls(callers: list[Request]) -> list[_Use]:
+def _list_callee_spans(callers: list[Request]) -> list[_Use]:
     """Return the callee's span of each call, with its retries, on the clock of the caller."""
-    calls = [
-        (caller, attempts)
-        for caller in callers
-        for attempts in attempts_of(caller)
-        if _has_both_spans(attempts[0]) and attempts[-1].received <= caller.end
-    ]
+    calls = []
+    delays = []
+    clocks = []
+    for caller in callers:
+        for attempts in _list_awaited_calls(caller):
+            first = attempts[0]
+            calls.append((caller, attempts))
+            delays.append(first.start - first.sent)
+            clocks.append((caller.instance, first.service, first.instance))
     if not calls:
         return []
-    firsts = [attempts[0] for _, attempts in calls]
-    clocks = numbered((caller.instance, own[0].service, own[0].instance) for caller, own in calls)
-    offsets = quickest(np.array([each.start - each.sent for each in firsts]), clocks).tolist()
+
+    offsets = quickest(np.array(delays), number_labels(clocks)).tolist()
     uses = []
-    for (caller, attempts), first, offset in zip(calls, firsts, offsets, strict=True):
+    for (caller, attempts), offset in zip(calls, offsets, strict=True):
+        first, last = attempts[0], attempts[-1]
         start = min(first.start - offset, first.received)
-        end = max(min(first.end - offset, first.received), start)
-        uses.append(_Use(caller, attempts, first.sent, start, end, attempts[-1].received))
+        end = min(first.end - offset, first.received)
+        uses.append(_Use(caller, attempts, first.sent, start, max(end, start), last.received))
     return uses
 
 
-def _guarded_calls(caller: Request) -> Iterator[_Use]:
+def _list_awaited_calls(caller: Request) -> list[list[Request]]:
+    """Return the attempts of each call that has both spans and ended before its caller."""
+    return [
+        attempts
+        for attempts in group_attempts(caller)
+        if _has_both_spans(attempts[0]) and attempts[-1].received <= caller.end
+    ]
+
+
+def _list_client_spans(caller: Request) -> Iterator[_Use]:
     """Yield the client's span of each call, with its retries."""
     if not any(map(_has_both_spans, caller.calls)):
         return
-    ready = dict(zip(caller.calls, _ready(caller), strict=True))
-    for attempts in attempts_of(caller):
+    ready = dict(zip(caller.calls, _find_ready_times(caller), strict=True))
+    for attempts in _list_awaited_calls(caller):
         first, end = attempts[0], attempts[-1].received
-        if _has_both_spans(first) and end <= caller.end:
-            yield _Use(caller, attempts, ready[first], first.sent, end, end)
+        yield _Use(caller, attempts, ready[first], first.sent, end, end)
 
 
 def _has_both_spans(call: Request) -> bool:
@@ -257,20 +273,26 @@ def _is_statement(call: Request) -> bool:
     return not call.has_span and call.has_workers and call.holds is None
 
 
-def _databases(callers: list[Request]) -> list[str]:
+def _list_databases(callers: list[Request]) -> list[str]:
     calls = (call for caller in callers for call in caller.calls)
     return list(dict.fromkeys(call.service for call in calls if _is_statement(call)))
 
 
-def _places(caller: Request, database: str) -> list[int]:
+def _locate_statements(caller: Request, database: str) -> list[int]:
     """Return the positions of the calls to a database; none if they need several connections."""
-    calls = caller.calls
-    places = [n for n, call in enumerate(calls) if call.service == database and _is_statement(call)]
-    overlap = any(calls[b].sent + TOLERANCE < calls[a].received for a, b in pairwise(places))
-    return [] if overlap else places
+    places: list[int] = []
+    previous = None
+    for place, call in enumerate(caller.calls):
+        if call.service != database or not _is_statement(call):
+            continue
+        if previous is not None and call.sent + TOLERANCE < previous.received:
+            return []
+        places.append(place)
+        previous = call
+    return places
 
 
-def _use(caller: Request, first: int, last: int, asked: int, start: int) -> _Use:
+def _make_use(caller: Request, first: int, last: int, asked: int, start: int) -> _Use:
     """Return the use that covers the calls from the position `first` to the position `last`."""
     calls = caller.calls[first : last + 1]
     later = caller.calls[last + 1 : last + 2]
@@ -279,11 +301,11 @@ def _use(caller: Request, first: int, last: int, asked: int, start: int) -> _Use
     return _Use(caller, calls, asked, start, end, max(until, end))
 
 
-def _checkouts(caller: Request, database: str) -> Iterator[_Use]:
+def _list_checkouts(caller: Request, database: str) -> Iterator[_Use]:
     """Yield the time from each checkout to the last statement before the next one."""
     calls = caller.calls
     runs: list[list[int]] = []
-    for place in _places(caller, database):
+    for place in _locate_statements(caller, database):
         if is_checkout(calls[place]):
             runs.append([place])
         elif runs:
@@ -291,35 +313,41 @@ def _checkouts(caller: Request, database: str) -> Iterator[_Use]:
     for run in runs:
         checkout = calls[run[0]]
         if checkout.answer == "ok":
-            yield _use(caller, run[0], run[-1], checkout.sent, checkout.received)
+            yield _make_use(caller, run[0], run[-1], checkout.sent, checkout.received)
 
 
-def _borrowings(callers: list[Request], database: str) -> list[list[_Use]]:
-    """Return the uses if a request borrows one connection, and if each statement borrows one."""
-    of_requests, of_statements = [], []
+def _list_borrowings(callers: list[Request], database: str) -> list[list[_Use]]:
+    """Return two candidates: each request borrows a connection, or each statement does."""
+    per_request = []
+    per_statement = []
     for caller in callers:
-        if not (places := _places(caller, database)):
+        places = _locate_statements(caller, database)
+        if not places:
             continue
-        ready = _ready(caller)
-        uses = [_use(caller, n, n, ready[n], caller.calls[n].sent) for n in places]
-        of_statements += uses
-        of_requests.append(_use(caller, places[0], places[-1], uses[0].asked, uses[0].start))
-    return [of_requests] if len(of_requests) == len(of_statements) else [of_requests, of_statements]
+        ready = _find_ready_times(caller)
+        for place in places:
+            sent = caller.calls[place].sent
+            per_statement.append(_make_use(caller, place, place, ready[place], sent))
+        first, last = places[0], places[-1]
+        per_request.append(_make_use(caller, first, last, ready[first], caller.calls[first].sent))
+    if len(per_request) == len(per_statement):
+        return [per_request]
+    return [per_request, per_statement]
 
 
-def _statements(caller: Request) -> Iterator[_Use]:
+def _list_statements(caller: Request) -> Iterator[_Use]:
     """Yield the time from the first statement of each name to the last one in its database."""
-    for database in _databases([caller]):
-        places = _places(caller, database)
+    for database in _list_databases([caller]):
+        places = _locate_statements(caller, database)
         seen = set()
         for place in places:
             call = caller.calls[place]
             if call.endpoint not in seen and not is_checkout(call):
                 seen.add(call.endpoint)
-                yield _use(caller, place, places[-1], call.sent, call.received)
+                yield _make_use(caller, place, places[-1], call.sent, call.received)
 
 
-def _ready(caller: Request) -> list[int]:
+def _find_ready_times(caller: Request) -> list[int]:
     """Return for each call when its caller had last received an answer, or had got its worker."""
     times = []
     ready = caller.begin
@@ -336,70 +364,85 @@ def _ready(caller: Request) -> list[int]:
 # -- Counting --------------------------------------------------------------------------------------
 
 
-def _of_callees(
+def _find_pools(
     uses: list[_Use], shifts: Mapping[Request, int], is_explained: Callable[[Request], bool]
 ) -> Iterator[_Found]:
     """Yield one pool for the calls to all services, or else those for single services."""
-    by_callee = [*grouped(uses, lambda use: use.calls[0].service).values()]
-    for some in [uses, *by_callee] if len(by_callee) > 1 else by_callee:
-        ceiling = _ceiling(some, shifts)
-        explained = sum(is_explained(use.calls[0]) for use in some)
-        if ceiling and np.count_nonzero(ceiling.waits) > _MORE_WAITS * explained:
-            yield _Found(some, ceiling._replace(turnaround=0), _handover(some, ceiling))
-            if some is uses:
+    for candidate in _list_whole_and_parts(uses, lambda use: use.first.service):
+        ceiling = _find_ceiling(candidate, shifts)
+        if ceiling is None:
+            continue
+        explained = sum(is_explained(use.first) for use in candidate)
+        if np.count_nonzero(ceiling.waits) > _MORE_WAITS * explained:
+            handover = _estimate_handover(candidate, ceiling)
+            yield _Found(candidate, ceiling._replace(turnaround=0), handover)
+            if candidate is uses:
                 return
 
 
-def _handover(uses: list[_Use], ceiling: Ceiling) -> int:
+def _list_whole_and_parts(uses: list[_Use], key: Callable[[_Use], str]) -> list[list[_Use]]:
+    """Return all uses together, and then those of each key if there are several."""
+    parts = list(group_by(uses, key).values())
+    return [uses, *parts] if len(parts) > 1 else parts
+
+
+def _estimate_handover(uses: list[_Use], ceiling: Ceiling) -> int:
     """Return the part of the turnaround that the span of a call without a wait does not cover.
 
     A full pool may have to close a connection to one service and open one to another. Near its
     limit, nearly every call pays for that, although few of the recorded ones did.
     """
-    asked, starts, ends, untils = np.array([(u.asked, u.start, u.end, u.until) for u in uses]).T
-    covered = np.mean((starts - asked - ceiling.waits) + (untils - ends))
-    handover = int(ceiling.turnaround - covered)
-    return handover if handover > _LEAST_HANDOVER * (ends - starts).mean() else 0
+    starts, ends = column(uses, "start"), column(uses, "end")
+    before = starts - column(uses, "asked") - ceiling.waits
+    after = column(uses, "until") - ends
+    handover = int(ceiling.turnaround - np.mean(before + after))
+    mean_hold = np.mean(ends - starts)
+    return handover if handover > _LEAST_HANDOVER * mean_hold else 0
 
 
-def _best(candidates: list[list[_Use]], shifts: Mapping[Request, int] | None) -> _Found | None:
+def _choose_best(
+    candidates: list[list[_Use]], shifts: Mapping[Request, int] | None
+) -> _Found | None:
     """Return the candidate with the most evidence, released early or as late as possible."""
     found = []
     for uses in candidates:
         late = [use._replace(end=use.until) for use in uses]
-        found += [_Found(uses, _ceiling(uses, shifts)), _Found(late, _ceiling(late, shifts))]
+        found.append(_Found(uses, _find_ceiling(uses, shifts)))
+        found.append(_Found(late, _find_ceiling(late, shifts)))
     best = max(found, key=lambda each: each.evidence)
     return best if best.ceiling else None
 
 
-def _ceiling(uses: list[_Use], shifts: Mapping[Request, int] | None) -> Ceiling | None:
+def _find_ceiling(uses: list[_Use], shifts: Mapping[Request, int] | None) -> Ceiling | None:
     """Return the limit of each queue of a service; without `shifts`, that of all together."""
     if len(uses) <= FEWEST_WAITS:
         return None
     times: Numbers = np.array([(use.asked, use.start, use.end) for use in uses]).T
     if shifts is not None:
         times = times + [shifts[use.caller] for use in uses]
-    kinds = numbered((use.caller.endpoint, use.calls[0].target) for use in uses)
+    kinds = number_labels((use.caller.endpoint, use.first.target) for use in uses)
     asked, starts, ends = times
-    return ceiling_behind_senders(asked, starts, ends, kinds)
+    return find_ceiling_behind_senders(asked, starts, ends, kinds)
 
 
-def _without(found: _Found, taken: set[Request]) -> _Found:
-    """Return the uses that have none of some calls."""
+def _drop_taken(found: _Found, taken: set[Request]) -> _Found:
+    """Return the uses without those that contain a call in `taken`."""
     is_free = np.array([taken.isdisjoint(use.calls) for use in found.uses])
-    uses = [found.uses[place] for place in np.flatnonzero(is_free)]
+    uses = list(compress(found.uses, is_free))
     ceiling = found.ceiling
-    return _Found(uses, ceiling and ceiling._replace(waits=ceiling.waits[is_free]))
+    if ceiling is not None:
+        ceiling = ceiling._replace(waits=ceiling.waits[is_free])
+    return _Found(uses, ceiling)
 
 
 # -- Holds -----------------------------------------------------------------------------------------
 
 
-def _with_holds(held: Held, found: list[tuple[str, _Found]], word: str) -> Held:
+def _add_holds(held: Held, found: list[tuple[str, _Found]], word: str) -> Held:
     """Return copies of the requests in which the calls of each use are replaced by a hold."""
     if not found:
         return held
-    copies = changed_copies(held.requests, lambda _: {})
+    copies = copy_requests(held.requests, lambda _: {})
     pools = dict(held.pools)
     taken = {*pools, *(each.service for each in held.requests)}
     holds = []
@@ -412,7 +455,8 @@ def _with_holds(held: Held, found: list[tuple[str, _Found]], word: str) -> Held:
         waits = ceiling.waits.tolist() if ceiling else [0] * len(uses)
         after_end = _time_after_end(uses, ceiling)
         for use, wait in zip(uses, waits, strict=True):
-            own = use._replace(caller=copies[use.caller], calls=[copies[c] for c in use.calls])
+            calls = [copies[call] for call in use.calls]
+            own = use._replace(caller=copies[use.caller], calls=calls)
             holds.append(_insert_hold(own, name, wait, after_end))
     requests = sorted([*copies.values(), *holds], key=lambda each: each.start)
     return Held(requests, pools)
@@ -426,7 +470,9 @@ def _time_after_end(uses: list[_Use], ceiling: Ceiling | None) -> int:
     if ceiling is None:
         return 0
     obtaining = [use.start - use.asked if use.waits_in_a_call else 0 for use in uses]
-    return max(ceiling.turnaround - int(np.mean(obtaining - ceiling.waits.clip(0, obtaining))), 0)
+    without_waits = obtaining - ceiling.waits.clip(0, obtaining)
+    needed = int(np.mean(without_waits))
+    return max(ceiling.turnaround - needed, 0)
 
 
 def _insert_hold(use: _Use, name: str, wait: int, after_end: int) -> Request:
@@ -436,8 +482,7 @@ def _insert_hold(use: _Use, name: str, wait: int, after_end: int) -> Request:
     if use.waits_in_a_call:
         start = first.sent
         if first.has_span:
-            network = (first.received - first.sent) - (first.end - first.start)
-            first.sent += max(min(wait, network), 0)
+            first.sent += max(min(wait, network_time(first)), 0)
         else:
             first.sent = first.start = first.begin = first.sent + wait
     else:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from itertools import chain
+from itertools import chain, pairwise
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -22,6 +22,8 @@ from foundation_lab.telemetry.context import DEFAULT_NODE
 if TYPE_CHECKING:
     from foundation_lab.learning.limits.ceilings import Numbers
     from foundation_lab.recording.traces.requests import Request
+
+    _Processes = dict[str | None, list[Request]]
 
 _RANDOM_ID: Final = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 """The UUID that an SDK of OpenTelemetry draws for a process that was not given an id."""
@@ -58,76 +60,102 @@ class Instances(NamedTuple):
     processes: int | None
 
 
-def instances_of(requests: list[Request]) -> Instances:
-    """Return the instances of a service. Requests without spans count only if all are such."""
-    hosts: dict[str | None, dict[str | None, list[Request]]] = defaultdict(dict)
-    for request in [each for each in requests if each.has_span] or requests:
-        hosts[request.instance].setdefault(request.process, []).append(request)
+def find_instances(requests: list[Request]) -> Instances:
+    """Return the instances of a service. Requests without spans count only if none has a span."""
+    with_spans = [each for each in requests if each.has_span]
+    hosts: dict[str | None, _Processes] = defaultdict(dict)
+    for request in with_spans or requests:
+        processes = hosts[request.instance]
+        processes.setdefault(request.process, []).append(request)
 
-    queues, forked, of_hosts = [], [], []
-    for host, by_process in hosts.items():
-        own = list(by_process.values())
-        together = sorted(chain(*own), key=attrgetter("start"))
-        of_hosts.append(together)
-        if _is_pre_fork(host, by_process):
+    queues = []
+    by_host = []
+    forked = []  # the number of processes of each pre-fork server
+    for host, processes in hosts.items():
+        by_process = list(processes.values())
+        together = sorted(chain(*by_process), key=attrgetter("start"))
+        by_host.append(together)
+        if _is_pre_fork(host, processes):
             queues.append(together)
-            forked.append(_concurrent(own))
+            forked.append(_count_concurrent(by_process))
         else:
-            queues += own
-    of_replicas = of_hosts if _concurrent(of_hosts) > 1 else queues
-    processes = max(forked) if len(forked) == len(queues) else None
-    return Instances(queues, _concurrent(queues), of_replicas, _concurrent(of_replicas), processes)
+            queues += by_process
+
+    has_several_hosts = _count_concurrent(by_host) > 1
+    by_replica = by_host if has_several_hosts else queues
+    are_all_forked = len(forked) == len(queues)
+    return Instances(
+        queues=queues,
+        concurrent=_count_concurrent(queues),
+        of_replicas=by_replica,
+        replicas=_count_concurrent(by_replica),
+        processes=max(forked) if are_all_forked else None,
+    )
 
 
-def end_to_end(queues: list[list[Request]]) -> tuple[list[Request], Numbers]:
+def chain_queues(queues: list[list[Request]]) -> tuple[list[Request], Numbers]:
     """Return the requests of some queues, and a time to add to each so that no two queues overlap.
 
     Replicas have the same limits. One after the other, they are like a longer recording of one,
     which shows a limit that each of them reaches only a few times.
     """
+    requests = list(chain(*queues))
     if len(queues) == 1:
-        return queues[0], np.zeros(len(queues[0]), dtype=int)
+        return requests, np.zeros(len(requests), dtype=int)
     shifts: list[int] = []
     now = 0
     for queue in queues:
-        first = min(column(queue, "sent").min(), column(queue, "start").min())
-        last = max(column(queue, "received").max(), column(queue, "end").max())
-        # Whole seconds keep the ticks of a coarse clock.
-        shift = -((first - now) // _SECOND) * _SECOND if shifts else 0
+        first = min(min(each.sent, each.start) for each in queue)
+        last = max(max(each.received, each.end) for each in queue)
+        seconds_ahead = (first - now) // _SECOND  # whole seconds keep the ticks of a coarse clock
+        shift = -seconds_ahead * _SECOND if shifts else 0
         shifts.append(shift)
         now = last + shift
-    requests = [each for queue in queues for each in queue]
-    return requests, np.repeat(shifts, [len(queue) for queue in queues])
+    sizes = list(map(len, queues))
+    return requests, np.repeat(shifts, sizes)
 
 
-def algorithm_of(queues: list[list[Request]]) -> str:
+def infer_algorithm(queues: list[list[Request]]) -> str:
     """Return the algorithm of a load balancer that is closest to how requests were distributed."""
-    starts = np.array([each.start for queue in queues for each in queue])
-    chosen = np.repeat(np.arange(len(queues)), [len(queue) for queue in queues])
+    sizes = list(map(len, queues))
+    starts = column(chain(*queues), "start")
     order = np.argsort(starts, kind="stable")
-    starts, chosen = starts[order], chosen[order]
-    count = _concurrent(queues)
-    if (chosen[count:] == chosen[:-count]).sum() > _NEARLY_ALWAYS * (len(chosen) - count):
-        return "round_robin"
+    choices = np.repeat(np.arange(len(queues)), sizes)[order]
 
+    count = _count_concurrent(queues)
+    repeats_last_round = choices[count:] == choices[:-count]
+    if repeats_last_round.sum() > _NEARLY_ALWAYS * (len(choices) - count):
+        return "round_robin"
+    if _chooses_least_loaded(queues, starts[order], choices):
+        return "least_loaded"
+    repeats_last_choice = choices[1:] == choices[:-1]
+    if repeats_last_choice.mean() < _IN_TURN / count:
+        return "round_robin"
+    return "random"
+
+
+def _chooses_least_loaded(queues: list[list[Request]], starts: Numbers, choices: Numbers) -> bool:
+    """Return whether nearly all requests went to the queue that had the fewest at their start."""
     fewest = np.full(len(starts), np.inf)
     found = np.zeros(len(starts))
     for number, queue in enumerate(queues):
-        own_starts = starts[chosen == number]
-        own_ends = np.sort([each.end for each in queue])
-        present = np.searchsorted(own_starts, starts) - np.searchsorted(own_ends, starts, "right")
+        is_own = choices == number
+        own_starts = starts[is_own]
+        own_ends = np.sort(column(queue, "end"))
+        arrived = np.searchsorted(own_starts, starts)
+        departed = np.searchsorted(own_ends, starts, "right")
+        present = arrived - departed
+        found[is_own] = present[is_own]
         is_alive = (own_starts[0] <= starts) & (starts <= own_starts[-1])
-        fewest = np.minimum(fewest, np.where(is_alive, present, np.inf))
-        found[chosen == number] = present[chosen == number]
+        np.minimum(fewest, present, out=fewest, where=is_alive)
+
     # If hardly any replica is ever busy, every choice looks like the least loaded.
     had_a_choice = found.mean() > 1 - _NEARLY_ALWAYS
-    if had_a_choice and (found <= fewest).mean() >= _LEAST_LOADED:
-        return "least_loaded"
-    repeats = (chosen[1:] == chosen[:-1]).mean()
-    return "round_robin" if repeats < _IN_TURN / count else "random"
+    found_fewest = found <= fewest
+    return bool(had_a_choice and found_fewest.mean() >= _LEAST_LOADED)
 
 
-def _is_pre_fork(host: str | None, processes: dict[str | None, list[Request]]) -> bool:
+def _is_pre_fork(host: str | None, processes: _Processes) -> bool:
     if len(processes) == 1:
         return False
     # Without a host, ids that a person or a platform has given are those of separate machines.
@@ -138,17 +166,16 @@ def _is_pre_fork(host: str | None, processes: dict[str | None, list[Request]]) -
 
 
 def _serves_one_at_a_time(requests: list[Request]) -> bool:
-    starts = np.array([each.start for each in requests])
-    ends = np.array([each.end for each in requests])
-    return bool((ends[:-1] <= starts[1:] + TOLERANCE).all())
+    return all(one.end <= later.start + TOLERANCE for one, later in pairwise(requests))
 
 
-def _concurrent(instances: list[list[Request]]) -> int:
+def _count_concurrent(instances: list[list[Request]]) -> int:
     """Return how many instances served at one time; those that replace each other count once."""
     if len(instances) == 1:
         return 1
-    firsts = np.sort([own[0].start for own in instances])
-    lasts = np.sort([own[-1].start for own in instances])
-    starts = [each.start for own in instances for each in own]
-    alive = np.searchsorted(firsts, starts, side="right") - np.searchsorted(lasts, starts)
-    return int(np.quantile(alive, _NEARLY_ALWAYS, method="higher"))
+    firsts = sorted(requests[0].start for requests in instances)
+    lasts = sorted(requests[-1].start for requests in instances)
+    starts = column(chain(*instances), "start")
+    begun = np.searchsorted(firsts, starts, side="right")
+    ended = np.searchsorted(lasts, starts)
+    return int(np.quantile(begun - ended, _NEARLY_ALWAYS, method="higher"))

@@ -18,14 +18,15 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
+from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.learning.limits.histograms import edges_for, smooth_shares
-from foundation_lab.learning.limits.instances import end_to_end
-from foundation_lab.learning.limits.visits import GOLDEN, Visits, maximum
-from foundation_lab.learning.limits.workers import Queueing, Workers, of_all_instances
+from foundation_lab.learning.limits.histograms import choose_edges, fit_shares
+from foundation_lab.learning.limits.instances import chain_queues
+from foundation_lab.learning.limits.visits import GOLDEN, Visits, maximise
+from foundation_lab.learning.limits.workers import Queueing, Workers, scale_to_instances
 
 if TYPE_CHECKING:
     from foundation_lab.learning.limits.ceilings import Numbers
@@ -117,7 +118,7 @@ class _Fit(NamedTuple):
     after_wait: Numbers
 
 
-def sampled_queueing(instances: Instances, sample_rate: float, arrivals: Numbers) -> Queueing:
+def estimate_queueing(instances: Instances, sample_rate: float, arrivals: Numbers) -> Queueing:
     """Return the workers of a service, and when its requests got one.
 
     Args:
@@ -125,15 +126,16 @@ def sampled_queueing(instances: Instances, sample_rate: float, arrivals: Numbers
         sample_rate: The share of the traces that were recorded.
         arrivals: The starts of all recorded traces, in order.
     """
-    requests, shifts = end_to_end(instances.queues)
+    requests, shifts = chain_queues(instances.queues)
     visits = Visits(requests, shifts)
     # The load of one among several queues is known only from its own requests.
-    of_the_load = arrivals if len(instances.queues) == 1 else visits.starts
-    found = _of_one_queue(requests, _Sample(requests, visits, sample_rate, of_the_load))
-    return found._replace(workers=of_all_instances(found.workers, instances))
+    load = arrivals if len(instances.queues) == 1 else visits.starts
+    sample = _Sample(requests, visits, sample_rate, load)
+    found = _search_one_queue(requests, sample)
+    return found._replace(workers=scale_to_instances(found.workers, instances))
 
 
-def _of_one_queue(requests: list[Request], sample: _Sample) -> Queueing:
+def _search_one_queue(requests: list[Request], sample: _Sample) -> Queueing:
     least = sample.visits.least()
     # By Little's law, at the highest rate. In a short burst, all requests are the limit.
     in_progress = float(sample.rates[-1] * sample.visits.durations.mean())
@@ -145,7 +147,7 @@ def _of_one_queue(requests: list[Request], sample: _Sample) -> Queueing:
     if len(requests) < _NEIGHBOURS or not in_progress:
         return unknown
 
-    best = maximum(lambda workers: sample.likelihood(sample.waits(workers)), least, most)
+    best = maximise(lambda workers: sample.likelihood(sample.waits(workers)), least, most)
     waits = sample.waits(best)
     with_queue = sample.likelihood(waits, _FLEXIBLE)
     without_queue = sample.likelihood(_Waits.none(len(requests)), _FLEXIBLE)
@@ -155,7 +157,8 @@ def _of_one_queue(requests: list[Request], sample: _Sample) -> Queueing:
     begins = {}
     own_times = sample.own_times(waits).tolist()
     for request, own_time in zip(requests, own_times, strict=True):
-        begins[request] = max(request.sign_of_life - round(own_time), request.start)
+        begin = request.sign_of_life - round(own_time)
+        begins[request] = max(begin, request.start)
     return Queueing(Workers(best, least, "estimated"), begins, {})
 
 
@@ -178,7 +181,7 @@ class _Sample:
             np.flatnonzero(visits.endpoints == name) for name in np.unique(visits.endpoints)
         ]
 
-        trace_rate = _rates(arrivals, visits.starts)
+        trace_rate = _estimate_rates(arrivals, visits.starts)
         rate = trace_rate * len(requests) / len(arrivals) / sample_rate
         self.rates = np.linspace(rate.min(), rate.max(), _RATES)
         distances = np.abs(rate[:, None] - self.rates)
@@ -190,7 +193,7 @@ class _Sample:
         self._variability = (1 + squared_variation) / 2
 
         # Calls of one trace are recorded together, so they say nothing about the hidden requests.
-        unrelated = np.maximum(visits.present - _siblings(requests), 0)
+        unrelated = np.maximum(visits.present - _count_siblings(requests), 0)
         states = np.c_[self._level, visits.present, unrelated]
         self._states, self._state = np.unique(states, axis=0, return_inverse=True)
 
@@ -204,14 +207,18 @@ class _Sample:
 
         # From here on, a row is a state, and a column is a number of hidden requests.
         level, present, unrelated = self._states.T[:, :, None]
-        load = np.clip(self.rates[level] * service_time / workers, _MIN_LOAD, _MAX_LOAD)
-        fewest = workers - int(present.max()) - _IDLE_DEVIATIONS * math.isqrt(workers)
+        offered = self.rates[level] * service_time
+        load = np.clip(offered / workers, _MIN_LOAD, _MAX_LOAD)
+        most_idle = _IDLE_DEVIATIONS * math.isqrt(workers)
+        fewest = workers - int(present.max()) - most_idle
         hidden = np.arange(max(fewest, 0), workers + _LONGEST_QUEUE)
         chances = _hidden_chances(hidden, unrelated, load, workers, self.sample_rate)
 
         awaited = np.clip(hidden + present - workers + 1, 0, hidden)
-        chance = (chances * (awaited > 0)).sum(axis=1)
-        mean_awaited = (chances * awaited).sum(axis=1) / np.maximum(chance, _TINY)
+        must_wait = awaited > 0
+        chance = (chances * must_wait).sum(axis=1)
+        expected = (chances * awaited).sum(axis=1)
+        mean_awaited = expected / np.maximum(chance, _TINY)
         mean = mean_awaited * service_time / workers * self._variability
         return _Waits(
             visible=visible,
@@ -221,16 +228,17 @@ class _Sample:
 
     def likelihood(self, waits: _Waits, stiffness: float = _STIFF) -> float:
         """Return the log-likelihood of the times to the first sign of life."""
-        samples = [_parts(rows)[0] for rows in self._rows_by_endpoint]
+        samples = [_split_rows(rows)[0] for rows in self._rows_by_endpoint]
         return sum(self._fit(rows, waits, stiffness).likelihood for rows in samples)
 
     def own_times(self, waits: _Waits) -> Numbers:
         """Return an own time for each request, drawn from those that it may have had."""
         own: Numbers = (self._until_sign - waits.visible).astype(float)
         for of_endpoint in self._rows_by_endpoint:
-            for rows in _parts(of_endpoint):
+            for rows in _split_rows(of_endpoint):
                 fit = self._fit(rows, waits, _STIFF)
-                own[rows] = np.minimum(own[rows], _drawn_own_times(fit))
+                drawn = _draw_own_times(fit)
+                own[rows] = np.minimum(own[rows], drawn)
         return own
 
     def _service_time(self, workers: int, duration: float) -> float:
@@ -247,9 +255,10 @@ class _Sample:
 
     def _fit(self, rows: Numbers, waits: _Waits, stiffness: float) -> _Fit:
         """Fit a histogram of own times to some requests of one endpoint."""
-        edges = edges_for(self._until_sign[rows])
+        edges = choose_edges(self._until_sign[rows])
         widths = np.diff(edges)
-        times = (self._until_sign - waits.visible)[rows, None]
+        remaining = self._until_sign - waits.visible
+        times = remaining[rows, None]
         chance = waits.chance[rows, None]
 
         is_in_bin = np.diff(edges > times, axis=1)
@@ -260,18 +269,20 @@ class _Sample:
         waits_longer = sum(share * np.exp(-rest / factor) for share, factor in _SPREAD)
         after_wait = chance * np.diff(waits_longer) / widths
 
-        shares, likelihood = smooth_shares(at_once + after_wait, edges, times, stiffness)
+        shares, likelihood = fit_shares(at_once + after_wait, edges, times, stiffness)
         return _Fit(likelihood, edges, at_once * shares, after_wait * shares)
 
 
-def _siblings(requests: list[Request]) -> list[int]:
+def _count_siblings(requests: list[Request]) -> list[int]:
     """Return for each request how many others of its trace were present at its start."""
-    ends: dict[int, list[int]] = defaultdict(list)
+    ends: dict[int, list[int]] = defaultdict(list)  # a heap for each trace
     siblings = []
     for request in requests:
-        running = [end for end in ends[request.trace] if end > request.start]
+        running = ends[request.trace]
+        while running and running[0] <= request.start:
+            heappop(running)
         siblings.append(len(running))
-        ends[request.trace] = [*running, request.end]
+        heappush(running, request.end)
     return siblings
 
 
@@ -298,7 +309,8 @@ def _hidden_chances(
     selections = gammaln(total + 1) - gammaln(hidden + 1)
     of_sample = selections + hidden * math.log1p(-sample_rate)
     logs = of_total + of_sample
-    weights = np.exp(logs - logs.max(axis=1, keepdims=True))
+    highest = logs.max(axis=1, keepdims=True)
+    weights = np.exp(logs - highest)
     chances: Numbers = weights / weights.sum(axis=1, keepdims=True)
     return chances
 
@@ -315,7 +327,7 @@ def _mean_waits(rates: Numbers, service_times: Numbers, workers: int) -> Numbers
     return waits
 
 
-def _drawn_own_times(fit: _Fit) -> Numbers:
+def _draw_own_times(fit: _Fit) -> Numbers:
     """Return for each request the middle of a bin, or infinity if it had no hidden wait."""
     middles = (fit.edges[1:] + fit.edges[:-1]) / 2
     outcomes: Numbers = np.r_[middles, np.inf]
@@ -327,14 +339,14 @@ def _drawn_own_times(fit: _Fit) -> Numbers:
     return outcomes[chosen]
 
 
-def _parts(rows: Numbers) -> list[Numbers]:
+def _split_rows(rows: Numbers) -> list[Numbers]:
     """Divide rows into parts of a limited size, each from the whole time."""
     number = 1 + len(rows) // _MAX_FITTED
     return [rows[first::number] for first in range(number)]
 
 
-def _rates(arrivals: Numbers, times: Numbers) -> Numbers:
-    """Return the arrivals per nanosecond around each of some times."""
+def _estimate_rates(arrivals: Numbers, times: Numbers) -> Numbers:
+    """Return the arrivals per nanosecond around each time."""
     last = len(arrivals) - 1
     neighbours = max(_NEIGHBOURS, len(arrivals) // _PERIODS)
     neighbours = min(neighbours, last)

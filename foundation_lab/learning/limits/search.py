@@ -9,19 +9,20 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from foundation_lab.learning.copies import changed_copies
-from foundation_lab.learning.groups import grouped
+from foundation_lab.learning.copies import copy_requests
+from foundation_lab.learning.groups import group_by
 from foundation_lab.learning.limits import holds
-from foundation_lab.learning.limits.instances import instances_of
-from foundation_lab.learning.limits.sampling import sampled_queueing
+from foundation_lab.learning.limits.instances import find_instances
+from foundation_lab.learning.limits.sampling import estimate_queueing
 from foundation_lab.learning.limits.workers import (
+    find_queueing,
+    find_queueing_behind_callers,
     has_workers,
-    queueing_behind_callers,
-    queueing_of,
     unknown_queueing,
 )
 
@@ -64,67 +65,77 @@ class Limits(NamedTuple):
     pools: dict[str, holds.Pool]
 
 
-def limits_of(requests: list[Request], quality: Quality) -> Limits:
-    """Return the limits that some requests, in order of their start, have waited for."""
-    names = list(_services(requests))
+def find_limits(requests: list[Request], quality: Quality) -> Limits:
+    """Return the limits that requests have waited for; they are given in order of their start."""
+    names = list(_group_by_service(requests))
     held = holds.Held(requests, {})
-    queueing = _queueing(requests, quality, with_spans=True)
+    queueing = _find_workers(requests, quality, with_spans=True)
     if quality.allows_counting:
-        held = holds.with_pools_of_calls(held, lambda call: queueing[call.service].has_waited(call))
+        held = holds.add_call_pools(held, partial(_has_waited, queueing))
         if held.pools:
-            queueing = _queueing(held.requests, quality, with_spans=True)
+            queueing = _find_workers(held.requests, quality, with_spans=True)
 
-    held = held._replace(requests=_with_waits(held.requests, queueing))
+    held = held._replace(requests=_apply_waits(held.requests, queueing))
     if not quality.is_coarse:
-        held = holds.with_pools_of_databases(held, can_count=quality.allows_counting)
+        held = holds.add_database_pools(held, can_count=quality.allows_counting)
     if quality.allows_counting:
-        held = holds.with_locks(holds.with_semaphores(held))
+        held = holds.add_semaphores(held)
+        held = holds.add_locks(held)
 
-    remaining = _queueing(held.requests, quality, with_spans=False)
+    remaining = _find_workers(held.requests, quality, with_spans=False)
     if quality.allows_counting:
         unknown = {name for name, found in queueing.items() if found.workers.number is None}
-        remaining |= _behind_callers(held.requests, unknown)
+        remaining |= _find_workers_behind_callers(held.requests, unknown)
     queueing |= remaining
     workers = {name: queueing[name].workers for name in names}
-    return Limits(_with_waits(held.requests, remaining), workers, held.pools)
+    return Limits(_apply_waits(held.requests, remaining), workers, held.pools)
 
 
-def _services(requests: list[Request]) -> dict[str, list[Request]]:
-    return grouped((each for each in requests if each.holds is None), lambda each: each.service)
+def _has_waited(queueing: dict[str, Queueing], call: Request) -> bool:
+    return queueing[call.service].has_waited(call)
 
 
-def _queueing(
+def _group_by_service(requests: list[Request]) -> dict[str, list[Request]]:
+    real = [each for each in requests if each.holds is None]
+    return group_by(real, lambda each: each.service)
+
+
+def _find_workers(
     requests: list[Request], quality: Quality, *, with_spans: bool
 ) -> dict[str, Queueing]:
     """Return the workers and waits of the services with spans, or of those without."""
     trace_starts = np.array([each.start for each in requests if each.is_root])
     found = {}
-    for name, own in _services(requests).items():
+    for name, own in _group_by_service(requests).items():
         if any(each.has_span for each in own) != with_spans:
             continue
         # A wait for a pool that remains in a checkout would give the database the pool's size.
-        instances = instances_of([each for each in own if not holds.is_checkout(each)] or own)
+        statements = [each for each in own if not holds.is_checkout(each)]
+        instances = find_instances(statements or own)
         if quality.is_coarse or not has_workers(own):
             found[name] = unknown_queueing(instances)
         elif quality.sample_rate < 1:
-            found[name] = sampled_queueing(instances, quality.sample_rate, trace_starts)
+            found[name] = estimate_queueing(instances, quality.sample_rate, trace_starts)
         else:
-            found[name] = queueing_of(instances, is_noisy=quality.is_imported)
+            found[name] = find_queueing(instances, is_noisy=quality.is_imported)
     return found
 
 
-def _behind_callers(requests: list[Request], names: set[str]) -> dict[str, Queueing]:
-    """Return the workers of those of some services whose waits lie in their callers' own times."""
-    senders = holds.senders_of(requests, names)
-    found: dict[str, Queueing | None] = {}
-    for name, own in _services(requests).items():
-        is_candidate = 2 * sum(each in senders for each in own) > len(own)
-        if is_candidate and has_workers(own):
-            found[name] = queueing_behind_callers(instances_of(own), senders)
-    return {name: each for name, each in found.items() if each is not None}
+def _find_workers_behind_callers(requests: list[Request], names: set[str]) -> dict[str, Queueing]:
+    """Return the workers of the named services, if their waits lie in their callers' own times."""
+    senders = holds.find_senders(requests, names)
+    found = {}
+    for name, own in _group_by_service(requests).items():
+        with_sender = sum(each in senders for each in own)
+        if 2 * with_sender <= len(own) or not has_workers(own):
+            continue
+        queueing = find_queueing_behind_callers(find_instances(own), senders)
+        if queueing is not None:
+            found[name] = queueing
+    return found
 
 
-def _with_waits(requests: list[Request], queueing: dict[str, Queueing]) -> list[Request]:
+def _apply_waits(requests: list[Request], queueing: dict[str, Queueing]) -> list[Request]:
     """Return the requests in order of arrival, with the waits of some services."""
     if not any(found.begins for found in queueing.values()):
         return requests
@@ -135,6 +146,11 @@ def _with_waits(requests: list[Request], queueing: dict[str, Queueing]) -> list[
             return {}
         start = found.arrivals.get(request, request.start)
         earlier = 0 if request.is_timed_by_caller else request.start - start
-        return {"sent": request.sent - earlier, "start": start, "begin": found.begins[request]}
+        return {
+            "sent": request.sent - earlier,
+            "start": start,
+            "begin": found.begins[request],
+        }
 
-    return sorted(changed_copies(requests, changes).values(), key=lambda each: each.start)
+    copies = copy_requests(requests, changes)
+    return sorted(copies.values(), key=lambda each: each.start)

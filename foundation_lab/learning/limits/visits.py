@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 import numpy as np
 
-from foundation_lab.learning.groups import column, numbered
+from foundation_lab.learning.groups import column, number_labels
 from foundation_lab.learning.limits.ceilings import LONG_AGO, Numbers
 from foundation_lab.recording.traces.requests import TOLERANCE
 
@@ -68,14 +68,15 @@ _KERNEL: Final = np.exp(-0.5 * (_KERNEL_BINS / _BINS_PER_WIDTH) ** 2)
 """A Gaussian kernel over three standard deviations to each side."""
 
 
-def maximum(value: Callable[[int], float], low: int, high: int) -> int:
+def maximise(value: Callable[[int], float], low: int, high: int) -> int:
     """Return the number with the largest value, searching most finely near the lower limit."""
     while high - low >= _CANDIDATES:
         distances = np.geomspace(1, high - low + 1, _CANDIDATES)
         tried = sorted({low - 1 + round(each) for each in distances})
         best = tried.index(max(tried, key=value))
+        last = len(tried) - 1
         low = tried[max(best - 1, 0)]
-        high = tried[min(best + 1, len(tried) - 1)]
+        high = tried[min(best + 1, last)]
     return max(range(low, high + 1), key=value)
 
 
@@ -84,7 +85,7 @@ class Visits:
 
     Args:
         requests: The requests.
-        shifts: The time that is added to each of them; see `end_to_end`.
+        shifts: The time that is added to each of them; see `chain_queues`.
 
     Attributes:
         starts, signs, ends: The start, the sign of life and the end of each request.
@@ -99,7 +100,7 @@ class Visits:
         self.signs = column(requests, "sign_of_life") + shifts
         self.ends = column(requests, "end") + shifts
         self.durations = self.ends - self.starts
-        self.endpoints = numbered(each.endpoint for each in requests)
+        self.endpoints = number_labels(each.endpoint for each in requests)
         self._was_served = np.array([_had_a_worker(each) for each in requests])
 
         self._departures = np.sort(self.ends)
@@ -138,7 +139,8 @@ class Visits:
 
         groups = []  # each endpoint has its own distribution of times
         for endpoint in np.unique(self.endpoints[self._was_served]):
-            rows = self._was_served & (self.endpoints == endpoint)
+            is_own = self.endpoints == endpoint
+            rows = self._was_served & is_own
             spread = max(without_waits[rows].std(), _LEAST_SPREAD)
             width = spread * rows.sum() ** _BANDWIDTH_POWER
             groups.append((rows, width))
@@ -152,7 +154,7 @@ class Visits:
         return likelihood
 
     def rejects_when_full(self, times: Numbers) -> bool:
-        """Return whether rejections at some times met the largest number of requests present."""
+        """Return whether the rejections at `times` met the largest number of requests present."""
         if len(times) < _FEWEST_REJECTIONS:
             return False
         arrived = np.searchsorted(self.starts, times)
@@ -170,7 +172,7 @@ class Visits:
 
 
 def _had_a_worker(request: Request) -> bool:
-    """Return whether that is certain: one that failed without a call may have left the queue."""
+    """Return false if it failed without a call, since it may then have left the queue."""
     return request.outcome == "ok" or bool(request.calls)
 
 
@@ -184,7 +186,8 @@ def _best_likelihood(logs: Numbers, width: float) -> float:
     for narrowed in width / _NARROWINGS:
         densities = _neighbours(logs, narrowed) / narrowed + least_density
         # The density of a time is that of its logarithm, divided by the time.
-        likelihood = float((np.log(densities) - logs).sum())
+        log_densities = np.log(densities) - logs
+        likelihood = float(log_densities.sum())
         if likelihood <= best:
             break
         best = likelihood
@@ -192,7 +195,7 @@ def _best_likelihood(logs: Numbers, width: float) -> float:
 
 
 def _neighbours(values: Numbers, width: float) -> Numbers:
-    """Return for each of some sorted values the sum of the kernel over all the others."""
+    """Return, for each of the sorted values, the sum of the kernel over all the others."""
     cells = (values * _BINS_PER_WIDTH / width).astype(int)
     gaps = np.diff(cells, prepend=0)
     bins = np.minimum(gaps, len(_KERNEL)).cumsum()  # without long runs of empty bins

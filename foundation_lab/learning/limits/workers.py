@@ -24,11 +24,14 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 import msgspec
 import numpy as np
 
-from foundation_lab.learning.groups import column, numbered
-from foundation_lab.learning.limits.ceilings import ceiling_at_entry, ceiling_behind_senders
+from foundation_lab.learning.groups import column, number_labels
+from foundation_lab.learning.limits.ceilings import (
+    find_ceiling_at_entry,
+    find_ceiling_behind_senders,
+)
 from foundation_lab.learning.limits.contention import slow_each_other
-from foundation_lab.learning.limits.instances import end_to_end
-from foundation_lab.learning.limits.visits import Visits, maximum
+from foundation_lab.learning.limits.instances import chain_queues
+from foundation_lab.learning.limits.visits import Visits, maximise
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -38,10 +41,11 @@ if TYPE_CHECKING:
     from foundation_lab.recording.traces.requests import Request
 
 _EVIDENCE: Final = 8.0
-"""The logarithm of the likelihood ratio from which a queue counts as shown: about 3,000 to 1."""
+"""The logarithm of the likelihood ratio from which a queue counts as shown: about 3,000 to 1.
+Kass and Raftery, "Bayes Factors" (1995), call 150 to 1 very strong; the best of many is tested."""
 
 _HINT: Final = 3.5
-"""The same for an estimate, as after a few short waits: about 30 to 1."""
+"""The same for an estimate, as after a few short waits: about 30 to 1, strong on that scale."""
 
 _MANY_WAIT: Final = 0.1
 """If this share of the requests waited within their spans and kept their order, nothing but a queue
@@ -51,7 +55,7 @@ _LEAST_UTILISATION: Final = 0.1
 """Of real services whose workers would be less busy, a few such waits are taken for pauses."""
 
 _FEWEST_COLLISIONS: Final = 12
-"""If processes could serve several requests at once, so many would have met a busy one."""
+"""If processes could serve several requests at once, this many would have met a busy one."""
 
 
 class Workers(NamedTuple):
@@ -104,10 +108,18 @@ class Sender(msgspec.Struct, gc=False):
 
 def has_workers(requests: list[Request]) -> bool:
     """Return whether a service can have a limit of workers; see `Request.has_workers`."""
-    return 2 * int(column(requests, "has_workers").sum()) > len(requests)
+    count = int(column(requests, "has_workers").sum())
+    return 2 * count > len(requests)
 
 
-def queueing_of(instances: Instances, *, is_noisy: bool = False) -> Queueing:
+def network_time(call: Request) -> int:
+    """Return by how much the client's span of a call is longer than that of its server."""
+    waited = call.received - call.sent
+    served = call.end - call.start
+    return waited - served
+
+
+def find_queueing(instances: Instances, *, is_noisy: bool = False) -> Queueing:
     """Return the workers of all instances of a service together, and the waits of its requests.
 
     Args:
@@ -115,28 +127,30 @@ def queueing_of(instances: Instances, *, is_noisy: bool = False) -> Queueing:
         is_noisy: Whether the times come from real hosts, which sometimes pause.
     """
     queues = instances.queues
-    if len(queues) > 1 and (found := _of_unequal_queues(instances, is_noisy=is_noisy)):
+    if len(queues) > 1 and (found := _combine_unequal_queues(instances, is_noisy=is_noisy)):
         return found
-    found = _of_equal_queues(queues, is_noisy=is_noisy)
-    workers = _with_processes(found.workers, instances)
-    return found._replace(workers=of_all_instances(workers, instances))
+    found = _search_equal_queues(queues, is_noisy=is_noisy)
+    workers = _apply_processes(found.workers, instances)
+    return found._replace(workers=scale_to_instances(workers, instances))
 
 
-def queueing_behind_callers(
+def find_queueing_behind_callers(
     instances: Instances, senders: Mapping[Request, Sender]
 ) -> Queueing | None:
-    """Return the same from `senders`, which stand in for spans of clients; if it shows a limit."""
-    requests, shifts = end_to_end(instances.queues)
-    found = _before_spans(requests, Visits(requests, shifts), senders)
-    return found and found._replace(workers=of_all_instances(found.workers, instances))
+    """Return the workers and waits that `senders` show in place of client spans, if any."""
+    requests, shifts = chain_queues(instances.queues)
+    found = _search_before_spans(requests, Visits(requests, shifts), senders)
+    if found is None:
+        return None
+    return found._replace(workers=scale_to_instances(found.workers, instances))
 
 
 def unknown_queueing(instances: Instances) -> Queueing:
     """Return the workers of a service whose spans cannot show a queue."""
-    return Queueing(of_all_instances(Workers(None, 1, "unknown"), instances), {}, {})
+    return Queueing(scale_to_instances(Workers(None, 1, "unknown"), instances), {}, {})
 
 
-def of_all_instances(one: Workers, instances: Instances) -> Workers:
+def scale_to_instances(one: Workers, instances: Instances) -> Workers:
     """Return the workers of a service from those behind one of its queues."""
     replicas = instances.replicas
     queues = math.ceil(instances.concurrent / replicas)  # of each replica
@@ -149,13 +163,13 @@ def of_all_instances(one: Workers, instances: Instances) -> Workers:
     )
 
 
-def _of_unequal_queues(instances: Instances, *, is_noisy: bool) -> Queueing | None:
+def _combine_unequal_queues(instances: Instances, *, is_noisy: bool) -> Queueing | None:
     """Return one server with the sum of the workers, if each queue shows a different number."""
     numbers = []
     begins: dict[Request, int] = {}
     arrivals: dict[Request, int] = {}
     for queue in instances.queues:
-        found = _of_equal_queues([queue], is_noisy=is_noisy)
+        found = _search_equal_queues([queue], is_noisy=is_noisy)
         if found.workers.basis != "observed":
             return None
         numbers.append(found.workers.least)
@@ -167,35 +181,38 @@ def _of_unequal_queues(instances: Instances, *, is_noisy: bool) -> Queueing | No
     return Queueing(Workers(number, number, "observed"), begins, arrivals)
 
 
-def _of_equal_queues(queues: list[list[Request]], *, is_noisy: bool) -> Queueing:
+def _search_equal_queues(queues: list[list[Request]], *, is_noisy: bool) -> Queueing:
     """Return the workers behind each of some queues."""
-    requests, shifts = end_to_end(queues)
+    requests, shifts = chain_queues(queues)
     was_rejected = np.array([each.outcome == "rejected" for each in requests])
-    rejections = (column(requests, "start") + shifts)[was_rejected]
+    starts = column(requests, "start") + shifts
+    rejections = starts[was_rejected]
     # A request that made calls had a worker; it only passed on the rejection of a callee.
-    was_admitted = ~was_rejected
-    was_admitted[was_rejected] = [bool(each.calls) for each in compress(requests, was_rejected)]
+    made_calls = np.array([bool(each.calls) for each in requests])
+    was_admitted = ~was_rejected | made_calls
     if was_admitted.any() and not was_admitted.all():
         requests = list(compress(requests, was_admitted))
         shifts = shifts[was_admitted]
     visits = Visits(requests, shifts)
     has_limit = visits.rejects_when_full(rejections)
 
-    within = _within_spans(visits, has_limit=has_limit, is_noisy=is_noisy)
+    within = _search_within_spans(visits, has_limit=has_limit, is_noisy=is_noisy)
     number = within.number
-    is_plain = number is not None and (has_limit or (visits.present >= number).mean() >= _MANY_WAIT)
-    if not is_plain and not has_limit and (found := _before_spans(requests, visits, {})):
-        return found
+    many_wait = number is not None and (visits.present >= number).mean() >= _MANY_WAIT
+    if not many_wait and not has_limit:
+        found = _search_before_spans(requests, visits, {})
+        if found is not None:
+            return found
     if number is None:
         return Queueing(within, {}, {})
     begins = np.minimum(visits.begins(number), visits.signs) - shifts
     return Queueing(within, dict(zip(requests, begins.tolist(), strict=True)), {})
 
 
-def _within_spans(visits: Visits, *, has_limit: bool, is_noisy: bool) -> Workers:
+def _search_within_spans(visits: Visits, *, has_limit: bool, is_noisy: bool) -> Workers:
     least, peak = visits.least(), visits.peak
     likelihood = visits.likelihood()
-    best = maximum(likelihood, least, peak)
+    best = maximise(likelihood, least, peak)
     evidence = likelihood(best) - likelihood(peak)  # with `peak` workers, no request waits
     if has_limit:
         number = best if evidence >= _HINT else peak
@@ -212,7 +229,8 @@ def _has_another_cause(visits: Visits, workers: int, *, is_noisy: bool) -> bool:
     found_a_worker = visits.present < workers
     if 1 - found_a_worker.mean() >= _MANY_WAIT:
         return False
-    capacity = workers * (visits.ends.max() - visits.starts.min())
+    whole_time = visits.ends.max() - visits.starts.min()
+    capacity = workers * whole_time
     if is_noisy and visits.durations.sum() < _LEAST_UTILISATION * capacity:
         return True
     own_times = visits.signs - visits.starts
@@ -222,49 +240,52 @@ def _has_another_cause(visits: Visits, workers: int, *, is_noisy: bool) -> bool:
     return slow_each_other(*(each[found_a_worker] for each in columns))
 
 
-def _before_spans(
+def _search_before_spans(
     requests: list[Request], visits: Visits, senders: Mapping[Request, Sender]
 ) -> Queueing | None:
     """Return the limit that requests waited for before their spans began, if there is one."""
-    is_root = np.array([each.is_root for each in requests])
-    is_entry = 2 * is_root.sum() > len(requests)
+    starts, ends = visits.starts, visits.ends
+    roots = sum(each.is_root for each in requests)
+    is_entry = 2 * roots > len(requests)
     if is_entry:
-        ceiling = ceiling_at_entry(visits.starts, visits.ends)
+        ceiling = find_ceiling_at_entry(starts, ends)
+        room = np.full(len(requests), np.iinfo(np.int64).max)
     else:
-        known = [senders.get(each) or _client_of(each) for each in requests]
+        known = [senders.get(each) or _make_sender(each) for each in requests]
         leads = column(known, "lead")
-        kinds = numbered(each.kind for each in known)
-        ceiling = ceiling_behind_senders(visits.starts - leads, visits.starts, visits.ends, kinds)
+        kinds = number_labels(each.kind for each in known)
+        ceiling = find_ceiling_behind_senders(starts - leads, starts, ends, kinds)
+        room = _measure_room(requests, leads)
     if ceiling is None:
         return None
-    room = np.full(len(requests), np.iinfo(np.int64).max) if is_entry else _room(requests, leads)
     # The users of a load test have a ceiling, too; only spans of clients show the difference.
     workers = Workers(ceiling.number, ceiling.number, "estimated" if is_entry else "observed")
-    return _with_waits(workers, requests, ceiling, room)
+    return _move_waits(workers, requests, ceiling, room)
 
 
-def _client_of(request: Request) -> Sender:
-    return Sender(request.start - request.sent, (request.instance, request.is_timed_by_caller))
+def _make_sender(request: Request) -> Sender:
+    kind = (request.instance, request.is_timed_by_caller)
+    return Sender(request.start - request.sent, kind)
 
 
-def _room(requests: list[Request], leads: Numbers) -> Numbers:
+def _measure_room(requests: list[Request], leads: Numbers) -> Numbers:
     """Return by how much the start of each call can move back without passing its sending.
 
     For an awaited call, that is its whole time in the network, which does not depend on clocks.
     """
     is_awaited = [each.is_timed_by_caller and not each.is_detached for each in requests]
-    network = [(each.received - each.sent) - (each.end - each.start) for each in requests]
+    network = list(map(network_time, requests))
     room: Numbers = np.maximum(np.where(is_awaited, network, leads), 0)
     return room
 
 
-def _with_waits(
+def _move_waits(
     workers: Workers, requests: list[Request], ceiling: Ceiling, room: Numbers
 ) -> Queueing:
     """Move the waits out of the network's time, and count a worker's turnaround as work."""
     starts = column(requests, "start")
-    arrivals = np.maximum(starts - np.minimum(ceiling.waits + ceiling.turnaround, room), 0)
-    arrivals = np.minimum(arrivals, starts)
+    earlier = np.minimum(ceiling.waits + ceiling.turnaround, room)
+    arrivals = np.clip(starts - earlier, 0, starts)
     begins = np.maximum(starts - ceiling.turnaround, arrivals)
     return Queueing(
         workers,
@@ -273,15 +294,18 @@ def _with_waits(
     )
 
 
-def _with_processes(workers: Workers, instances: Instances) -> Workers:
+def _apply_processes(workers: Workers, instances: Instances) -> Workers:
     """Return the workers behind one queue, with what the processes of a pre-fork server show."""
     processes = instances.processes
     if processes is None:
         return workers
+    if workers.number == processes:
+        return workers._replace(basis="observed")
     if workers.number is not None:
-        return workers._replace(basis="observed") if workers.number == processes else workers
-    visits = Visits(*end_to_end(instances.queues))
-    if visits.present.sum() / processes < _FEWEST_COLLISIONS or visits.peak > processes:
+        return workers
+    visits = Visits(*chain_queues(instances.queues))
+    collisions = visits.present.sum() / processes
+    if collisions < _FEWEST_COLLISIONS or visits.peak > processes:
         return workers
     # Some servers leave further processes idle until all others are busy.
     return Workers(processes, processes, "estimated")

@@ -37,19 +37,19 @@ class Row(NamedTuple):
     places: list[tuple[int, int]]
 
 
-def aligned(plans: list[Plan], kinds: int) -> tuple[list[Row], int]:
+def align(plans: list[Plan], kinds: int) -> tuple[list[Row], int]:
     """Return a row for each plan, and the number of columns.
 
     Args:
         plans: The plans.
         kinds: The maximum number of kinds. A plan of a further kind is replaced by a similar one.
     """
-    own_kinds = [_kind_of(plan) for plan in plans]
+    own_kinds = [_classify(plan) for plan in plans]
     members: dict[Kind, list[Plan]] = defaultdict(list)
     for kind, plan in zip(own_kinds, plans, strict=True):
         members[kind].append(plan)
 
-    representative, columns = _within_limits(Counter(own_kinds), kinds)
+    representative, columns = _reduce_kinds(Counter(own_kinds), kinds)
     kept = dict.fromkeys(representative.values())
     places = {kind: _places(kind, columns) or [] for kind in kept}
     substitutes = {kind: cycle(members[kind]) for kind in kept}
@@ -62,25 +62,25 @@ def aligned(plans: list[Plan], kinds: int) -> tuple[list[Row], int]:
     return rows, len(columns)
 
 
-def _kind_of(plan: Plan) -> Kind:
+def _classify(plan: Plan) -> Kind:
     return tuple((shape, len(list(same))) for shape, same in groupby(plan.shapes))
 
 
-def _within_limits(counts: Counter[Kind], limit: int) -> tuple[dict[Kind, Kind], list[Column]]:
+def _reduce_kinds(counts: Counter[Kind], limit: int) -> tuple[dict[Kind, Kind], list[Column]]:
     """Return the kind that stands for each kind, and the columns of these representatives."""
     while True:
-        representative = _representatives(counts, limit)
+        representative = _choose_representatives(counts, limit)
         kept = list(dict.fromkeys(representative.values()))
         try:
-            columns = _in_one_order(kept)
+            columns = _sort_stages(kept)
         except CycleError:
-            columns = _merged(kept)
+            columns = _merge_kinds(kept)
         if len(columns) <= _MAX_COLUMNS or len(kept) == 1:
             return representative, columns
         limit = int(len(kept) * _SHRINKING)
 
 
-def _representatives(counts: Counter[Kind], limit: int) -> dict[Kind, Kind]:
+def _choose_representatives(counts: Counter[Kind], limit: int) -> dict[Kind, Kind]:
     """Return the kind that stands for each kind; at most `limit` different ones.
 
     The plans are sorted by their number of calls and divided into equal groups. The kind in the
@@ -108,7 +108,7 @@ def _number_of_calls(kind: Kind) -> int:
     return sum(times * sum(map(len, shape)) for shape, times in kind)
 
 
-def _in_one_order(kinds: list[Kind]) -> list[Column]:
+def _sort_stages(kinds: list[Kind]) -> list[Column]:
     """Return the stages in an order that all kinds keep.
 
     Raises:
@@ -123,18 +123,18 @@ def _in_one_order(kinds: list[Kind]) -> list[Column]:
     return list(order.static_order())
 
 
-def _merged(kinds: list[Kind]) -> list[Column]:
+def _merge_kinds(kinds: list[Kind]) -> list[Column]:
     """Merge the kinds, the longest first; stop when there are too many columns."""
     columns: list[Column] = []
     for kind in sorted(kinds, key=len, reverse=True):
         if len(columns) > _MAX_COLUMNS:
             break
         if _places(kind, columns) is None:
-            columns = _with_kind(columns, kind)
+            columns = _insert_kind(columns, kind)
     return columns
 
 
-def _with_kind(columns: list[Column], kind: Kind) -> list[Column]:
+def _insert_kind(columns: list[Column], kind: Kind) -> list[Column]:
     """Return the columns with those of a kind inserted where they are missing."""
     matcher = SequenceMatcher(None, columns, kind, autojunk=False)
     merged: list[Column] = []

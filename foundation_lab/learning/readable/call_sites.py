@@ -12,10 +12,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.learning.copies import changed_copies
+from foundation_lab.learning.copies import copy_requests
 from foundation_lab.recording.traces.requests import valid_name
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from foundation_lab.learning.limits.ceilings import Numbers
     from foundation_lab.recording.traces.requests import Request
 
 _LAST_POSITION: Final = 3
@@ -34,7 +37,7 @@ endpoint."""
 
 
 class _Site(NamedTuple):
-    """The calls from one place, and the mean of their times with its variance."""
+    """The calls from one place, their mean time with its variance, and their callers' mean time."""
 
     calls: list[Request]
     caller: str
@@ -43,7 +46,7 @@ class _Site(NamedTuple):
     of_caller: float
 
 
-def by_call_site(requests: list[Request]) -> tuple[list[Request], dict[str, str]]:
+def split_by_call_site(requests: list[Request]) -> tuple[list[Request], dict[str, str]]:
     """Return the requests with further endpoints, and a description of each of these by target."""
     taken: dict[str, set[str]] = defaultdict(set)
     for request in requests:
@@ -51,21 +54,28 @@ def by_call_site(requests: list[Request]) -> tuple[list[Request], dict[str, str]
 
     endpoints: dict[Request, str] = {}
     descriptions = {}
-    for sites in _sites(requests).values():
-        _, *others = sorted(_alike(sites), key=lambda own: -sum(len(each.calls) for each in own))
-        for group in others:
+    for sites in _find_sites(requests).values():
+        groups = _group_alike(sites)
+        groups.sort(key=_count_calls, reverse=True)
+        for group in groups[1:]:  # the largest keeps the name
             first = group[0].calls[0]
             name = valid_name(first.endpoint, taken[first.service])
-            endpoints |= {call: name for site in group for call in site.calls}
-            callers = ", ".join(dict.fromkeys(site.caller for site in group))
-            descriptions[f"{first.service}.{name}"] = f"{first.endpoint} as sent by {callers}"
+            for site in group:
+                endpoints |= dict.fromkeys(site.calls, name)
+            callers = dict.fromkeys(site.caller for site in group)
+            target = f"{first.service}.{name}"
+            descriptions[target] = f"{first.endpoint} as sent by {', '.join(callers)}"
     if not endpoints:
         return requests, {}
-    copies = changed_copies(requests, lambda each: {"endpoint": endpoints.get(each, each.endpoint)})
+
+    def rename(request: Request) -> dict[str, str]:
+        return {"endpoint": endpoints.get(request, request.endpoint)}
+
+    copies = copy_requests(requests, rename)
     return list(copies.values()), descriptions
 
 
-def _sites(requests: list[Request]) -> dict[str, list[_Site]]:
+def _find_sites(requests: list[Request]) -> dict[str, list[_Site]]:
     """Return the frequent sites of each target without spans."""
     pairs: dict[tuple[str, str, int], list[tuple[Request, Request]]] = defaultdict(list)
     for caller in requests:
@@ -76,21 +86,38 @@ def _sites(requests: list[Request]) -> dict[str, list[_Site]]:
         positions = Counter[str]()
         for call in calls:
             target = call.target
-            positions[target] = min(positions[target] + 1, _LAST_POSITION)
-            pairs[target, caller.target, positions[target]].append((caller, call))
+            positions[target] += 1
+            position = min(positions[target], _LAST_POSITION)
+            pairs[target, caller.target, position].append((caller, call))
 
     sites = defaultdict(list)
     for (target, name, _), own in pairs.items():
         if len(own) >= _FEWEST_CALLS:
-            of_callers, times = np.array([(a.end - a.begin, b.end - b.begin) for a, b in own]).T
-            endpoint = name.split()[0]  # without its holds
-            calls = [call for _, call in own]
-            variance = times.var() / len(own)
-            sites[target].append(_Site(calls, endpoint, times.mean(), variance, of_callers.mean()))
+            sites[target].append(_measure_site(name, own))
     return sites
 
 
-def _alike(sites: list[_Site]) -> list[list[_Site]]:
+def _measure_site(caller_target: str, pairs: list[tuple[Request, Request]]) -> _Site:
+    callers, calls = zip(*pairs, strict=True)
+    times = _measure_times(calls)
+    return _Site(
+        calls=list(calls),
+        caller=caller_target.split(maxsplit=1)[0],  # without its holds
+        mean=times.mean(),
+        variance=times.var() / len(times),
+        of_caller=_measure_times(callers).mean(),
+    )
+
+
+def _measure_times(requests: Sequence[Request]) -> Numbers:
+    return np.array([each.end - each.begin for each in requests])
+
+
+def _count_calls(sites: list[_Site]) -> int:
+    return sum(len(site.calls) for site in sites)
+
+
+def _group_alike(sites: list[_Site]) -> list[list[_Site]]:
     """Return groups of sites whose times do not differ from those of the quickest in the group."""
     groups: list[list[_Site]] = []
     for site in sorted(sites, key=lambda each: each.mean):
@@ -103,4 +130,5 @@ def _alike(sites: list[_Site]) -> list[list[_Site]]:
 def _is_slower(site: _Site, other: _Site) -> bool:
     by_chance = _STANDARD_ERRORS * np.sqrt(site.variance + other.variance)
     matters = _LEAST_OF_CALLER * min(site.of_caller, other.of_caller)
-    return bool(site.mean > max(other.mean + max(by_chance, matters), _LEAST_RATIO * other.mean))
+    is_later = site.mean > other.mean + max(by_chance, matters)
+    return bool(is_later and site.mean > _LEAST_RATIO * other.mean)

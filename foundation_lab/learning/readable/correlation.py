@@ -89,7 +89,7 @@ _MOST_STRETCH: Final = 2
 """A run that is off by a larger factor has another cause than correlation, such as a queue."""
 
 
-def calibrated(steps: list[Own], shortfall: Callable[[list[float]], Numbers]) -> list[float]:
+def calibrate(steps: list[Own], shortfall: Callable[[list[float]], Numbers]) -> list[float]:
     """Return the correlations with which a run comes closest to the recorded latency.
 
     Args:
@@ -100,7 +100,7 @@ def calibrated(steps: list[Own], shortfall: Callable[[list[float]], Numbers]) ->
     stretch = np.ones(len(CALIBRATED))
     tried = []
     for _ in range(_RUNS):
-        found = correlations(steps, stretch)
+        found = find_correlations(steps, stretch)
         if not any(found):
             break
         ratios = np.nan_to_num(shortfall(found), nan=1)
@@ -116,7 +116,7 @@ def calibrated(steps: list[Own], shortfall: Callable[[list[float]], Numbers]) ->
     return best
 
 
-def correlations(steps: list[Own], stretch: Numbers) -> list[float]:
+def find_correlations(steps: list[Own], stretch: Numbers) -> list[float]:
     """Return the correlation of each step with the factor; 0 unless the traces show one.
 
     Args:
@@ -131,25 +131,25 @@ def correlations(steps: list[Own], stretch: Numbers) -> list[float]:
 
     spreads = np.bincount(times.step, times.weight)
     largest = np.argsort(-spreads, kind="stable")[:_ADJUSTED]
-    fitted = _fitted(times, len(steps))
-    return _adjusted(steps, fitted, largest.tolist(), stretch)
+    fitted = _fit_correlations(times, len(steps))
+    return _adjust_correlations(steps, fitted, largest.tolist(), stretch)
 
 
-def with_correlations(data: Any, steps: list[Own], values: list[float]) -> Any:
+def apply_correlations(data: Any, steps: list[Own], values: list[float]) -> Any:
     """Return a copy of the data of a scenario, in which its `steps` have correlations."""
     by_identity = {id(own.step): value for own, value in zip(steps, values, strict=True)}
 
-    def copied(part: Any) -> Any:
+    def copy_part(part: Any) -> Any:
         if isinstance(part, list):
-            return [copied(each) for each in part]
+            return [copy_part(each) for each in part]
         if not isinstance(part, dict):
             return part
-        copy = {key: copied(each) for key, each in part.items()}
+        copy = {key: copy_part(each) for key, each in part.items()}
         if correlation := by_identity.get(id(part)):
             copy["correlation"] = correlation
         return copy
 
-    return copied(data)
+    return copy_part(data)
 
 
 class _Times(NamedTuple):
@@ -178,7 +178,7 @@ class _Times(NamedTuple):
             weight=np.repeat(spreads, sizes),
         )
 
-    def of_others(self, values: Numbers) -> Numbers:
+    def sum_others(self, values: Numbers) -> Numbers:
         """Return for each time the sum of `values` over the other times of its trace."""
         others: Numbers = np.bincount(self.trace, values)[self.trace] - values
         return others
@@ -213,13 +213,13 @@ def _show_a_factor(times: _Times) -> bool:
     return bool(products.sum() >= _STANDARD_ERRORS * standard_error + _NEARLY_ZERO)
 
 
-def _fitted(times: _Times, steps: int) -> list[float]:
+def _fit_correlations(times: _Times, steps: int) -> list[float]:
     """Fit the product of two correlations to that of two scores of one trace, by least squares."""
     found = np.full(steps, _FIRST_GUESS)
     for _ in range(_FIT_ROUNDS):
         own = found[times.step]
-        products = times.score * times.of_others(times.weight * own * times.score)
-        norms = times.of_others(times.weight * own**2)
+        products = times.score * times.sum_others(times.weight * own * times.score)
+        norms = times.sum_others(times.weight * own**2)
         numerators = np.bincount(times.step, products)
         denominators = np.maximum(np.bincount(times.step, norms), _LEAST_NORM)
         best = np.clip(numerators / denominators, 0, 1)
@@ -229,7 +229,7 @@ def _fitted(times: _Times, steps: int) -> list[float]:
     return rounded
 
 
-def _adjusted(
+def _adjust_correlations(
     steps: list[Own],
     fitted: list[float],
     largest: list[int],
@@ -250,7 +250,7 @@ def _adjusted(
         errors = np.quantile(sums, levels) / wanted - 1
         return float(errors**2 @ weights)
 
-    samplers = _samplers(steps, traces)
+    samplers = _make_samplers(steps, traces)
     found = list(fitted)
     total = sum(draw(value) for draw, value in zip(samplers, found, strict=True))
     for change in _CHANGES:
@@ -279,7 +279,7 @@ def _sums_by_trace(steps: list[Own]) -> tuple[Numbers, Numbers]:
     return traces, np.bincount(rows, seconds)
 
 
-def _samplers(steps: list[Own], traces: Numbers) -> list[Callable[[float], Numbers]]:
+def _make_samplers(steps: list[Own], traces: Numbers) -> list[Callable[[float], Numbers]]:
     """Return for each step its seconds in each drawn trace, as a function of its correlation.
 
     A drawn trace has the steps of a recorded one. All random numbers are drawn once, so that two
@@ -291,7 +291,7 @@ def _samplers(steps: list[Own], traces: Numbers) -> list[Callable[[float], Numbe
     drawn_traces = np.arange(len(factor)).reshape(copies, len(traces))
 
     def sampler(own: Own) -> Callable[[float], Numbers]:
-        table = _tabulated(own)
+        table = _tabulate(own)
         drawn = drawn_traces[:, np.searchsorted(traces, own.traces)].ravel()
         shared = factor[drawn]
         noise = random.standard_normal(len(drawn))
@@ -307,7 +307,7 @@ def _samplers(steps: list[Own], traces: Numbers) -> list[Callable[[float], Numbe
     return [sampler(own) for own in steps]
 
 
-def _tabulated(own: Own) -> list[float]:
+def _tabulate(own: Own) -> list[float]:
     """Return the seconds of a step at each of the `_SCORES`."""
     keys = own.step.get("work") or own.step["delay"]
     model = quantiles(**{key: value for key, value in keys.items() if key != "kind"})

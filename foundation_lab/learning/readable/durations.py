@@ -54,12 +54,12 @@ _SHARES: Final = (_EDGES[1:] + _EDGES[:-1]) / 2
 _SCORES: Final = [NormalDist().inv_cdf(share) for share in _SHARES]
 
 
-def duration_of(nanoseconds: Numbers, negligible: float = 0.0) -> float | dict[str, Any]:
+def describe_durations(nanoseconds: Numbers, negligible: float = 0.0) -> float | dict[str, Any]:
     """Return the value in a scenario file that stands for a sample.
 
     It is the mean if the standard deviation is at most `negligible` nanoseconds.
 
-    >>> duration_of(np.full(9, 2e6))
+    >>> describe_durations(np.full(9, 2e6))
     0.002
     """
     times = nanoseconds * NANO
@@ -67,7 +67,7 @@ def duration_of(nanoseconds: Numbers, negligible: float = 0.0) -> float | dict[s
     if times.std() <= max(_TOLERANCE * mean, negligible * NANO):
         return mean
 
-    chosen = _fewest_quantiles(_Sample(times))
+    chosen = _choose_quantiles(_Sample(times))
     correction = mean / quantiles(**chosen).mean
     factor = float(np.clip(correction, 1 - _TOLERANCE, 1 + _TOLERANCE))
     scaled = {key: value * factor for key, value in chosen.items()}
@@ -75,7 +75,7 @@ def duration_of(nanoseconds: Numbers, negligible: float = 0.0) -> float | dict[s
 
 
 class _Sample:
-    """Times in seconds; `known` has all their quantiles that a scenario file can state."""
+    """Recorded times in seconds. `known` holds every quantile that a scenario file can state."""
 
     def __init__(self, times: Numbers) -> None:
         self.size = len(times)
@@ -83,16 +83,19 @@ class _Sample:
         self._slices = np.quantile(times, _SHARES, method="hazen")
 
         values = np.quantile(times, list(LEVELS.values()), method="hazen")
-        self.known = dict(zip(LEVELS, values.round(_DIGITS).tolist(), strict=True))
+        rounded = values.round(_DIGITS).tolist()
+        self.known = dict(zip(LEVELS, rounded, strict=True))
         self.known["largest"] = float(times.max().round(_DIGITS))
 
-        tail_end = 1 - max(_FEWEST_BEYOND / self.size, _LEAST_SHARE_BEYOND)
+        share_beyond = max(_FEWEST_BEYOND / self.size, _LEAST_SHARE_BEYOND)
+        tail_end = 1 - share_beyond
         self._in_tail = (_SHARES > _TAIL_START) & (tail_end > _SHARES)
 
     def error(self, keys: frozenset[str]) -> float:
         """Return the relative distance of the sample from a model with some of its quantiles."""
         model = quantiles(**{key: self.known[key] for key in keys})
-        gaps = np.array([model.at(score) for score in _SCORES]) - self._slices
+        modelled = np.array([model.at(score) for score in _SCORES])
+        gaps = modelled - self._slices
         areas = gaps * _WIDTHS
 
         distance = np.abs(areas).sum()
@@ -101,14 +104,16 @@ class _Sample:
 
         # A long tail raises the mean, and would hide an error in the body.
         typical = self.known["p75"] or self._mean
-        body = np.abs(areas / np.maximum(self._slices, typical)).sum()
+        body_scale = np.maximum(self._slices, typical)
+        body = np.abs(areas / body_scale).sum()
 
-        relative_gaps = np.abs(gaps / np.maximum(self._slices, self._mean))
+        tail_scale = np.maximum(self._slices, self._mean)
+        relative_gaps = np.abs(gaps / tail_scale)
         tail = relative_gaps[self._in_tail].max(initial=0)
         return float(max(overall, body) + tail / _TAIL_DISCOUNT)
 
 
-def _fewest_quantiles(sample: _Sample) -> dict[str, float]:
+def _choose_quantiles(sample: _Sample) -> dict[str, float]:
     error = cache(sample.error)
     keys = frozenset({"p50", "p90", "largest"})
     if sample.size >= _SHOWS_P99:

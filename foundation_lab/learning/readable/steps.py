@@ -20,9 +20,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import numpy as np
 
-from foundation_lab.learning.plans import targets_of
-from foundation_lab.learning.readable.alignment import aligned
-from foundation_lab.learning.readable.durations import duration_of
+from foundation_lab.learning.plans import list_targets
+from foundation_lab.learning.readable.alignment import align
+from foundation_lab.learning.readable.durations import describe_durations
 
 if TYPE_CHECKING:
     from foundation_lab.learning.limits.ceilings import Numbers
@@ -92,33 +92,33 @@ class _Cell(NamedTuple):
     between: list[int]
 
 
-def readable_of(plans: list[Plan], calls: dict[str, Any], kinds: int) -> Readable:
+def describe_plans(plans: list[Plan], calls: dict[str, Any], kinds: int) -> Readable:
     """Return the steps that describe the plans of an endpoint.
 
     Args:
         plans: The plans.
         calls: The step that calls each target.
-        kinds: The maximum number of different sequences of calls; see `aligned`.
+        kinds: The maximum number of different sequences of calls; see `align`.
     """
     lengths = [plan.request.end - plan.request.begin for plan in plans]
     negligible = float(np.median(lengths)) / _NEGLIGIBLE_PART
 
-    def described(some: list[Plan]) -> Readable:
+    def describe(some: list[Plan]) -> Readable:
         return _Table(some, calls, kinds, negligible).read()
 
     failed = np.array([plan.fails for plan in plans])
     works = np.array([sum(plan.works) for plan in plans])
     stages = np.array([len(plan.stages) for plan in plans])
     if not _differs(works, failed) and not _differs(stages, failed):
-        steps, own = described(plans)
+        steps, own = describe(plans)
         errors = [{"error_rate": float(failed.mean())}] if failed.any() else []
         return Readable([*steps, *errors], own)
 
     # Failures are a kind of their own, as when they end early.
     successes = [plan for plan in plans if not plan.fails]
     failures = [plan for plan in plans if plan.fails]
-    good = described(successes)
-    bad = described(failures)
+    good = describe(successes)
+    bad = describe(failures)
     ways = [
         _Way(len(successes), good.steps),
         _Way(len(failures), [*bad.steps, {"error_rate": 1}]),
@@ -145,7 +145,7 @@ class _Table:
         self._own: list[Own] = []
         self._traces = np.array([plan.request.trace for plan in plans])
 
-        table, width = aligned(plans, kinds)
+        table, width = align(plans, kinds)
         # The times of a substitute say nothing about the trace of the plan that it replaces.
         self._is_original = np.zeros(len(plans), dtype=bool)
         self._has = np.zeros((len(plans), width), dtype=bool)
@@ -251,18 +251,18 @@ class _Table:
         pauses = times - 1
         between = np.array([cell.between for cell in cells]).ravel()
         steps += self._own_step("work", rows.repeat(pauses), between * pauses / times)
-        return [_with_options(steps, repeat=times)]
+        return [_add_options(steps, repeat=times)]
 
     def _stage(self, rows: Numbers, stages: list[Stage]) -> list[Any]:
         """Return the steps of stages of one shape. Equal branches become a fan-out."""
         parallel = []
         first = 0
-        for _, equal in groupby(stages[0], key=targets_of):
+        for _, equal in groupby(stages[0], key=list_targets):
             copies = len(list(equal))
             end = first + copies
             branches = [branch for stage in stages for branch in stage[first:end]]
             steps = self._branch(rows.repeat(copies), branches)
-            parallel.append(steps if copies == 1 else [_with_options(steps, fan_out=copies)])
+            parallel.append(steps if copies == 1 else [_add_options(steps, fan_out=copies)])
             first = end
         if len(parallel) == 1:
             return parallel[0]
@@ -284,7 +284,7 @@ class _Table:
         if times.mean() < _NEGLIGIBLE:
             return []
         takes_time = times >= _NEGLIGIBLE
-        duration = duration_of(times[takes_time], self._negligible)
+        duration = describe_durations(times[takes_time], self._negligible)
         step: dict[str, Any] = {key: duration}
         chance = float(takes_time.mean())
         if chance < _NEARLY_ALWAYS:
@@ -298,7 +298,7 @@ class _Table:
         return [step]
 
 
-def _with_options(steps: list[Any], **options: Any) -> dict[str, Any]:
+def _add_options(steps: list[Any], **options: Any) -> dict[str, Any]:
     """Return one step that runs steps with options such as `chance`."""
     step = _single(steps)
     if isinstance(step, str):
@@ -318,7 +318,7 @@ def _choice(ways: list[_Way]) -> list[Any]:
     with_steps = [way for way in ways if way.steps]
     if len(with_steps) == 1:
         (only,) = with_steps
-        return [_with_options(only.steps, chance=only.requests / total)]
+        return [_add_options(only.steps, chance=only.requests / total)]
 
     alternatives = [
         {"weight": way.requests / total, "steps": _single(way.steps)}
@@ -333,13 +333,13 @@ def _first_cut(has: Numbers) -> int:
     by_chance = _DEPENDENCE_ERRORS / np.sqrt(height)
     limit = np.clip(by_chance, _LEAST_DEPENDENCE, _CLEAR_DEPENDENCE)
 
-    scores = _standardised(has)
+    scores = _standardise(has)
     of_pairs = np.abs(scores.T @ scores) / height
 
     # Many weak correlations add up, so the numbers of stages on both sides are compared, too.
     on_the_left = has.cumsum(axis=1)
     on_the_right = on_the_left[:, -1:] - on_the_left
-    products = _standardised(on_the_left) * _standardised(on_the_right)
+    products = _standardise(on_the_left) * _standardise(on_the_right)
     of_sides = np.abs(products.mean(axis=0))
 
     for cut in range(1, width):
@@ -361,13 +361,13 @@ def _differs(times: Numbers, chosen: Numbers) -> bool:
 
     marked = times.mean() / _MARKED_PART
     # Logarithms keep a few slow requests from deciding; the offset does so for times near 0.
-    scores = _standardised(np.log(times + marked + 1))
+    scores = _standardise(np.log(times + marked + 1))
     by_chance = _DIFFERENCE_ERRORS * np.sqrt(1 / some + 1 / others)
     is_sure = distance(scores) > max(_LEAST_DIFFERENCE, by_chance)
     return bool(is_sure and distance(times) > marked)
 
 
-def _standardised(values: Numbers) -> Numbers:
+def _standardise(values: Numbers) -> Numbers:
     deviations = np.maximum(values.std(axis=0), _LEAST_DEVIATION)
     scores: Numbers = (values - values.mean(axis=0)) / deviations
     return scores

@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 from foundation_lab.learning.limits.ceilings import (
-    ceiling_at_entry,
-    ceiling_behind_senders,
+    find_ceiling_at_entry,
+    find_ceiling_behind_senders,
     is_closed_loop,
 )
 from tests.learning.by_hand import MS, first_come_first_served, random_queue
@@ -16,7 +16,7 @@ def columns(rows):
 
 
 def behind_senders(sent, starts, ends):
-    return ceiling_behind_senders(sent, starts, ends, np.zeros(len(sent)))
+    return find_ceiling_behind_senders(sent, starts, ends, np.zeros(len(sent)))
 
 
 def noise(count, mean, seed=5):
@@ -53,7 +53,7 @@ def test_eight_requests_must_have_found_the_state_full(count, is_found):
 def test_peak_without_waits_is_not_a_limit(seed):
     arrivals, begins, ends = columns(random_queue(99, 0.03, 2000, seed=seed))
     assert behind_senders(arrivals - noise(2000, 20), begins, ends) is None
-    assert ceiling_at_entry(begins, ends) is None
+    assert find_ceiling_at_entry(begins, ends) is None
 
 
 def test_limit_that_is_inherited_from_the_sender_is_not_found_again():
@@ -81,13 +81,13 @@ def test_slot_that_stays_free_for_long_is_not_what_requests_wait_for(idle, is_fo
 def test_each_group_has_its_own_time_from_sending_to_the_start():
     sent, starts, ends = pairs(30)
     groups = np.repeat([0, 1], 30)
-    found = ceiling_behind_senders(sent - groups * 400 * MS, starts, ends, groups)
+    found = find_ceiling_behind_senders(sent - groups * 400 * MS, starts, ends, groups)
     assert (found.waits / MS).tolist() == [0, 90] * 30
 
 
 def test_entry_shows_its_limit_and_turnaround_without_senders():
     _, begins, ends = columns(random_queue(4, 0.6, 1000))
-    found = ceiling_at_entry(begins + noise(1000, 0.5), ends)
+    found = find_ceiling_at_entry(begins + noise(1000, 0.5), ends)
     assert (found.number, found.turnaround / MS) == (4, pytest.approx(0.35, abs=0.15))
 
 
@@ -96,4 +96,4 @@ def test_users_of_a_load_test_are_not_a_limit(thinking, is_told):
     times = noise(4 * 300, 100).reshape(4, -1)
     ends = (times + noise(4 * 300, thinking, seed=6).reshape(4, -1)).cumsum(axis=1)
     starts, ends = (ends - times).ravel(), ends.ravel()
-    assert (ceiling_at_entry(starts, ends), is_closed_loop(starts, ends)) == (None, is_told)
+    assert (find_ceiling_at_entry(starts, ends), is_closed_loop(starts, ends)) == (None, is_told)

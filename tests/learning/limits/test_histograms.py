@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from scipy import optimize, stats
 
-from foundation_lab.learning.limits.histograms import _log_normal, edges_for, smooth_shares
+from foundation_lab.learning.limits.histograms import _log_normal, choose_edges, fit_shares
 
 TRUTH = stats.lognorm(0.7, scale=1e7)
 TIMES = TRUTH.ppf((np.arange(500) + 0.5) / 500)
@@ -17,7 +17,7 @@ def observed(times, edges):
 
 
 def test_edges_reach_from_0_beyond_the_longest_time_in_equal_ratios():
-    edges = edges_for(np.arange(101) * 1000)
+    edges = choose_edges(np.arange(101) * 1000)
     assert [len(edges), *edges[[0, 1, -1]]] == pytest.approx([31, 0, 1500, 101_000])
     assert np.ptp(np.diff(np.log(edges[1:]))) < 1e-9
 
@@ -32,8 +32,8 @@ def test_search_starts_at_the_log_normal_distribution_of_the_guess():
 
 @pytest.mark.parametrize("guess", [TIMES, TIMES * 3])
 def test_log_normal_times_are_found_however_stiff_the_fit_is(guess):
-    edges = edges_for(TIMES)
-    shares, likelihood = smooth_shares(observed(TIMES, edges), edges, guess, stiffness=100)
+    edges = choose_edges(TIMES)
+    shares, likelihood = fit_shares(observed(TIMES, edges), edges, guess, stiffness=100)
     assert shares[1:] == pytest.approx(np.diff(TRUTH.cdf(edges))[1:], abs=0.002)
     assert shares.sum() == pytest.approx(1, abs=0.01)
     assert likelihood == pytest.approx(TRUTH.logpdf(TIMES).sum(), abs=3)
@@ -41,7 +41,7 @@ def test_log_normal_times_are_found_however_stiff_the_fit_is(guess):
 
 @pytest.mark.parametrize("stiffness", [0.003, 0.3])
 def test_fit_reaches_the_maximum_that_a_general_optimiser_finds(stiffness):
-    edges = edges_for(TWO_PEAKS)
+    edges = choose_edges(TWO_PEAKS)
     densities = observed(TWO_PEAKS, edges)
     counts, width = (densities > 0).sum(axis=0), np.log(edges[2] / edges[1])
 
@@ -51,6 +51,6 @@ def test_fit_reaches_the_maximum_that_a_general_optimiser_finds(stiffness):
         shares = logs - np.log(np.exp(logs).sum())
         return stiffness * roughness - counts @ (shares - np.log(np.diff(edges)))
 
-    shares, likelihood = smooth_shares(densities, edges, TWO_PEAKS, stiffness)
+    shares, likelihood = fit_shares(densities, edges, TWO_PEAKS, stiffness)
     best = optimize.minimize(loss, np.log(shares), options={"maxiter": 40})
     assert likelihood == pytest.approx(-best.fun, abs=0.2)

@@ -5,7 +5,7 @@ import uuid
 import numpy as np
 import pytest
 
-from foundation_lab.learning.limits.instances import algorithm_of, end_to_end, instances_of
+from foundation_lab.learning.limits.instances import chain_queues, find_instances, infer_algorithm
 from tests.learning.by_hand import MS, request
 
 RANDOM = [str(uuid.UUID(int=n)) for n in range(4)]
@@ -32,19 +32,19 @@ def in_turn(places, length):
     ],
 )
 def test_hosts_and_processes_are_replicas_or_workers(places, length, queues, replicas, processes):
-    found = instances_of(in_turn(places, length))
+    found = find_instances(in_turn(places, length))
     assert (found.concurrent, found.replicas, found.processes) == (queues, replicas, processes)
 
 
 def test_overlap_during_a_deployment_is_not_a_further_replica():
     old = [request(n, n + 1, instance="old") for n in range(0, 104, 2)]
     new = [request(n, n + 1, instance="new") for n in range(99, 200, 2)]
-    assert instances_of(sorted(old + new, key=lambda each: each.start)).replicas == 1
+    assert find_instances(sorted(old + new, key=lambda each: each.start)).replicas == 1
 
 
 def test_queues_are_laid_end_to_end_by_whole_seconds():
     queues = [[request(0, 2500)], [request(100, 200)], [request(9000, 9001)]]
-    assert (end_to_end(queues)[1] / MS).tolist() == [0, 3000, -5000]
+    assert (chain_queues(queues)[1] / MS).tolist() == [0, 3000, -5000]
 
 
 @pytest.mark.parametrize("algorithm", ["round_robin", "random", "least_loaded"])
@@ -59,4 +59,4 @@ def test_algorithm_of_the_balancer_is_recognised(algorithm):
             "least_loaded": np.argmin(loads + random.random(3)),
         }
         queues[choices[algorithm]].append(request(start, start + random.exponential(100)))
-    assert algorithm_of(queues) == algorithm
+    assert infer_algorithm(queues) == algorithm

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from foundation_lab.learning.limits import sampling
-from foundation_lab.learning.limits.instances import instances_of
+from foundation_lab.learning.limits.instances import find_instances
 from foundation_lab.learning.limits.visits import Visits
 from foundation_lab.learning.limits.workers import Workers
 from tests.learning.by_hand import MS, random_queue, request, snapshot, traces
@@ -21,7 +21,7 @@ def sample_of(requests, sample_rate):
 
 
 def sampled_queueing(requests, sample_rate, arrivals):
-    return sampling.sampled_queueing(instances_of(requests), sample_rate, arrivals)
+    return sampling.estimate_queueing(find_instances(requests), sample_rate, arrivals)
 
 
 def evenly(count, gap, *lengths):
@@ -111,7 +111,7 @@ def test_densities_of_a_fit_add_up_to_one_over_all_times(monkeypatch):
     def one_bin(densities, edges, guess, stiffness):
         return np.eye(30)[15], 0.0
 
-    monkeypatch.setattr(sampling, "smooth_shares", one_bin)
+    monkeypatch.setattr(sampling, "fit_shares", one_bin)
     lengths = np.arange(2000) + 0.5
     waits = sampling._Waits(np.zeros(2000), np.full(2000, 0.4), np.full(2000, 50 * MS))
     fit = sample_of(evenly(2000, 1e4, *lengths), 0.2)._fit(np.arange(2000), waits, 1)

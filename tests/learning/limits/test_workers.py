@@ -5,8 +5,8 @@ import pytest
 from scipy.stats import norm
 
 from foundation_lab.learning.limits import workers as module
-from foundation_lab.learning.limits.instances import instances_of
-from foundation_lab.learning.limits.visits import Visits, _best_likelihood, _neighbours, maximum
+from foundation_lab.learning.limits.instances import find_instances
+from foundation_lab.learning.limits.visits import Visits, _best_likelihood, _neighbours, maximise
 from foundation_lab.learning.limits.workers import Workers, unknown_queueing
 from tests.learning.by_hand import (
     MS,
@@ -19,7 +19,7 @@ from tests.learning.by_hand import (
 
 
 def queueing_of(requests, **options):
-    return module.queueing_of(instances_of(requests), **options)
+    return module.find_queueing(find_instances(requests), **options)
 
 
 def with_waits(rows, **more):
@@ -63,7 +63,7 @@ def test_one_in_500_waiting_requests_may_overtake(waits, least):
 @pytest.mark.parametrize("best", [3, 4, 18, 19, 77, 999, 1000])
 def test_search_finds_the_maximum_with_few_tries(best):
     tried = set()
-    assert maximum(lambda n: tried.add(n) or -abs(n - best), 3, 1000) == best
+    assert maximise(lambda n: tried.add(n) or -abs(n - best), 3, 1000) == best
     assert 3 <= min(tried) <= max(tried) <= 1000
     assert len(tried) < 60
 
@@ -103,7 +103,7 @@ def test_request_that_gave_up_in_the_queue_begins_at_its_end():
 def test_service_without_a_queue_gets_no_limit():
     requests = [request(0, 10), request(1, 5), request(2, 4), request(3, 30)]
     assert queueing_of(requests) == (Workers(None, 3, "unknown"), {}, {})
-    assert unknown_queueing(instances_of(requests)).workers == Workers(None, 1, "unknown")
+    assert unknown_queueing(find_instances(requests)).workers == Workers(None, 1, "unknown")
 
 
 @pytest.mark.parametrize(

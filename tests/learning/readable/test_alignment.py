@@ -2,12 +2,12 @@
 
 import pytest
 
-from foundation_lab.learning.readable.alignment import aligned
+from foundation_lab.learning.readable.alignment import align
 from tests.learning.by_hand import plans, request, sequence
 
 
 def table(words, kinds=99):
-    return aligned(plans(*(sequence(*word) for word in words.split())), kinds)
+    return align(plans(*(sequence(*word) for word in words.split())), kinds)
 
 
 def word_of(row):
@@ -37,7 +37,7 @@ def test_repeated_stage_is_one_column_for_each_number_of_repetitions():
 
 def test_kinds_within_the_limit_keep_their_own_plans():
     own = plans(*(sequence(*word) for word in ["a"] * 9 + ["b", "c"]))
-    assert all(row.plan is plan for row, plan in zip(aligned(own, 3)[0], own, strict=True))
+    assert all(row.plan is plan for row, plan in zip(align(own, 3)[0], own, strict=True))
 
 
 @pytest.mark.parametrize(
@@ -55,7 +55,7 @@ def test_kind_in_the_middle_of_each_group_of_lengths_stands_for_it(words, kinds,
 
 def test_parallel_calls_count_for_the_length_of_a_kind():
     wide = request(0, 10, "api.get", *(request(0, 10, "a.get") for _ in range(3)))
-    rows, _ = aligned(plans(wide, sequence("b"), sequence("c", "c")), 1)
+    rows, _ = align(plans(wide, sequence("b"), sequence("c", "c")), 1)
     assert {word_of(row) for row in rows} == {"cc"}
 
 
@@ -66,7 +66,7 @@ def test_substitutes_take_turns():
 
 @pytest.mark.parametrize(("kinds", "width"), [(150, 150), (151, 113)])
 def test_too_many_columns_reduce_the_kinds_by_a_quarter(kinds, width):
-    assert aligned(plans(*(sequence(f"s{n}") for n in range(kinds))), 999)[1] == width
+    assert align(plans(*(sequence(f"s{n}") for n in range(kinds))), 999)[1] == width
 
 
 def test_single_kind_may_have_any_number_of_columns():

@@ -5,7 +5,11 @@ import pytest
 from scipy.stats import norm
 
 from foundation_lab.learning.readable import correlation
-from foundation_lab.learning.readable.correlation import calibrated, correlations, with_correlations
+from foundation_lab.learning.readable.correlation import (
+    apply_correlations,
+    calibrate,
+    find_correlations,
+)
 from foundation_lab.learning.readable.steps import Own
 from tests.learning.by_hand import MS
 
@@ -24,7 +28,7 @@ def steps(*truth, traces=2000, medians=(10, 10, 10, 10)):
 
 
 def fitted(own):
-    return correlation._fitted(correlation._Times.of(own), len(own))
+    return correlation._fit_correlations(correlation._Times.of(own), len(own))
 
 
 def test_equal_times_share_their_normal_score():
@@ -42,9 +46,9 @@ def test_fit_finds_the_correlation_of_each_step_and_drops_weak_ones():
 
 
 def test_independent_times_and_single_steps_get_no_correlation():
-    assert correlations(steps(0, 0, 0), UNSTRETCHED) == [0, 0, 0]
-    assert correlations(steps(0.9), UNSTRETCHED) == [0]
-    assert correlations([], UNSTRETCHED) == []
+    assert find_correlations(steps(0, 0, 0), UNSTRETCHED) == [0, 0, 0]
+    assert find_correlations(steps(0.9), UNSTRETCHED) == [0]
+    assert find_correlations([], UNSTRETCHED) == []
 
 
 @pytest.mark.parametrize(("traces", "is_shown"), [(9, False), (10, True)])
@@ -56,22 +60,22 @@ def test_factor_must_be_three_standard_errors_above_chance(traces, is_shown):
 
 def test_stretch_moves_the_correlations_towards_a_longer_or_shorter_tail():
     own = steps(0.6, 0.6, 0.6)
-    assert np.mean(correlations(own, UNSTRETCHED)) == pytest.approx(0.6, abs=0.05)
-    assert np.mean(correlations(own, np.array([0.9, 1.1]))) > 0.75
-    assert np.mean(correlations(own, np.array([1.1, 0.9]))) < 0.45
+    assert np.mean(find_correlations(own, UNSTRETCHED)) == pytest.approx(0.6, abs=0.05)
+    assert np.mean(find_correlations(own, np.array([0.9, 1.1]))) > 0.75
+    assert np.mean(find_correlations(own, np.array([1.1, 0.9]))) < 0.45
 
 
 def test_only_the_steps_with_the_largest_spread_are_adjusted(monkeypatch):
     monkeypatch.setattr(correlation, "_ADJUSTED", 1)
     own = steps(0.6, 0.6, 0.6, medians=(10, 20, 10))
-    changed = np.not_equal(correlations(own, np.array([0.8, 1.2])), fitted(own))
+    changed = np.not_equal(find_correlations(own, np.array([0.8, 1.2])), fitted(own))
     assert changed.tolist() == [False, True, False]
 
 
 def test_drawn_times_keep_their_distribution_and_their_traces():
     first, second = steps(0, 0, traces=100)
     half = second._replace(traces=second.traces[50:], times=second.times[50:])
-    draw, draw_half = correlation._samplers([first, half], first.traces)
+    draw, draw_half = correlation._make_samplers([first, half], first.traces)
     logs, others = np.log(draw(0.8)), draw_half(0.5)
     has_both = others > 0
     assert [np.exp(logs.mean()), logs.std()] == pytest.approx([0.01, 1], rel=0.03)
@@ -85,8 +89,8 @@ def test_correlations_of_a_fixed_sample_stay_as_they_are():
     """These figures have no closed form. They change only if the method is changed on purpose."""
     own = steps(0.9, 0.6, 0.4, 0.3, traces=300, medians=(10, 30, 5, 20))
     assert fitted(own) == [0.95, 0.42, 0.31, 0.22]
-    assert correlations(own, np.array([0.9, 1.2])) == [1.0, 1.0, 0.31, 0.52]
-    assert correlations(own, np.array([1.05, 0.95])) == [1.0, 0.0, 0.01, 0.0]
+    assert find_correlations(own, np.array([0.9, 1.2])) == [1.0, 1.0, 0.31, 0.52]
+    assert find_correlations(own, np.array([1.05, 0.95])) == [1.0, 0.0, 0.01, 0.0]
 
 
 @pytest.mark.parametrize(
@@ -102,19 +106,21 @@ def test_calibration_stretches_by_the_shortfall_and_keeps_the_best_run(
     shortfalls, stretches, best, monkeypatch
 ):
     seen = []
-    monkeypatch.setattr(correlation, "correlations", lambda _, s: seen.append(s) or [len(seen)])
-    assert calibrated([None], lambda values: np.array(shortfalls[values[0] - 1])) == [best]
+    monkeypatch.setattr(
+        correlation, "find_correlations", lambda _, s: seen.append(s) or [len(seen)]
+    )
+    assert calibrate([None], lambda values: np.array(shortfalls[values[0] - 1])) == [best]
     assert np.array(seen) == pytest.approx(np.array(stretches))
 
 
 def test_model_without_correlations_is_not_run():
-    assert calibrated(steps(0, 0), shortfall=None) == [0, 0]
+    assert calibrate(steps(0, 0), shortfall=None) == [0, 0]
 
 
 def test_correlations_are_written_into_a_copy():
     first, second = own = steps(0, 0, traces=2)
     data = {"get": [first.step, {"choose": [second.step]}, "db.get"]}
-    found = with_correlations(data, own, [0.0, 0.7])
+    found = apply_correlations(data, own, [0.0, 0.7])
     assert found == {
         "get": [first.step, {"choose": [second.step | {"correlation": 0.7}]}, "db.get"]
     }

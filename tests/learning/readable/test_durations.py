@@ -5,7 +5,7 @@ import pytest
 from scipy import stats
 
 from foundation_lab.distributions import quantiles
-from foundation_lab.learning.readable.durations import _Sample, duration_of
+from foundation_lab.learning.readable.durations import _Sample, describe_durations
 from tests.learning.by_hand import MS
 
 
@@ -28,14 +28,14 @@ def model_of(keys):
     [(2.4, 0, True), (2.6, 0, False), (10, 11 * MS, True), (10, 9 * MS, False)],
 )
 def test_times_that_hardly_vary_are_their_mean(deviation, negligible, is_constant):
-    found = duration_of(np.array([100 - deviation, 100 + deviation]) * MS, negligible)
+    found = describe_durations(np.array([100 - deviation, 100 + deviation]) * MS, negligible)
     assert (found == pytest.approx(0.1)) if is_constant else (found["kind"] == "quantiles")
 
 
 @pytest.mark.parametrize(("size", "more"), [(499, []), (500, ["p99"])])
 def test_log_normal_times_need_only_the_first_quantiles(size, more):
     truth = stats.lognorm(0.5, scale=10)
-    found = duration_of(sample(truth, size))
+    found = describe_durations(sample(truth, size))
     assert list(found) == ["kind", "p50", "p90", *more, "largest"]
     assert [found["p50"], found["p90"]] == pytest.approx(truth.ppf([0.5, 0.9]) / 1000, rel=0.005)
     assert found["largest"] == pytest.approx(truth.ppf(1 - 0.5 / size) / 1000, rel=0.005)
@@ -52,7 +52,7 @@ def test_log_normal_times_need_only_the_first_quantiles(size, more):
     ids=["exponential", "uniform", "pareto", "two peaks"],
 )
 def test_few_quantiles_keep_the_shape_and_the_mean(times, keys):
-    found = duration_of(times)
+    found = describe_durations(times)
     model, levels = model_of(found), [0.2, 0.55, 0.85, 0.97]
     assert list(found)[1:] == keys.split()
     assert model.mean == pytest.approx(times.mean() / 1e9, rel=1e-6)
@@ -61,7 +61,7 @@ def test_few_quantiles_keep_the_shape_and_the_mean(times, keys):
 
 
 def test_quantiles_are_scaled_by_at_most_two_and_a_half_percent():
-    found = duration_of(np.array([1] * 19 + [1000]) * MS)
+    found = describe_durations(np.array([1] * 19 + [1000]) * MS)
     assert abs(found["p50"] / 0.001 - 1) == pytest.approx(0.025)
 
 

@@ -5,7 +5,7 @@ import json
 import numpy as np
 import pytest
 
-from foundation_lab.learning.readable.steps import _differs, _first_cut, readable_of
+from foundation_lab.learning.readable.steps import _differs, _first_cut, describe_plans
 from tests.learning.by_hand import MS, plans, request, sequence
 
 CALLS = {f"{name}.get": name for name in "abcdefg"}
@@ -17,7 +17,7 @@ def many(count, *steps, **more):
 
 def steps(*requests, calls=CALLS, kinds=99):
     """Return the steps with rounded numbers."""
-    text = json.dumps(readable_of(plans(*requests), calls, kinds).steps)
+    text = json.dumps(describe_plans(plans(*requests), calls, kinds).steps)
     return json.loads(text, parse_float=lambda each: round(float(each), 8))
 
 
@@ -74,7 +74,7 @@ def test_time_is_constant_if_it_varies_by_half_a_percent_of_the_request(deviatio
 
 def test_steps_with_quantiles_keep_the_times_and_traces_of_original_plans():
     requests = [sequence(5, "b"), sequence(0, "a"), sequence(20, "a"), sequence(40, "a")]
-    found = readable_of(plans(*requests, sequence(9, "a", "b")), CALLS, 1)
+    found = describe_plans(plans(*requests, sequence(9, "a", "b")), CALLS, 1)
     (own,) = found.own
     assert own.step is found.steps[0]
     assert (own.traces.tolist(), (own.times / MS).tolist()) == ([2, 3], [20, 40])
@@ -94,7 +94,7 @@ def test_failures_with_other_work_or_calls_are_a_kind_of_their_own(failure, own)
 def test_quantiles_of_both_successes_and_failures_are_known():
     good = [sequence(100 + n) for n in range(20)]
     bad = [sequence(1 + n / 4, outcome="error") for n in range(10)]
-    assert [len(own.times) for own in readable_of(plans(*good, *bad), CALLS, 9).own] == [20, 10]
+    assert [len(own.times) for own in describe_plans(plans(*good, *bad), CALLS, 9).own] == [20, 10]
 
 
 def test_independent_calls_are_steps_with_chances_and_share_the_work_between_them():
