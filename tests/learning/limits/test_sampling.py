@@ -56,14 +56,16 @@ def test_chances_of_hidden_requests_follow_from_bayes_rule(workers, recorded):
 
 def test_rate_is_that_of_the_nearest_150_arrivals():
     arrivals = np.r_[np.arange(300) * 10, 3000 + np.arange(300) * 2]
-    rates = sampling._rates(arrivals, np.array([0, 2250, 3000, 3150, 9999]))
+    rates = sampling._estimate_rates(arrivals, np.array([0, 2250, 3000, 3150, 9999]))
     assert rates == pytest.approx([1 / 10, 1 / 10, 1 / 6, 1 / 2, 1 / 2])
-    assert sampling._rates(arrivals[:11], np.array([50])) == pytest.approx([1 / 10])
+    assert sampling._estimate_rates(arrivals[:11], np.array([50])) == pytest.approx([1 / 10])
 
 
 def test_rate_in_a_large_sample_is_that_of_a_twentieth():
     arrivals = np.arange(8000) * 10 + 4000 * (np.arange(8000) > 4000)
-    assert sampling._rates(arrivals, arrivals[[3800, 3801]]) == pytest.approx([1 / 10, 1 / 20])
+    assert sampling._estimate_rates(arrivals, arrivals[[3800, 3801]]) == pytest.approx(
+        [1 / 10, 1 / 20]
+    )
 
 
 def test_load_counts_all_traces_and_each_call_in_them():
@@ -75,12 +77,12 @@ def test_load_counts_all_traces_and_each_call_in_them():
 def test_siblings_are_the_running_calls_of_the_same_trace():
     times = [(0, 10, 1), (1, 3, 1), (2, 9, 2), (2, 4, 1), (4, 5, 1)]
     requests = [request(start, end, trace=trace) for start, end, trace in times]
-    assert sampling._siblings(requests) == [0, 1, 0, 2, 1]
+    assert sampling._count_siblings(requests) == [0, 1, 0, 2, 1]
 
 
 def test_large_samples_are_divided_into_parts_from_the_whole_time():
-    assert [len(each) for each in sampling._parts(np.arange(2999))] == [2999]
-    assert [each[:2].tolist() for each in sampling._parts(np.arange(3000))] == [[0, 2], [1, 3]]
+    assert [len(each) for each in sampling._split_rows(np.arange(2999))] == [2999]
+    assert [each[:2].tolist() for each in sampling._split_rows(np.arange(3000))] == [[0, 2], [1, 3]]
 
 
 @pytest.mark.parametrize(("lengths", "variability"), [((140,), 0.5), ((0, 360), 1)])
@@ -124,7 +126,7 @@ def test_densities_of_a_fit_add_up_to_one_over_all_times(monkeypatch):
 
 def test_own_times_are_drawn_in_proportion_to_their_densities():
     at_once, after_wait = np.tile([1, 1], (1000, 1)), np.tile([5, 3], (1000, 1))
-    drawn = sampling._drawn_own_times(sampling._Fit(0, np.array([0, 10, 30]), at_once, after_wait))
+    drawn = sampling._draw_own_times(sampling._Fit(0, np.array([0, 10, 30]), at_once, after_wait))
     assert [(drawn == each).mean() for each in (5, 20, np.inf)] == pytest.approx(
         [0.5, 0.3, 0.2], abs=0.003
     )
