@@ -12,7 +12,6 @@ differ from line to line; they would double the time and the memory of an import
 from __future__ import annotations
 
 import re
-from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -24,6 +23,7 @@ from foundation_lab.recording.texts.secrets import (
     may_have_secrets,
     without_secrets,
 )
+from foundation_lab.recording.texts.shown import is_named
 from foundation_lab.tables.agreement import agreed
 
 if TYPE_CHECKING:
@@ -91,7 +91,7 @@ class AttributeFilter:
     """
 
     def __init__(self, keep: Iterable[str] = (), drop: Iterable[str] = ()) -> None:
-        self._keep, self._drop = tuple(keep), tuple(drop)
+        self.keep, self._drop = tuple(keep), tuple(drop)
         self._verdicts: dict[str, str] = {}
 
     def wants(self, key: str) -> bool:
@@ -107,7 +107,7 @@ class AttributeFilter:
     def wants_field(self, name: str) -> bool:
         """Return whether a field of a log or a table may be kept, as far as its name decides."""
         verdict = self._verdict(name)
-        if verdict == "kept" and not _matches(name, self._keep) and _DETAIL.search(words_of(name)):
+        if verdict == "kept" and not is_named(name, self.keep) and _DETAIL.search(words_of(name)):
             verdict = "detail"
         if verdict != "kept":
             self._verdicts.setdefault(name, verdict)
@@ -126,17 +126,17 @@ class AttributeFilter:
 
     def rejects_as_private(self, column: pl.Series) -> bool:
         """Return whether a column holds addresses, and the user did not ask to keep it."""
-        if column.dtype not in (pl.String, pl.Categorical) or _matches(column.name, self._keep):
+        if column.dtype not in (pl.String, pl.Categorical) or is_named(column.name, self.keep):
             return False
         has_addresses = _verdict_on_values(_searched(column.drop_nulls())) == "private"
         return agreed(("has addresses", column.name), has_addresses, any)
 
     def wants_surplus(self, name: str) -> bool:
         """Return whether a field is kept although there are already enough."""
-        is_named = _matches(name, self._keep)
-        if not is_named:
+        is_wanted = is_named(name, self.keep)
+        if not is_wanted:
             self._verdicts.setdefault(name, "surplus")
-        return is_named
+        return is_wanted
 
     def of_columns(self, fields: pl.DataFrame) -> pl.Series | None:
         """Return the column `attributes` for rows with these further fields, if any is kept."""
@@ -146,6 +146,11 @@ class AttributeFilter:
                 self._verdicts[column.name] = "kept"
                 kept.append(column)
         return _encoded(pl.DataFrame(kept)) if kept else None
+
+    def notice(self, labels: Iterable[str]) -> None:
+        """Note the labels of a series that `keep` names; series keep all their labels anyway."""
+        if self.keep:
+            self._verdicts |= {name: "kept" for name in labels if is_named(name, self.keep)}
 
     def update(self, other: AttributeFilter) -> None:
         """Add what another filter with the same names kept and left out."""
@@ -171,11 +176,11 @@ class AttributeFilter:
             if keys := list(dict.fromkeys(re.sub(r"\.\d+\..*", ".*", key) for key in named)):
                 more = f" and {len(keys) - _LISTED:,} more" if len(keys) > _LISTED else ""
                 notes.append(without_secrets(f"{heading}: {', '.join(keys[:_LISTED])}{more}"))
-        for argument, patterns in (("keep_fields", self._keep), ("drop_fields", self._drop)):
+        for argument, patterns in (("keep_fields", self.keep), ("drop_fields", self._drop)):
             notes += [
                 f"{argument}: no further field is named {pattern!r}"
                 for pattern in patterns
-                if not any(_matches(key, [pattern]) for key in self._verdicts)
+                if not any(is_named(key, [pattern]) for key in self._verdicts)
             ]
         return notes
 
@@ -186,14 +191,12 @@ class AttributeFilter:
             return None
         if values.dtype.is_nested() or values.dtype in (pl.Object, pl.Binary):
             return "detail"
-        return (
-            "kept" if _matches(column.name, self._keep) else _verdict_on_values(_searched(values))
-        )
+        return "kept" if is_named(column.name, self.keep) else _verdict_on_values(_searched(values))
 
     def _verdict(self, key: str) -> str:
-        if _matches(key, self._keep):
+        if is_named(key, self.keep):
             return "kept"
-        if _matches(key, self._drop):
+        if is_named(key, self._drop):
             return "dropped"
         if _CONTENT.fullmatch(key):
             return "content"
@@ -237,10 +240,6 @@ def json_texts(objects: Sequence[Mapping[str, Any]]) -> pl.Series:
 
 
 # -- Private ---------------------------------------------------------------------------------------
-
-
-def _matches(key: str, patterns: Iterable[str]) -> bool:
-    return any(key == each or fnmatchcase(key.lower(), each.lower()) for each in patterns)
 
 
 def _strictest(verdicts: list[str | None]) -> str | None:

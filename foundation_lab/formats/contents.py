@@ -205,6 +205,7 @@ class Contents:
         """
         if len(times):
             self.dated.add(dated)
+            self.attributes.notice(labels)
             part = self._parts[Key(metric, pairs_of(labels), source, **details)]
             if isinstance(times, np.ndarray) and isinstance(values, np.ndarray):
                 part.add_all(times, values)

@@ -90,6 +90,7 @@ class Facts(msgspec.Struct, frozen=True):
         revision: The `REVISION` of the events of a run; 0 if the recording does not state it.
         since: The time at which a result of `Recording.between` begins, in seconds.
         warm_up: The time from which the figures of a SimPy model's resources count, if one was set.
+        keep_fields: The fields that an import was told to keep; pages show their values.
     """
 
     name: str = "simulation"
@@ -109,6 +110,7 @@ class Facts(msgspec.Struct, frozen=True):
     revision: int = 0
     since: float = 0.0
     warm_up: float | None = None
+    keep_fields: tuple[str, ...] = ()
 
     @property
     def doubts(self) -> tuple[str, ...]:

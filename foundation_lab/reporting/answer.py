@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab.recording.texts.shown import shown_errors
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.reporting.summary import bottleneck
 from foundation_lab.reporting.summary.incidents import fault_plans
@@ -170,7 +171,8 @@ def _steady(evidence: Evidence) -> str:
         latency = f", with p50 {duration_text(p50)} and p99 {duration_text(p99)}"
         return text if p50 is None else text + latency
     failed = evidence.requests.filter(evidence.requests["outcome"].ne_missing("ok"))
-    error = failed["error"].fill_null(failed["outcome"]).mode().sort()[0]
+    errors_shown = shown_errors(failed["error"], evidence.recording.facts)
+    error = errors_shown.fill_null(failed["outcome"]).mode().sort()[0]
     clock, (first, last) = evidence.recording.clock, failed["time"].sort()[[0, -1]]
     when = f"from {clock.period(first, last)}" if first < last else f"at {clock.text(first)}"
     share = f"{share_text(errors)} of {count_text(total, 'request')}"
@@ -231,6 +233,7 @@ def _course(evidence: Evidence) -> list[tuple[str, str]]:
         rows["error"].filter(failed & rows["time"].is_between(found.start, found.end)).drop_nulls()
     )
     if found.during.errors > USUAL_FAILURES and len(errors):
+        errors = shown_errors(errors, evidence.recording.facts)
         counts = sorted(errors.value_counts().rows(), key=lambda row: (-row[1], row[0]))
         lines.append(("Errors", f"{_listed([f'{name} ({n:,})' for name, n in counts], ', ')}."))
     if (rows["time"] > found.end).sum() <= evidence.weight * _STRAGGLERS:

@@ -23,6 +23,7 @@ from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.texts.shown import HIDDEN
 from foundation_lab.reporting.answer import USUAL_FAILURES, answer, reasons
 from foundation_lab.reporting.imported_tables import for_imports
 from foundation_lab.reporting.summary.objectives import LEAST_SUCCESS
@@ -32,7 +33,7 @@ from foundation_lab.reporting.units import duration_text, event_text, number_tex
 from foundation_lab.reporting.workbook import workbook
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
     from pathlib import Path
 
     from foundation_lab.analytics import Changes
@@ -53,6 +54,9 @@ FIRST_ROUTES = 12
 
 _KEY_FIGURES = ("chart-latency", "chart-throughput")
 """The charts that stand above the routes and the views."""
+
+_QUOTATION = re.compile(r"""(?<!\w)b?(['"])(?:\\.|(?!\1).)*+(?:\1|$)""")
+"""Matches the `repr` of a text, also if its end was cut off."""
 
 _GENERATOR = "foundation-lab"
 
@@ -235,7 +239,7 @@ def render(
         command="foundation-lab reproduce RECORDING" if command is None else command,
         placeholder=command is None,
         files=facts.files,
-        unread=facts.unread,
+        unread=_unquoted(facts.unread),
         understood=facts.notes,
         doubts=facts.doubts,
         sample=sample_text(facts),
@@ -258,7 +262,7 @@ def _workbook(
     summary, evidence = _basis(recording, summary, evidence)
     recording, found = evidence.recording, answer(evidence, summary)
     facts, (texts, own_tables) = recording.facts, sections.for_workbook()
-    cautions = [*facts.doubts, *facts.unread[:1], *filter(None, [sample_text(facts)])]
+    cautions = [*facts.doubts, *_unquoted(facts.unread[:1]), *filter(None, [sample_text(facts)])]
     if summary.run.status != "complete":
         cautions.append("This recording is partial.")
     rows = [
@@ -350,6 +354,11 @@ def _period(recording: Recording) -> str:
     return recording.clock.period(*recording.horizon, date=True)
 
 
+def _unquoted(unread: Iterable[str]) -> list[str]:
+    """Return where files could not be read and why, without the quoted lines and values."""
+    return [_QUOTATION.sub(HIDDEN, each) for each in unread]
+
+
 def _within_memory(recording: Recording) -> Recording:
     """Return a recording, or a sample of an import whose report would not fit into the memory."""
     if not recording.facts.files:
@@ -433,6 +442,9 @@ def _scenario_text(scenario: bytes) -> str:
 def _embedded(summary: Summary) -> str:
     """Return the summary as JSON; ``cut`` has the original lengths of truncated lists."""
     whole: dict[str, Any] = msgspec.to_builtins(summary)
+    whole["imported"] = [
+        _unquoted([each])[0] if each.startswith("not read:") else each for each in summary.imported
+    ]
     long = {
         name: len(value)
         for name, value in whole.items()

@@ -161,6 +161,7 @@ class _Comparison:
             undecided=tuple(self._undecided),
             overall=tuple(self._overall),
             requests=(counts[BEFORE], counts[AFTER]),
+            private_columns=self._sides.private,
             measures=tuple(self._measures),
             columns=tuple(self._cells.columns),
             notes=tuple(self._notes),

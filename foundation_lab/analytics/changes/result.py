@@ -100,6 +100,7 @@ class Changes:
         measures: The measures that had enough requests to be compared.
         columns: The columns whose values were tried as slices.
         notes: What could not be compared.
+        private_columns: The columns that are not known labels; pages and figures hide their values.
     """
 
     findings: tuple[Change, ...]
@@ -109,6 +110,7 @@ class Changes:
     measures: tuple[str, ...]
     columns: tuple[str, ...]
     notes: tuple[str, ...]
+    private_columns: tuple[str, ...] = field(default=(), kw_only=True)
 
     @property
     def regressions(self) -> tuple[Change, ...]:

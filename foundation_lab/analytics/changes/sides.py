@@ -21,6 +21,7 @@ from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import OUTCOMES
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.field_names import is_private
+from foundation_lab.recording.texts.shown import is_shown
 from foundation_lab.recording.traces import routes
 from foundation_lab.recording.traces.attributes import with_attribute_columns
 
@@ -57,6 +58,7 @@ class Sides:
         duration: Seconds; NaN if the request failed or has no duration.
         failed: Whether each request failed; ``None`` unless both sides have outcomes.
         labels: The columns by which the requests are sliced, as text.
+        private: Those of them whose values pages do not show.
         strata: `service` and `route`, as far as both sides share their values.
         times: The times of each side in seconds; ``None`` if rates cannot be compared.
         are_simultaneous: Whether the sides are from the same period, like a canary and the rest.
@@ -67,6 +69,7 @@ class Sides:
     duration: np.ndarray
     failed: np.ndarray | None
     labels: pl.DataFrame
+    private: tuple[str, ...]
     strata: pl.DataFrame
     times: tuple[np.ndarray, np.ndarray] | None
     are_simultaneous: bool
@@ -101,6 +104,7 @@ def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
         duration=duration if failed is None else np.where(failed, np.nan, duration),
         failed=failed,
         labels=pl.DataFrame([rows[name].cast(pl.String) for name in names]),
+        private=_private(names, before, after) if by is None else (),
         strata=rows.select(name for name in strata if not _is_renamed(rows[name], side)),
         times=times if is_sampled_alike and not are_simultaneous else None,
         are_simultaneous=are_simultaneous,
@@ -195,6 +199,11 @@ def _usual_labels(rows: pl.DataFrame) -> list[str]:
     excluded = {*_OF_CALLS, *routes.ATTRIBUTES, _source_of_routes(rows)}
     names = [name for name in rows.columns if name not in excluded and _is_label(rows[name])]
     return sorted(names, key=lambda name: (name != "service", name != "route"))
+
+
+def _private(names: list[str], *sides: object) -> tuple[str, ...]:
+    facts = [each.facts if isinstance(each, Recording) else None for each in sides]
+    return tuple(name for name in names if not all(is_shown(name, each) for each in facts))
 
 
 def _is_label(column: pl.Series) -> bool:

@@ -147,6 +147,7 @@ def described(
         files=tuple(map(str, files)),
         unread=contents.skipped,
         sample_rate=rate,
+        keep_fields=contents.attributes.keep,
     )
     recording = Recording(parts, facts, keep_alive=keep_alive)
     if not contents.is_export and (strays := strays_of(recording)):

@@ -10,6 +10,7 @@ import msgspec
 import polars as pl
 
 from foundation_lab.recording.calls import IMPORTED, SCHEMA
+from foundation_lab.recording.texts.shown import each_shown, shown_errors, shown_operation
 from foundation_lab.recording.traces import routes
 
 if TYPE_CHECKING:
@@ -60,6 +61,18 @@ def with_routes(recording: Recording) -> pl.DataFrame:
     if recording not in _ROUTES:
         _ROUTES[recording] = routes.routes_of(route_sources(recording))
     return recording.calls.with_columns(_ROUTES[recording])
+
+
+def shown_calls(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+    """Return some imported calls as pages show them: paths as routes, and texts without values."""
+    if not recording.facts.files:
+        return calls
+    operations = each_shown(calls["operation"], shown_operation)
+    is_path = calls["operation"].str.contains("/", literal=True).fill_null(value=False)
+    if is_path.any():
+        known = with_routes(recording).select("sequence", "route")
+        operations = _joined(calls.select("sequence"), known)["route"].zip_with(is_path, operations)
+    return calls.with_columns(shown_errors(calls["error"], recording.facts), operation=operations)
 
 
 def imported_requests(recording: Recording) -> pl.DataFrame:

@@ -5,6 +5,7 @@
 1. The route that a span states in ``http.route`` or ``url.template`` is taken as it is.
 2. The query string is removed, and so are segments that are numbers or long hexadecimal ids.
 3. If a service still has more than `MAX_ROUTES` operations, rare words count as ids, too.
+4. Literals, mail addresses and random tokens that remain are hidden.
 """
 
 from __future__ import annotations
@@ -14,6 +15,8 @@ from collections import Counter
 from typing import Final
 
 import polars as pl
+
+from foundation_lab.recording.texts.shown import each_shown, shown_operation
 
 MAX_ROUTES: Final = 50
 """If a service has more operations, their names probably contain ids."""
@@ -86,16 +89,18 @@ def routes_of(calls: pl.DataFrame) -> pl.Series:
         .len()
         .filter(pl.len().over("service") > MAX_ROUTES)
     )
-    if counts.is_empty():
-        return rows.select(route=pl.coalesce("stated", "operation")).to_series()
-    groups = pl.concat(
-        own.with_columns(group=_groups(own["operation"], own["len"]))
-        for own in counts.partition_by("service")
-    )
-    rows = rows.join(
-        groups, on=["service", "operation"], how="left", nulls_equal=True, maintain_order="left"
-    )
-    return rows.select(route=pl.coalesce("stated", "group", "operation")).to_series()
+    routes = rows["operation"]
+    if not counts.is_empty():
+        groups = pl.concat(
+            own.with_columns(group=_groups(own["operation"], own["len"]))
+            for own in counts.partition_by("service")
+        )
+        joined = rows.join(
+            groups, on=["service", "operation"], how="left", nulls_equal=True, maintain_order="left"
+        )
+        routes = joined["group"].fill_null(routes)
+    derived = routes.set(rows["stated"].is_not_null(), None)
+    return rows["stated"].fill_null(each_shown(derived, shown_operation)).alias("route")
 
 
 def grouped(operations: Counter[str]) -> dict[str, str]:

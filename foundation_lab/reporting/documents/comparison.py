@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.changes.private import for_pages
 from foundation_lab.reporting.of_results.change_plots import changes
 from foundation_lab.reporting.picture.page import picture
 from foundation_lab.reporting.tables import table_of
@@ -28,6 +29,7 @@ _VERBS: Final = {
 
 def comparison(result: Changes, title: str = "What changed?") -> View:
     """Return the verdict, the sentences of the result as its evidence, and the figure."""
+    result = for_pages(result)
     chart = changes(result)
     evidence = [("Evidence", "\n".join(result.sentences))] if result.measures else []
     opening = Opening(

@@ -9,6 +9,7 @@ import polars as pl
 
 from foundation_lab.analytics.series.counters import IS_COUNTER, RATE
 from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.texts.shown import HIDDEN, is_shown
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line
@@ -18,6 +19,7 @@ from foundation_lab.reporting.palette import SERIES_COLOURS
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.schema import Facts
     from foundation_lab.reporting.drawing.chart import Chart
 
 MOST_METRICS: Final = 24
@@ -66,7 +68,8 @@ def _chart(recording: Recording, name: str, samples: pl.DataFrame, notes: list[s
     shown = sizes["labels"].tail(len(SERIES_COLOURS)).sort()
     timeline = Timeline(recording, wall_clock=False)
     canvas = Canvas(shortened(name, _LONGEST_NAME), timeline, Axis(unit), most_points=_POINTS)
-    for text, legend, colour in zip(shown, _legends(shown), SERIES_COLOURS, strict=False):
+    legends = _legends(shown, recording.facts)
+    for text, legend, colour in zip(shown, legends, SERIES_COLOURS, strict=False):
         own = _with_gaps(samples.filter(labels=text).select("time", "value"))
         times, values = timeline.at(own["time"]), own["value"].to_numpy()
         canvas.add(Line(shortened(legend or name, _LONGEST_NAME), times, values, colour))
@@ -85,10 +88,20 @@ def _with_gaps(points: pl.DataFrame) -> pl.DataFrame:
     return pl.concat([points, gaps], how="diagonal").sort("time", maintain_order=True)
 
 
-def _legends(texts: pl.Series) -> list[str]:
+def _legends(texts: pl.Series, facts: Facts) -> list[str]:
     """Return the labels in which series differ, given all their labels as JSON."""
     series = [msgspec.json.decode(each, type=dict[str, str]) for each in texts]
+
+    def shown(label: str, value: str) -> str:
+        """Return a value, or its number among the values of a label that may be private."""
+        values = list(dict.fromkeys(each.get(label) for each in series))
+        return value if is_shown(label, facts) else f"{HIDDEN}{values.index(value) + 1}"
+
     return [
-        ", ".join(f"{k}={v}" for k, v in own.items() if any(each.get(k) != v for each in series))
+        ", ".join(
+            f"{label}={shown(label, value)}"
+            for label, value in own.items()
+            if any(each.get(label) != value for each in series)
+        )
         for own in series
     ]

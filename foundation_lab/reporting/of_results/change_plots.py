@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.analytics.changes.private import for_pages
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker, period
@@ -25,6 +26,7 @@ _SHARES: Final = {"tail": "slow outliers", "errors": "failed", "traffic": "share
 
 def changes(result: Changes) -> Chart:
     """Return a panel for each finding; without findings, for latency and errors of all requests."""
+    result = for_pages(result)
     changed = (*result.findings, *result.undecided)
     shown = (changed or result.overall)[:MAX_PANELS]
     if not shown:

@@ -11,6 +11,7 @@ import polars as pl
 
 from foundation_lab.instants import reached
 from foundation_lab.recording import calls
+from foundation_lab.recording.texts.shown import shown_errors
 from foundation_lab.reporting.summary.description import Description, Share, Time
 from foundation_lab.reporting.summary.measures import Latency, latencies
 from foundation_lab.reporting.summary.spans import with_service
@@ -257,7 +258,8 @@ def _errors(recording: Recording, event: str) -> pl.DataFrame | None:
         errors = recording.frame(event, ["service", *columns])
     else:
         errors = with_service(recording, event, columns)
-    return errors.drop_nulls(field).rename({field: "error"}).with_columns(event=pl.lit(event))
+    errors = errors.drop_nulls(field).rename({field: "error"})
+    return errors.with_columns(shown_errors(errors["error"], recording.facts), event=pl.lit(event))
 
 
 def _failed_calls(recording: Recording, event: str, field: str) -> pl.DataFrame:

@@ -14,7 +14,7 @@ import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import by_parent, path_steps, request_calls
 from foundation_lab.recording.call_roles import ends_of_waits, kinds_with_role
-from foundation_lab.recording.traces.attributes import with_routes
+from foundation_lab.recording.traces.attributes import shown_calls, with_routes
 from foundation_lab.recording.traces.routes import OTHER
 from foundation_lab.reporting.units import duration_text
 
@@ -109,7 +109,7 @@ def slowest_of(requests: pl.DataFrame, is_chosen: Numbers, count: int) -> pl.Ser
 
 def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
     """Return some rows of `Recording.calls` with all that belongs to them, the slowest first."""
-    calls = _with_queues(recording, _with_inner_calls(recording, requests))
+    calls = _with_queues(recording, shown_calls(recording, _with_inner_calls(recording, requests)))
     children = _children(calls)
     callees = _only_callees(calls)
     wrappers = kinds_with_role(recording, "client", "wrapper")

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import polars as pl
 
 from foundation_lab.recording.calls import SCHEMA
+from foundation_lab.recording.texts.shown import is_shown
 from foundation_lab.recording.traces.attributes import attribute_texts, with_routes
 
 if TYPE_CHECKING:
@@ -30,6 +31,9 @@ _LEAST_REQUESTS: Final = 3
 
 _LONGEST_VALUE: Final = 300
 """The characters of a value. Longer ones are queries or bodies, and do not group requests."""
+
+_NAMED: Final = 3
+"""The attributes without a filter that a note names."""
 
 _OWN_COLUMNS: Final = ("route", "service")
 _CALLED: Final = "with a call of"
@@ -88,10 +92,16 @@ def filters_of(recording: Recording, requests: pl.DataFrame) -> Filters:
         routes = with_routes(recording).select("sequence", "route")
         rows = requests.join(routes, on="sequence", how="left", maintain_order="left")
 
-    columns = [name for name in rows.columns if _can_group(rows[name])]
+    grouping = [name for name in rows.columns if _can_group(rows[name])]
+    columns = [name for name in grouping if is_shown(name, recording.facts)]
     weights = _weights(rows)
     ranked = [_of_column(rows[name], weights) for name in columns]
     notes = []
+    if hidden := [
+        name for name in grouping if name not in columns and _of_column(rows[name], weights)
+    ]:
+        named = ", ".join(hidden[:_NAMED]) + (" and others" if hidden[_NAMED:] else "")
+        notes.append(f"No filter shows {named}, which may be private; keep_fields adds one.")
     if is_small:
         ranked.insert(0, _of_callees(recording.calls, rows, weights))
     else:

@@ -30,9 +30,11 @@ from foundation_lab.analytics.investigation.worst_period import SHARE_OF_NORMAL,
 from foundation_lab.analytics.series.counters import SERIES, levels
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.texts.secrets import without_secrets
+from foundation_lab.recording.texts.shown import HIDDEN, is_shown
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.recording.schema import Facts
 
 
 class _Kind(NamedTuple):
@@ -134,7 +136,7 @@ class Metrics:
         self._series = [
             _of_heading(metric, form, in_headings[metric], recording)
             if metric in in_headings and not own
-            else _described(metric, form, own, owners)
+            else _described(metric, form, own, owners, recording.facts)
             for metric, form, own in zip(distinct["metric"], distinct["form"], labels, strict=True)
         ]
         # Exporters write a latency of 0 when there was no request.
@@ -208,10 +210,14 @@ class Metrics:
 def _of_heading(metric: str, form: str, owner: str, recording: Recording) -> _Series:
     """Return a series whose name begins with its service; the import made ``_`` of each ``-``."""
     service = owner if owner in recording.calls["service"] else owner.replace("_", "-")
-    return _described(metric.removeprefix(f"{owner}_"), form, {"service": service}, ["service"])
+    return _described(
+        metric.removeprefix(f"{owner}_"), form, {"service": service}, ["service"], recording.facts
+    )
 
 
-def _described(metric: str, form: str, labels: dict[str, str], owners: list[str]) -> _Series:
+def _described(
+    metric: str, form: str, labels: dict[str, str], owners: list[str], facts: Facts
+) -> _Series:
     """Return what the name and the labels of a series say about it."""
     name = metric.lower()
     kind = next(each for each in _KINDS if re.search(each.pattern, name))
@@ -226,7 +232,8 @@ def _described(metric: str, form: str, labels: dict[str, str], owners: list[str]
     is_about_others = (kind is _LATENCY and "client" in name) or (
         name.startswith("node") and not is_host(label)
     )
-    details = ", ".join(f"{key}={text}" for key, text in labels.items() if key != label)
+    shown = {key: text if is_shown(key, facts) else HIDDEN for key, text in labels.items()}
+    details = ", ".join(f"{key}={text}" for key, text in shown.items() if key != label)
     text = f"the mean of {metric}" if form == "mean" else metric
     text += (f"{{{details}}}" if details else "") + ("" if owner is None else f" of {owner}")
     service = None if owner is None or is_about_others else without_pod(owner)

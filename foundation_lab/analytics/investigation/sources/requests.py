@@ -10,8 +10,10 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.changes.comparison import what_changed
+from foundation_lab.analytics.changes.private import without_values
 from foundation_lab.analytics.investigation.clues import HINT, USUAL, Clue, below
 from foundation_lab.analytics.investigation.worst_period import Period, worst_periods
+from foundation_lab.recording.texts.shown import is_shown
 from foundation_lab.recording.traces.attributes import with_routes
 
 if TYPE_CHECKING:
@@ -114,10 +116,11 @@ class Slices:
             return []
         changes = what_changed(before, during, measures=("latency", "errors")).regressions
         only = "only " if len({each.slice for each in changes}) == 1 else ""
+        private = [name for name in during.columns if not is_shown(name, self._recording.facts)]
         found = []
         for change in changes:
             if change.conditions.keys() - _CLIENT_COLUMNS:
-                text = f"{only}{change}".removesuffix(".")
+                text = f"{only}{without_values(change, private)}".removesuffix(".")
                 clue = Clue(None, "traces", below(HINT, USUAL + math.log2(change.ratio)), text)
                 found.append(Slice(clue, _matching(change.conditions, during, before)))
         return found
