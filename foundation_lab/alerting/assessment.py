@@ -105,6 +105,14 @@ class Assessment:
     alerts: pl.DataFrame
     by_rule: pl.DataFrame = field(default_factory=lambda: _frame([], _BY_RULE))
 
+    def _repr_html_(self) -> str:
+        from foundation_lab.recording.overview import cells  # noqa: PLC0415  (imports polars)
+
+        kinds = dict.fromkeys(["recall", "precision"], "share")
+        kinds |= dict.fromkeys(["time_to_detect", "time_to_resolve"], "seconds")
+        caption = "The incidents that each set of rules found, and how many alerts were useful."
+        return str(cells().frame_cell(self.summary, kinds, caption=caption))
+
 
 def assess(
     histories: AlertHistory | Mapping[str, AlertHistory],

@@ -146,6 +146,11 @@ class AlertHistory:
         basis = self.server or f"Prometheus {self.prometheus}"
         return f"<AlertHistory of {text}{f', {basis}' if over_series else ''}>"
 
+    def _repr_html_(self) -> str:
+        from foundation_lab.recording.overview import cells  # noqa: PLC0415  (imports polars)
+
+        return str(cells().alerts_cell(self))
+
     @property
     def _transitions(self) -> list[Transition]:
         return [step for step in self.steps if isinstance(step, Transition)]

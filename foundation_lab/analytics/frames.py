@@ -17,7 +17,7 @@ from foundation_lab.analytics.arguments import (
     require_numbers,
 )
 from foundation_lab.analytics.display import About, about_of, described, statistics_of
-from foundation_lab.analytics.subjects import rows_of, rows_text, warn_of_rows
+from foundation_lab.analytics.subjects import refuse_several, rows_of, rows_text, warn_of_rows
 from foundation_lab.analytics.wording import length_text
 from foundation_lab.clock import Clock, Moment, elapsed, wall_time
 from foundation_lab.quantities import seconds
@@ -58,6 +58,7 @@ def as_polars(frame: Frame) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Fram
     Raises:
         TypeError: It is neither a frame, nor a series, nor a recording.
     """
+    refuse_several(frame)
     rows = rows_of(frame) if isinstance(frame, Recording) else dataframes.to_polars(frame)
     return rows, partial(dataframes.like, frame)
 
@@ -69,6 +70,7 @@ def events_of(frame: Frame) -> Frame:
 
 def require_recording(recording: object) -> None:
     """Raise a `TypeError` unless the argument of a function that reads events is a recording."""
+    refuse_several(recording)
     if not isinstance(recording, Recording):
         raise TypeError(
             f"recording is a {type(recording).__name__}, but the events of a recording are "
@@ -490,7 +492,8 @@ def as_floats(argument: str, values: Any) -> NDArray[np.float64]:
         ValueError: The values are dates or text, or a frame with several columns.
         TypeError: They are something else, such as a recording.
     """
-    remedy = "give one column of numbers, such as recording.calls['duration']"
+    remedy = "give one column of numbers, such as recording.requests['duration']"
+    refuse_several(values)
     if dataframes.is_frame(values):
         rows = dataframes.to_polars(values)
         own = [name for name in rows.columns if name not in dataframes.index_columns(values)]

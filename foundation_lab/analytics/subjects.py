@@ -81,6 +81,17 @@ def require_calls(source: object) -> None:
         raise ValueError(note)
 
 
+def refuse_several(source: object) -> None:
+    """Raise a `TypeError` for the results of a sweep, and for a list of recordings."""
+    if isinstance(source, list) and source and isinstance(source[0], Recording):
+        raise TypeError("these are several recordings; give one, such as runs[0]")
+    if callable(getattr(type(source), "recording", None)):
+        raise TypeError(
+            "these are the results of many runs; results.summary() compares them, and "
+            "results.recording(0) gives one run to analyse"
+        )
+
+
 def lack_of_calls(source: object) -> str | None:
     """Return where the data of a recording without calls are; ``None`` for anything else."""
     if not isinstance(source, Recording) or not rows_of(source).is_empty():

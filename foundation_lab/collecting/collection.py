@@ -25,6 +25,7 @@ from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import reserved
 from foundation_lab.output.scratch import unused
 from foundation_lab.quantities import seconds
+from foundation_lab.recording.overview import cells
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.parquet_folder import write_folder
 
@@ -63,6 +64,11 @@ class Collected(NamedTuple):
     folder: Path | None
     exit_code: int | None
     alerts: list[Change]
+
+    def _repr_html_(self) -> str:
+        if self.recording is None:
+            return str(cells().sentence_cell("No telemetry arrived."))
+        return str(cells().recording_cell(self.recording))
 
 
 def _print(text: str) -> None:

@@ -18,8 +18,10 @@ from foundation_lab.alerting import (
 from foundation_lab.alerting.on_series.rules import alert_rules
 from foundation_lab.alerting.promql import PROMETHEUS
 from foundation_lab.recording.difference import Difference, first_difference, version_note
+from foundation_lab.recording.overview import cells
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.replay import Player
+from foundation_lab.reporting.units import count_text
 from foundation_lab.scenario.alerts import notifications
 from foundation_lab.scenario.alerts.alert_rules import recorded_rules, sample_interval
 from foundation_lab.scenario.run import repeated
@@ -45,6 +47,12 @@ class Replayed(msgspec.Struct, frozen=True):
     delivered: int
     alerts: AlertHistory
 
+    def _repr_html_(self) -> str:
+        delivered = cells().sentence_cell(
+            f"{count_text(self.delivered, 'event')} reached the handlers."
+        )
+        return str(delivered + cells().alerts_cell(self.alerts))
+
 
 class Reproduction(msgspec.Struct, frozen=True):
     """The result of `reproduce`.
@@ -65,6 +73,12 @@ class Reproduction(msgspec.Struct, frozen=True):
     def identical(self) -> bool:
         """Whether the new recording equals the old one in all that both versions record."""
         return self.difference is None
+
+    def _repr_html_(self) -> str:
+        sentence = f"The run is reproduced: all {len(self.recording):,} events are the same."
+        if self.difference is not None:
+            sentence = f"The run is not reproduced: {' '.join(str(self.difference).split())}"
+        return str(cells().sentence_cell(sentence, self.note or ""))
 
 
 def reproduce(recording: Recording | str | Path) -> Reproduction:

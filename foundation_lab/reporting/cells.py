@@ -11,6 +11,8 @@ import html
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
+import polars as pl
+
 from foundation_lab.recording import overview
 from foundation_lab.reporting.answer import Answer, answer
 from foundation_lab.reporting.evidence import Evidence
@@ -20,6 +22,7 @@ from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL, total
 from foundation_lab.reporting.summary.summary import summarise
 from foundation_lab.reporting.tables import Table, tables
 from foundation_lab.reporting.units import (
+    count_text,
     duration_text,
     event_text,
     length_text,
@@ -32,8 +35,7 @@ from foundation_lab.telemetry.events.simpy import is_simpy_model
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
-    import polars as pl
-
+    from foundation_lab.alerting.history import AlertHistory
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.summary.description import Kind
     from foundation_lab.reporting.summary.requests import Client
@@ -113,6 +115,23 @@ def frame_cell(
 def sentence_cell(sentence: str, basis: str = "") -> str:
     """Return a result that one sentence says as HTML, with a note on what it rests on."""
     return f'<div class="{_NO_FORMULAS}">{_paragraph(sentence)}{_note(basis)}</div>'
+
+
+def alerts_cell(history: AlertHistory) -> str:
+    """Return the alerts that fired as HTML, with the notes on their rules."""
+    fired = history.episodes.drop_nulls("firing_at")
+    period = history.clock.period(history.start, history.until)
+    caption = (
+        f"{count_text(len(fired), 'alert')} of {count_text(len(history.rules), 'rule')} fired "
+        f"({period})."
+    )
+    notes = "".join(map(_note, history.failures))
+    if fired.is_empty():
+        return sentence_cell(caption) + notes
+    alerts = fired.select("rule", "key", "severity", "state").with_columns(
+        began=pl.Series(map(history.clock.text, fired["firing_at"])), duration=fired["duration"]
+    )
+    return frame_cell(alerts, {"duration": "seconds"}, caption=caption) + notes
 
 
 def summary_cell(summary: Summary) -> str:

@@ -12,6 +12,7 @@ from foundation_lab.analytics.arguments import require_finite_times
 from foundation_lab.analytics.calls.call_trees import requests
 from foundation_lab.analytics.calls.periods import require_one_row_per_call
 from foundation_lab.analytics.frames import Timed, durations_fit, series_as_durations
+from foundation_lab.analytics.subjects import refuse_several
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import OUTCOMES, SCHEMA
 from foundation_lab.recording.recording import Recording
@@ -58,6 +59,7 @@ def as_recording(calls: Calls) -> Recording:
     """
     if isinstance(calls, Recording):
         return calls
+    refuse_several(calls)
     if not dataframes.is_frame(calls):
         raise TypeError(
             f"a {type(calls).__name__} has no calls; give a recording, such as the result of "

@@ -17,13 +17,18 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.autocorrelation import correlation_time
 from foundation_lab.analytics.display import as_sentence
 from foundation_lab.analytics.floats import magnitude
-from foundation_lab.analytics.frames import Frame, Timed, as_floats, finite_rows, parts
+from foundation_lab.analytics.frames import Frame, Timed, as_floats, as_polars, finite_rows, parts
 from foundation_lab.analytics.samples.intervals import is_too_short, mean_error, mean_interval
+from foundation_lab.analytics.subjects import unmixed
+from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from typing import TypeAlias
 
     from numpy.typing import NDArray
+
+    Values: TypeAlias = Sequence[float] | pl.Series | NDArray[np.floating] | Recording
 
 
 # -- Batch means: intervals from one long run with autocorrelated values ---------------------------
@@ -41,9 +46,7 @@ class ConfidenceInterval(NamedTuple):
         return as_sentence(f"The mean is {mean}, with a confidence interval from {low} to {high}.")
 
 
-def batch_means(
-    values: Sequence[float] | pl.Series | NDArray[np.floating], batches: int = 20
-) -> list[float]:
+def batch_means(values: Values, batches: int = 20) -> list[float]:
     """Return the means of consecutive batches of equal length.
 
     Neighbouring values, such as waits in a queue, are correlated; the means of long batches are
@@ -54,7 +57,7 @@ def batch_means(
     are usual.
 
     Args:
-        values: The series in time order, without null or NaN.
+        values: The series in time order, without null or NaN; or a recording, for its requests.
         batches: Number of batches, 2 or more.
 
     Returns:
@@ -108,7 +111,7 @@ def confidence_interval(
     from scipy.stats import t as student  # noqa: PLC0415 - scipy takes most of a second to import
 
     confidence = require_confidence(confidence)
-    values = finite("means", means)
+    values = finite("means", as_floats("means", means))
     if len(values) < 2:
         raise ValueError(f"means holds {len(values)} numbers; an interval needs at least 2")
     mean = float(np.mean(values))
@@ -117,14 +120,14 @@ def confidence_interval(
     return ConfidenceInterval(mean, mean - half_width, mean + half_width)
 
 
-def finite(
-    argument: str, values: Sequence[float] | pl.Series | NDArray[np.floating]
-) -> NDArray[np.float64]:
-    """Return values as an array.
+def finite(argument: str, values: Values) -> NDArray[np.float64]:
+    """Return values as an array; of a recording, the durations of its requests.
 
     Raises:
         ValueError: A value is null, NaN or infinite.
     """
+    if isinstance(values, Recording):
+        values = as_polars(unmixed(values))[0].sort("time")["duration"].drop_nulls()
     array = as_floats(argument, values)
     if not np.isfinite(array).all():
         raise ValueError(f"{argument} holds null, NaN or infinity; leave those values out")
@@ -134,7 +137,7 @@ def finite(
 # -- Effective sample size and run length ----------------------------------------------------------
 
 
-def effective_sample_size(values: Sequence[float] | pl.Series | NDArray[np.floating]) -> float:
+def effective_sample_size(values: Values) -> float:
     """Return how many independent values would give the mean the same precision.
 
     Successive waits in a queue resemble each other, so a thousand of them may determine their mean
@@ -144,7 +147,7 @@ def effective_sample_size(values: Sequence[float] | pl.Series | NDArray[np.float
     of the autocorrelations (initial monotone sequence).
 
     Args:
-        values: The series in time order, without null or NaN.
+        values: The series in time order, without null or NaN; or a recording, for its requests.
 
     Returns:
         The number of values divided by 1 + 2 (r1 + r2 + ...), where rk is the autocorrelation at
@@ -163,7 +166,7 @@ def effective_sample_size(values: Sequence[float] | pl.Series | NDArray[np.float
 
 
 def run_length(
-    values: Sequence[float] | pl.Series | NDArray[np.floating],
+    values: Values,
     precision: float = 0.05,
     confidence: float = 0.95,
 ) -> int:
@@ -203,7 +206,7 @@ def run_length(
 # -- Warm-up ---------------------------------------------------------------------------------------
 
 
-def warm_up(values: Sequence[float] | pl.Series | NDArray[np.floating], batch: int = 5) -> int:
+def warm_up(values: Values, batch: int = 5) -> int:
     """Return how many values at the beginning of a run to leave out.
 
     A run that begins with empty queues is not yet in its steady state. The rule is MSER-5: split
@@ -214,7 +217,7 @@ def warm_up(values: Sequence[float] | pl.Series | NDArray[np.floating], batch: i
     simulation", Proceedings of the Winter Simulation Conference (2000).
 
     Args:
-        values: The series in time order, without null or NaN.
+        values: The series in time order, without null or NaN; or a recording, for its requests.
         batch: Number of values whose mean counts as one.
 
     Returns:

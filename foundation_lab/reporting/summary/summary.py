@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, get_args
 import msgspec
 import polars as pl
 
-from foundation_lab.recording.overview import understood
+from foundation_lab.recording.overview import cells, understood
 from foundation_lab.reporting.summary.description import Description
 from foundation_lab.reporting.summary.incidents import (
     Alert,
@@ -175,6 +175,9 @@ class Summary(msgspec.Struct, frozen=True):
     routes: tuple[Route, ...] = ()
     model_resources: tuple[ModelResource, ...] = ()
     model_processes: tuple[ModelProcess, ...] = ()
+
+    def _repr_html_(self) -> str:
+        return str(cells().summary_cell(self))
 
 
 def summarise(recording: Recording) -> Summary:

@@ -1,0 +1,137 @@
+"""One small input of each kind that users give to an analysis, with what is true of it."""
+
+import json
+import random
+from functools import cache
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import polars as pl
+import simpy
+
+from foundation_lab import (
+    Backend,
+    Server,
+    Simulation,
+    SlowDown,
+    Window,
+    Workload,
+    exponential,
+    formats,
+    inject,
+    lab,
+    poisson,
+)
+from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+
+REQUESTS = 240
+"""The number of requests in the traces and the log; a p99 needs 200."""
+
+
+@cache
+def nested():
+    """Each request makes two quick lookups and a query, which is slow from 40 to 55 s."""
+    sim = Simulation(seed=3, name="library")
+    db = Backend(sim, "db", concurrency=16, service_time=exponential(mean=0.05))
+    index = Backend(sim, "index", concurrency=16, service_time=exponential(mean=0.005))
+    api = Server(sim, "api", workers=64)
+
+    @api.endpoint
+    def borrow(call):
+        yield from index.request()
+        yield from index.request()
+        yield from db.request()
+
+    Workload(sim, "readers", poisson(rate=4), borrow)
+    inject(sim, db, SlowDown(factor=8), when=Window(start=40, duration=15))
+    sim.run(until=80)
+    return sim.recording
+
+
+@cache
+def agents():
+    sim = Simulation(seed=2)
+    registry = AgentRegistry(sim, network=Network(sim, latency=exponential(mean=0.02), loss=0.1))
+    team = [registry.register(name).name for name in "abc"]
+    vote = MajorityVote("buy?", ["yes", "no"], ballot=lambda agent: "yes")
+    Coordinator(sim, registry).repeat(team, vote, interval=2, timeout=1)
+    sim.run(until=80)
+    return sim.recording
+
+
+@cache
+def simpy_model():
+    with lab.record() as runs:
+        env, dice = simpy.Environment(), random.Random(1)
+        desk = simpy.Resource(env, 2)
+
+        def visit(delay):
+            yield env.timeout(delay)
+            with desk.request() as turn:
+                yield turn
+                yield env.timeout(dice.expovariate(0.6))
+
+        for number in range(60):
+            env.process(visit(number))
+        env.run()
+    return runs[0]
+
+
+@cache
+def traces():
+    """The cart takes 100 to 106 ms, and calls the stock twice, which takes 2 ms."""
+    spans = []
+    for number in range(REQUESTS):
+        start = 1_772_452_800_000_000 + 500_000 * number
+
+        def add(place, parent, service, kind, offset, length, number=number, start=start):
+            ids = {"traceId": f"{number + 1:032x}", "id": f"{8 * number + place:016x}"}
+            ids |= {"parentId": f"{8 * number + parent:016x}"} if parent else {}
+            span = {"kind": kind, "name": "get", "localEndpoint": {"serviceName": service}}
+            spans.append({**ids, **span, "timestamp": start + offset, "duration": length})
+
+        add(1, 0, "cart", "SERVER", 0, 100_000 + 1_000 * (number * number % 7))
+        for call in (2, 4):
+            add(call, 1, "cart", "CLIENT", 10_000 * call, 3_000)
+            add(call + 1, call, "stock", "SERVER", 10_000 * call + 500, 2_000 + number % 11)
+    return _read("spans.json", json.dumps(spans))
+
+
+@cache
+def access_log():
+    dice = random.Random(5)
+    lines = [
+        f'10.0.0.1 - - [02/Mar/2026:12:{n // 60:02}:{n % 60:02} +0000] "GET /books/{n} HTTP/1.1" '
+        f'{500 if n % 40 == 7 else 200} {dice.randrange(900)} "-" "curl" '
+        f"{0.02 + dice.expovariate(50):.3f}"
+        for n in range(REQUESTS)
+    ]
+    return _read("access.log", "\n".join(lines))
+
+
+@cache
+def metrics():
+    table = pl.DataFrame({"time": range(0, 1500, 15)})
+    return formats.read_series(table.with_columns(cpu=pl.col("time") % 7, queue=pl.col("time")))
+
+
+@cache
+def sweep():
+    return lab.sweep("first_run", seeds=2, until=0.2, workers=1)
+
+
+@cache
+def pandas():
+    return nested().to_pandas("requests")
+
+
+def _read(name, text):
+    with TemporaryDirectory() as folder:
+        Path(folder, name).write_text(text, encoding="utf-8")
+        return formats.read(Path(folder, name))
+
+
+KINDS = {
+    each.__name__: each
+    for each in (nested, agents, simpy_model, traces, access_log, metrics, sweep, pandas)
+}
