@@ -8,7 +8,7 @@ from __future__ import annotations
 import difflib
 import math
 import warnings
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
@@ -17,6 +17,18 @@ from foundation_lab.recording.dataframes import column_name, index_columns, is_p
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
+
+_TABLES: Final = {
+    "calls": "a recording, or rows of recording.calls",
+    "events": "a recording, or rows of recording.events",
+    "left": "rows of a recording's calls or events",
+    "right": "rows of a recording's calls or events",
+    "messages": "a recording with agents, or rows of analytics.messages(recording)",
+    "pools": "the result of worker_pools",
+    "recording": "the recording of a SimPy model, or its frame 'simpy.resource'",
+    "struck": "a recording, or its frame 'fault.struck'",
+}
+"""The arguments that are tables with fixed columns, and where such a table comes from."""
 
 
 def warn_of_mixed_events(frame: pl.DataFrame, column: str) -> None:
@@ -36,6 +48,8 @@ def warn_of_mixed_events(frame: pl.DataFrame, column: str) -> None:
 def require_columns(frame: pl.DataFrame, argument: str, names: Iterable[str]) -> None:
     """Raise ValueError unless all names are columns of the frame; list the nearest names."""
     for name in names:
+        if name not in frame.columns and argument in _TABLES:
+            raise ValueError(f"{argument} has no column {name!r}; give {_TABLES[argument]}")
         if name not in frame.columns:
             near = difflib.get_close_matches(name, frame.columns, n=3, cutoff=0.5)
             hint = f"did you mean {_listed(near)}" if near else f"it has {_listed(frame.columns)}"

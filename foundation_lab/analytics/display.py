@@ -26,6 +26,9 @@ _STATISTIC: Final = re.compile(
 )
 """The columns of results that have the unit of the analysed column."""
 
+_MOST_COLUMNS: Final = 10
+"""With more columns, those that an analysis adds lie beyond the edge of a notebook."""
+
 _TIME: Final = re.compile(r"mean_(time|wait|wait_served)")
 _SHARES: Final = ("share", "errors", "error_ratio", "utilisation", "own_work", "waiting")
 
@@ -53,9 +56,11 @@ class About:
         is_seconds: Whether that column is known to hold seconds.
         seconds: The columns of the result that hold seconds.
         groups: The columns of `by`.
+        main_columns: Those that a notebook shows of a wide result; by default all.
         time: The name of the time column that was analysed.
         series: The analysed rows, if they are the background of the result: the groups, `column`,
             and `time` with the type of the result's times.
+        start: The date of second 0 in ISO 8601, if the rows are of a recording that has one.
         span: The seconds from the first analysed row to the last.
         notes: What else a reader must know, such as where the data are if the result is empty.
     """
@@ -68,8 +73,10 @@ class About:
     is_seconds: bool = False
     seconds: Collection[str] = ()
     groups: tuple[str, ...] = ()
+    main_columns: tuple[str, ...] = ()
     time: str = "time"
     series: pl.DataFrame | None = field(default=None, compare=False, repr=False)
+    start: str | None = None
     span: float = 0.0
     notes: tuple[str, ...] = ()
 
@@ -115,7 +122,10 @@ def described(result: Result, about: About) -> Result:
             plain: str | None = type(computed)._repr_html_(shown())
             return plain
         rows = dataframes.to_polars(computed)
-        return str(overview.cells().frame_cell(rows, kinds, sample, about.caption, **options))
+        is_wide = about.main_columns and rows.width > _MOST_COLUMNS
+        hidden = set(rows.columns) - set(about.main_columns) if is_wide else ()
+        cell = overview.cells().frame_cell
+        return str(cell(rows, kinds, sample, about.caption, hidden=hidden, **options))
 
     # Unlike a subclass, an attribute changes neither the type nor what is pickled or derived.
     object.__setattr__(frame, "_about", if_unchanged)

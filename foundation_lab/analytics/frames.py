@@ -17,7 +17,13 @@ from foundation_lab.analytics.arguments import (
     require_numbers,
 )
 from foundation_lab.analytics.display import About, about_of, described, statistics_of
-from foundation_lab.analytics.subjects import refuse_several, rows_of, rows_text, warn_of_rows
+from foundation_lab.analytics.subjects import (
+    refuse_several,
+    rows_of,
+    rows_text,
+    warn_of_metrics,
+    warn_of_rows,
+)
 from foundation_lab.analytics.wording import length_text
 from foundation_lab.clock import Clock, Moment, elapsed, wall_time
 from foundation_lab.quantities import seconds
@@ -133,7 +139,8 @@ def describe(
         rows_text(rows, groups),
         column=column,
         groups=tuple(groups),
-        notes=warn_of_rows(given, groups),
+        start=dataframes.start_of(given),
+        notes=(*warn_of_rows(given, groups), *warn_of_metrics(rows, groups)),
     )
 
 
@@ -306,7 +313,10 @@ class Timed(Generic[Frame]):
             result = result.drop("time")
         given = [result[name].alias(name.removeprefix(_GIVEN)) for name in kept]
         seconds = [self.column, *values] if self.about.is_seconds else []
-        return self._returned(result.with_columns(given).drop(kept), seconds)
+        added = [name for name in result.columns if name not in self.rows.columns]
+        main = (self.name, *self.about.groups, self.column, *added)
+        timed = replace(self, about=replace(self.about, main_columns=main))
+        return timed._returned(result.with_columns(given).drop(kept), seconds)
 
     def converted(self, result: pl.DataFrame, *columns: str, seconds: Sequence[str] = ()) -> Frame:
         """Return a result with new rows; its `columns` hold times, and get the frame's type.

@@ -115,6 +115,17 @@ def warn_of_rows(source: object, groups: Sequence[str] = ()) -> tuple[str, ...]:
     return (note,)
 
 
+def warn_of_metrics(rows: pl.DataFrame, groups: Sequence[str]) -> tuple[str, ...]:
+    """Warn if the groups mix the samples of several imported metrics; return the warning."""
+    if not {"sequence", "metric", "labels"} <= set(rows.columns) or "metric" in groups:
+        return ()
+    if (count := rows["metric"].n_unique()) <= 1:
+        return ()
+    note = f"these are the samples of {count:,} metrics; filter by metric, or give by='metric'"
+    warn(note)
+    return (note,)
+
+
 def warn(message: str) -> None:
     """Emit a warning for the line that called the analysis."""
     frame, level = inspect.currentframe(), 1
@@ -132,14 +143,18 @@ def rows_text(rows: pl.DataFrame, groups: Sequence[str] = ()) -> str:
     """
     names = rows.columns
     if not {"sequence", "parent", "outcome"} <= set(names):
-        return count_text(len(rows), "row")
+        is_model = {"resource", "change", "waiting"} <= set(names)
+        return count_text(len(rows), "row") + (" (1 s is a unit of model time)" if is_model else "")
     if len(rows) and not rows["parent"].count():
         noun = "request"
     else:
         is_split = bool({"service", *_LEVELS} & set(groups))
         noun = "nested call" if not is_split and _are_nested(rows) else "call"
     failed = failures(rows)
-    return count_text(len(rows), noun) + (f", {failed:,} failed" if failed else "")
+    inner = _inner_spans(rows) if "service" in groups and not _LEVELS & set(groups) else 0
+    counts = {"inner or outgoing": inner, "failed": failed}
+    details = [f"{count:,} {name}" for name, count in counts.items() if count]
+    return ", ".join([count_text(len(rows), noun), *details])
 
 
 def failures(rows: pl.DataFrame) -> int:
@@ -180,13 +195,20 @@ def _mixture(recording: Recording, groups: Sequence[str]) -> str | None:
             f"{count_text(len(recording.requests), 'request')}, so the figures are not those of "
             "the requests; give recording.requests, or analyse each service with by='service'"
         )
-    inner = len(calls) - len(incoming_among(calls))
+    inner = _inner_spans(calls)
     if not inner:
         return None
     return (
         f"{inner:,} of these {len(calls):,} calls are inner or outgoing spans of their services; "
         "for the calls that each service received, give analytics.incoming(recording)"
     )
+
+
+def _inner_spans(rows: pl.DataFrame) -> int:
+    """Return the number of calls that are part of another one of the same service."""
+    if rows.schema.get("kind") != pl.String or not rows["parent"].count():
+        return 0
+    return len(rows) - len(incoming_among(rows.select("sequence", "parent", "kind", "service")))
 
 
 def _are_nested(calls: pl.DataFrame) -> bool:

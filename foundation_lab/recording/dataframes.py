@@ -24,7 +24,8 @@ _SOURCE: Final = "foundation_lab"
 """The key in `attrs` of pandas under which a frame keeps its `Source`."""
 
 _SAMPLE_RATE: Final = "_foundation_lab_sample_rate"
-"""The attribute in which a frame keeps its sample rate; polars does not pass it on to others."""
+_START: Final = "_foundation_lab_start"
+"""The attributes in which a frame keeps facts of its recording; polars does not pass them on."""
 
 _ZONES: Final = {
     timedelta(hours=4.5): "Asia/Kabul",
@@ -107,7 +108,7 @@ def like(given: Any, result: pl.DataFrame) -> Any:
     if isinstance(given, pl.LazyFrame):
         return result.lazy()
     if not is_pandas(given):
-        return as_sample(result, sample_rate_of(given))
+        return with_facts_of(given, result)
     converted = result.to_pandas()
     for label, dtype in _as_table(given).dtypes.items():
         name = column_name(label)
@@ -152,13 +153,19 @@ def source_of(frame: Any) -> Source | None:
     return Source(**frame.attrs[_SOURCE])
 
 
-def as_sample(rows: pl.DataFrame, rate: float | None) -> pl.DataFrame:
-    """Return rows that `sample_rate_of` knows as a sample; unchanged without a rate."""
-    if rate is None:
-        return rows
+def with_facts_of(source: Any, rows: pl.DataFrame) -> pl.DataFrame:
+    """Return rows that have the sample rate and the start of a recording or of another frame."""
     marked = rows.clone()
-    setattr(marked, _SAMPLE_RATE, rate)
+    setattr(marked, _SAMPLE_RATE, sample_rate_of(source))
+    setattr(marked, _START, start_of(source))
     return marked
+
+
+def start_of(source: Any) -> str | None:
+    """Return the date of second 0 in ISO 8601, of a recording or a frame of polars that knows it."""
+    if is_frame(source):
+        return None if is_pandas(source) else getattr(source, _START, None)
+    return getattr(getattr(source, "facts", None), "start", None)
 
 
 def sample_rate_of(source: Any) -> float | None:

@@ -281,7 +281,7 @@ class Recording:
             TooLarge: Imported calls would not fit into the memory; use `lazy_calls` or `between`.
         """
         if self._calls is None:
-            self._calls = dataframes.as_sample(calls_of(self), self.facts.sample_rate)
+            self._calls = dataframes.with_facts_of(self, calls_of(self))
         return self._calls
 
     @cached_property
@@ -297,7 +297,7 @@ class Recording:
             >>> recording.requests.height, recording.calls.height > 54
             (54, True)
         """
-        return dataframes.as_sample(requests_of(self), self.facts.sample_rate)
+        return dataframes.with_facts_of(self, requests_of(self))
 
     def lazy_calls(self) -> pl.LazyFrame:
         """Return `calls` as a lazy frame; of an import, for more calls than the memory holds.

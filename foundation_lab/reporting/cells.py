@@ -33,7 +33,7 @@ from foundation_lab.reporting.views.resources import resources_of
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
+    from collections.abc import Collection, Iterable, Mapping, Sequence
 
     from foundation_lab.alerting.history import AlertHistory
     from foundation_lab.recording.recording import Recording
@@ -60,6 +60,9 @@ _MAIN_COLUMNS: Final = {
     "clients": ("client", "finished", "success", "per second", "p50", "p99"),
 }
 """The tables that a recording shows, with their columns; ``None`` for all of them."""
+
+_MOMENTS: Final = ("time", "start", "end", "sent", "arrived", "handled")
+"""Three digits would make neighbouring times look the same."""
 
 _LONGEST_TEXT: Final = 120
 _SOFT: Final = "opacity:0.75;font-size:90%"
@@ -88,11 +91,16 @@ def frame_cell(
     caption: str = "",
     *,
     most_rows: int = _MOST_ROWS,
+    hidden: Collection[str] = (),
 ) -> str:
     """Return a frame as an HTML table; `kinds` has the columns with seconds and with shares.
 
-    `sample` says which share of the traces the frame rests on.
+    `sample` says which share of the traces the frame rests on. `hidden` columns are only counted.
     """
+    size = f"{len(frame):,} × {frame.width}"
+    size += f", of which {len(hidden)} columns are not shown" if hidden else ""
+    frame = frame.drop(hidden)
+    kinds = dict.fromkeys(_MOMENTS, "text") | dict(kinds)
     columns = [
         Column(name, kinds.get(name, "number") if _is_measure(name, dtype) else "text")
         for name, dtype in frame.schema.items()
@@ -103,7 +111,6 @@ def frame_cell(
         rows = [*rows[:half], None, *frame.tail(half).rows()]
     held = {"seconds": "durations in seconds", "share": "shares from 0 to 1"}
     units = [text for kind, text in held.items() if any(each.kind == kind for each in columns)]
-    size = f"{len(frame):,} × {frame.width}"
     note = f"{size}; the frame holds {' and '.join(units)}" if units else size
     note += f"; of {sample}" if sample else ""
     numeric = {name for name, dtype in frame.schema.items() if dtype.is_numeric()}
@@ -266,7 +273,8 @@ def _is_measure(name: str, dtype: pl.DataType) -> bool:
 
 
 def _text(value: Any, column: Column) -> str:
-    text = cell_text(value, column.kind)
+    is_moment = column.kind == "text" and column.name in _MOMENTS and isinstance(value, float)
+    text = f"{value:,.3f}" if is_moment else cell_text(value, column.kind)
     return text if len(text) <= _LONGEST_TEXT else f"{text[: _LONGEST_TEXT - 1]}…"
 
 

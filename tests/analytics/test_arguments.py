@@ -159,9 +159,9 @@ def test_align_rejects_a_series_called_time() -> None:
 
 
 def test_joins_reject_frames_without_a_correlation_id() -> None:
-    with pytest.raises(ValueError, match=r"left='correlation_id' is not a column"):
+    with pytest.raises(ValueError, match=r"left has no column 'correlation_id'; give rows"):
         correlate(CALLS, CALLS)
-    with pytest.raises(ValueError, match=r"events='correlation_id' is not a column"):
+    with pytest.raises(ValueError, match=r"events has no column 'correlation_id'; give a rec"):
         journeys(CALLS)
 
 

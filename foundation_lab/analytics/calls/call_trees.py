@@ -24,7 +24,7 @@ from foundation_lab.analytics.samples.percentiles import percentiles
 from foundation_lab.analytics.subjects import lack_of_calls, require_calls, rows_text
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.calls import incoming_among, requests_among
-from foundation_lab.recording.dataframes import sample_rate_of
+from foundation_lab.recording.dataframes import sample_rate_of, start_of
 from foundation_lab.recording.overview import warn_of_sample
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.traces.agents import KINDS
@@ -276,7 +276,7 @@ def service_map(calls: Frame, pools: Any = None) -> Frame:
         busy = pools.select("utilisation", service=pl.format("server:{}", "service"))
         result = result.join(busy, on="service", how="left")
     notes = (lack_of_calls(calls) or "durations are those of the successful calls",)
-    about = About("service_map", "Which service calls which", rows_text(rows, ["service"]))
+    about = About("service_map", "Which service calls which", rows_text(rows, ["kind"]))
     return back(result.sort("caller", "service", nulls_last=False), replace(about, notes=notes))
 
 
@@ -299,11 +299,12 @@ def _described(
     about = About(
         analysis,
         title,
-        rows_text(rows, ["service"]),
+        rows_text(rows, ["kind"]),
         column="duration",
         is_seconds=is_seconds,
         seconds=["duration", "self_time"] if is_seconds else [],
         groups=("service",),
+        start=start_of(given),
         notes=tuple(filter(None, [lack_of_calls(given)])),
     )
     return described(result, about)

@@ -33,6 +33,7 @@ def model_usage(
     Args:
         recording: The recording of a run, or of imported traces.
         by: The fields of the event ``model.call`` to group by; ``[]`` gives one row for the run.
+            As in other analyses, ``"service"`` is the server that answered.
         prices: US dollars per million input and output tokens by the name of the model. They
             replace the recorded costs of these models; cached tokens cost as much as others.
 
@@ -66,6 +67,7 @@ def model_usage(
     if "attempt" not in calls.columns:  # traces that show no attempts
         calls = calls.with_columns(attempt=pl.lit(None, pl.Int64))
     keys = [by] if isinstance(by, str) else list(by)
+    calls = calls.with_columns(service="service_id") if "service" in keys else calls
     require_columns(calls, "by", keys)
     if prices is not None:
         calls = calls.with_columns(cost=_cost(prices))

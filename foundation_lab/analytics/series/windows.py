@@ -21,7 +21,7 @@ from foundation_lab.analytics.calls.call_trees import TREE, incoming
 from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.samples.percentiles import VALUE, measured, quantiles
-from foundation_lab.analytics.subjects import unmixed
+from foundation_lab.analytics.subjects import unmixed, warn_of_rows
 from foundation_lab.analytics.wording import duration_text
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
@@ -394,8 +394,10 @@ def red_metrics(
     if is_trace and not {"kind", "operation"} & {*groups}:
         calls = incoming(calls)
     is_success = _equal(calls[outcome], success)
-    timed = timed.of_rows(calls) if "service" in groups and len(calls) else timed
-    timed = timed.used_by("red_metrics", "Rate, errors and {}", groups, window=length)
+    warnings = () if "service" in groups and len(calls) else warn_of_rows(frame, groups)
+    timed = timed.of_rows(calls).used_by(
+        "red_metrics", "Rate, errors and {}", groups, window=length
+    )
     rows = calls.select("time", *groups, pl.col(column).alias(_LENGTH)).with_columns(
         is_success.cast(pl.Float64).alias(_SUCCESS)
     )
@@ -410,7 +412,7 @@ def red_metrics(
         "rate",
         (1 - pl.col("mean")).alias("error_ratio"),
     ).hstack(lengths.select(summaries))
-    notes = _of_last_window(rows, ratios, length)
+    notes = [*warnings, *_of_last_window(rows, ratios, length)]
     if not is_success.all():
         notes.append("durations are those of the successful calls")
     return timed.noting(*notes).summary(result, "time")

@@ -44,6 +44,11 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.drawing.chart import Chart, ScaleName
 
 _MOST_MAPS: Final = 6
+_VERDICTS: Final = {
+    True: ("significant", RED),
+    False: ("not significant", GREY),
+    None: ("too few values to tell", BLACK),
+}
 _ENDS: Final = ("estimate", "low", "high")
 _ESTIMATE: Final = Marker(size=9)
 
@@ -158,7 +163,7 @@ def comparison(rows: pl.DataFrame, about: About) -> Chart:
     """Return the differences between two frames with their intervals."""
     rows = rows.with_columns(estimate="difference")
     x = ValueAxis(about, *rows.select(_ENDS), name="second minus first")
-    is_significant = [bool(each) for each in rows["is_significant"]]
+    is_significant = rows["is_significant"].to_list()
     title = about.title or "Difference of the second to the first"
     return _effects(title, rows, [*about.groups, "statistic"], x, is_significant)
 
@@ -168,7 +173,7 @@ def trends(rows: pl.DataFrame, about: About) -> Chart:
     per_period = pl.col("low", "high") * about.period.seconds
     rows = rows.with_columns(per_period, estimate=pl.col("slope_per_second") * about.period.seconds)
     x = ValueAxis(about, *rows.select(_ENDS), name=f"change per {about.period.name}")
-    is_significant = [each not in {None, "none"} for each in rows["direction"]]
+    is_significant = [each and each != "none" for each in rows["direction"]]
     return _effects("Trends", rows, about.groups, x, is_significant)
 
 
@@ -250,7 +255,11 @@ def _canvas_of_rows(
 
 
 def _effects(
-    title: str, rows: pl.DataFrame, groups: Sequence[str], x: ValueAxis, is_significant: list[bool]
+    title: str,
+    rows: pl.DataFrame,
+    groups: Sequence[str],
+    x: ValueAxis,
+    is_significant: list[bool | None],
 ) -> Chart:
     """Return estimates with their intervals beside a line at 0."""
     if len(rows) > MOST_ROWS:  # the rows that are cut off should be those without a difference
@@ -260,7 +269,7 @@ def _effects(
     verdicts = is_significant[: len(shown)]
     for verdict in dict.fromkeys(verdicts):
         own = [row for row, each in enumerate(verdicts) if each == verdict]
-        name, colour = ("significant", RED) if verdict else ("not significant", GREY)
+        name, colour = _VERDICTS[verdict]
         canvas.add(_estimates(name, shown[own], x, [names[row] for row in own], colour))
     canvas.annotate(vertical_rule(0, GREY))
     return canvas.finish()

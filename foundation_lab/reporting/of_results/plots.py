@@ -7,7 +7,7 @@ from elsewhere, `guesses` makes one from the names of its columns.
 from __future__ import annotations
 
 from dataclasses import asdict, replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import polars as pl
 
@@ -22,10 +22,13 @@ from foundation_lab.analytics.frames import (
     time_index,
 )
 from foundation_lab.analytics.subjects import unmixed
+from foundation_lab.clock import Clock
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.dates import dated
 from foundation_lab.recording.overview import text_of_sample_rate
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.canvas import empty_chart
+from foundation_lab.reporting.drawing.marks import Points
 from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened
 from foundation_lab.reporting.of_recordings.investigation_chart import investigation
 from foundation_lab.reporting.of_results import (
@@ -44,6 +47,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from foundation_lab.reporting.drawing.chart import Chart
+
+Rows = TypeVar("Rows", pl.DataFrame, pl.DataFrame | None)
 
 _OF_TABLES: Final[dict[str, Callable[[pl.DataFrame, About], Chart]]] = {
     "agent_activity": usage_plots.agent_activity,
@@ -137,8 +142,8 @@ def plot(
         about = about if by is None else replace(about, groups=_groups(result, series, by))
         chart = _of_frame(unmixed(result), about, series, column, time)
     else:
-        remedy = "call its method plot()" if hasattr(result, "plot") else "a notebook shows it"
-        raise TypeError(f"a {type(result).__name__} is not a frame, and has no figure; {remedy}")
+        remedy = "call its method plot()" if hasattr(result, "plot") else "show it as it is"
+        raise TypeError(f"{type(result).__name__} is not a frame, and has no figure; {remedy}")
     sample = text_of_sample_rate(dataframes.sample_rate_of(result))
     return replace(chart, notes=(*filter(None, [sample, about.rows]), *chart.notes))
 
@@ -146,18 +151,35 @@ def plot(
 def _of_frame(result: Any, about: About, series: Any, column: str | None, time: str) -> Chart:
     rows, _ = as_polars(result)
     if rows.is_empty() and series is None and (about.series is None or about.series.is_empty()):
-        message = replace(about, title="", rows="").caption or "The result has no rows."
-        return empty_chart(about.title or "Result", message)
+        return _without_values(about, "The result has no rows.")
     if time == "time" and not has_time(rows) and (index := time_index(rows, result)):
         rows = rows.rename({index: time})
     rows, notes = last_window.without_doubtful_rate(rows, column)
+    if series is None:
+        rows, about = _dated(rows, about), replace(about, series=_dated(about.series, about))
     if not about.analysis:
         about = guesses.about_rows(rows, about)
     if about.analysis in _OF_TABLES and column not in rows.columns:
         chart = _titled(_OF_TABLES[about.analysis](rows, about), about)
     else:
         chart = _over_time(rows, about, series, column, about.time if time == "time" else time)
+    if about.title and _is_blank(chart):
+        return _without_values(about, "The result has no values.")
     return uncovered(replace(chart, notes=(*chart.notes, *notes)))
+
+
+def _is_blank(chart: Chart) -> bool:
+    """Return whether a chart of estimates has none, as that of an analysis without values."""
+    return all(
+        isinstance(mark, Points) and not pl.Series(mark.x, nan_to_null=True).count()
+        for mark in chart.marks
+    )
+
+
+def _without_values(about: About, otherwise: str) -> Chart:
+    """Return a chart that has only the first clause of each note."""
+    reasons = About(notes=tuple(note.partition(";")[0] for note in about.notes))
+    return empty_chart(about.title or "Result", reasons.caption or otherwise)
 
 
 def _over_time(
@@ -183,6 +205,7 @@ def _over_time(
 
 
 def _of_trend(result: Trend, about: About, series: Any, column: str | None, time: str) -> Chart:
+    about = replace(about, series=_dated(about.series, about))
     about = _on_series(about, series, about.time if time == "time" else time, "time")
     if about.series is None:
         raise ValueError("a trend is drawn on its series; give it: charts.plot(trend, series)")
@@ -200,6 +223,13 @@ def _on_series(about: About, series: Any, time: str, name: str) -> About:
     if rows is not None and at != name:
         rows = rows.drop(name, strict=False).rename({at: name})
     return replace(about, time=name, series=rows)
+
+
+def _dated(rows: Rows, about: About) -> Rows:
+    """Return rows of a recording with the times of its wall clock, as its other charts have."""
+    if rows is None or about.start is None:
+        return rows
+    return dated(rows, Clock.of(about.start, about.span), ())
 
 
 def _groups(result: Any, series: Any, by: str | Sequence[str]) -> tuple[str, ...]:
