@@ -162,7 +162,7 @@ def with_facts_of(source: Any, rows: pl.DataFrame) -> pl.DataFrame:
 
 
 def start_of(source: Any) -> str | None:
-    """Return the date of second 0 in ISO 8601, of a recording or a frame of polars that knows it."""
+    """Return the date of second 0 in ISO 8601, if a recording or a frame of polars knows it."""
     if is_frame(source):
         return None if is_pandas(source) else getattr(source, _START, None)
     return getattr(getattr(source, "facts", None), "start", None)

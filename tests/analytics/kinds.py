@@ -82,18 +82,18 @@ def traces():
     """The cart takes 100 to 106 ms, and calls the stock twice, which takes 2 ms."""
     spans = []
     for number in range(REQUESTS):
-        start = 1_772_452_800_000_000 + 500_000 * number
-
-        def add(place, parent, service, kind, offset, length, number=number, start=start):
+        own = [(1, 0, "cart", "SERVER", 0, 100_000 + 1_000 * (number * number % 7))]
+        for call in (2, 4):
+            own.append((call, 1, "cart", "CLIENT", 10_000 * call, 3_000))
+            own.append(
+                (call + 1, call, "stock", "SERVER", 10_000 * call + 500, 2_000 + number % 11)
+            )
+        for place, parent, service, kind, offset, length in own:
             ids = {"traceId": f"{number + 1:032x}", "id": f"{8 * number + place:016x}"}
             ids |= {"parentId": f"{8 * number + parent:016x}"} if parent else {}
             span = {"kind": kind, "name": "get", "localEndpoint": {"serviceName": service}}
-            spans.append({**ids, **span, "timestamp": start + offset, "duration": length})
-
-        add(1, 0, "cart", "SERVER", 0, 100_000 + 1_000 * (number * number % 7))
-        for call in (2, 4):
-            add(call, 1, "cart", "CLIENT", 10_000 * call, 3_000)
-            add(call + 1, call, "stock", "SERVER", 10_000 * call + 500, 2_000 + number % 11)
+            start = 1_772_452_800_000_000 + 500_000 * number + offset
+            spans.append({**ids, **span, "timestamp": start, "duration": length})
     return _read("spans.json", json.dumps(spans))
 
 

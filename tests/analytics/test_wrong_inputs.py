@@ -45,7 +45,7 @@ def test_each_of_several_error_budgets_is_checked():
     ],
 )
 def test_analysis_of_values_asks_for_one_column(function):
-    for given in CALLS.drop("outcome"), CALLS.lazy(), pd.DataFrame(), bank(), {"a": 1}, "runs/a":
+    for given in CALLS.drop("outcome"), CALLS.lazy(), pd.DataFrame(), {"a": 1}, "runs/a":
         with pytest.raises((TypeError, ValueError), match="give one column of numbers"):
             function(given)
 

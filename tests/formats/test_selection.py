@@ -129,7 +129,7 @@ def test_a_sample_of_a_log_does_not_depend_on_where_its_files_end(tmp_path):
 def test_counts_and_rates_of_a_sample_are_marked(files):
     whole, sample = (formats.read(files["otlp"], sample_rate=rate) for rate in (1, 0.5))
     with pytest.warns(UserWarning, match="1 trace in 2; divide their counts and rates by 0.5"):
-        analytics.red_metrics(sample)
+        analytics.red_metrics(sample.requests)
     with pytest.warns(UserWarning, match="1 trace in 2"):
         sample.series("request_finished_total")
     assert "1 trace in 2" in summarise(sample.between(10, 50)).imported[-1]

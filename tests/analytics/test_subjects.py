@@ -1,0 +1,167 @@
+"""Which rows an analysis takes of a recording, what it chooses itself, and what it warns of."""
+
+import re
+
+import numpy as np
+import polars as pl
+import pytest
+from scipy import stats
+
+from foundation_lab import Backend, Simulation, Workload, analytics, poisson
+from tests.analytics import kinds
+
+
+def test_requests_are_the_calls_of_clients_the_root_spans_and_the_lines_of_a_log():
+    simulated = kinds.nested()
+    assert simulated.requests.equals(simulated.calls.filter(kind="client"))
+    assert kinds.traces().requests["service"].to_list() == ["cart"] * kinds.REQUESTS
+    assert kinds.traces().requests["duration"].min() == pytest.approx(0.1)
+    assert len(kinds.access_log().requests) == kinds.REQUESTS
+
+
+def test_requests_of_a_simulation_without_clients_are_its_outermost_calls():
+    sim = Simulation(seed=1)
+    sim.run(sim.process(Backend(sim, "db", service_time=2).request()))
+    assert sim.recording.requests.select("service", "duration").rows() == [("db", 2.0)]
+
+
+def test_part_of_a_request_that_has_not_ended_is_no_request():
+    sim = Simulation(seed=1)
+    db = Backend(sim, "db", service_time=0.1)
+
+    def endless():
+        yield from db.request()
+        yield 100
+
+    Workload(sim, "web", poisson(rate=2), endless)
+    sim.run(until=5)
+    assert len(sim.recording.calls) > 0
+    assert sim.recording.requests.is_empty()
+
+
+def test_nested_calls_keep_their_figures_and_warn_at_the_line_of_the_call():
+    recording = kinds.nested()
+    counts = f"{len(recording.calls):,} nested calls of {len(recording.requests)} requests"
+    with pytest.warns(UserWarning, match=f"{counts}.*give recording.requests") as caught:
+        found = analytics.percentiles(recording)
+    assert [each.filename for each in caught] == [__file__]
+    assert found["p50"][0] == pytest.approx(np.median(recording.calls["duration"]))
+
+
+@pytest.mark.parametrize("compare", [analytics.compare, analytics.effect_size])
+def test_nested_calls_on_the_second_side_get_one_warning(compare):
+    recording = kinds.nested()
+    for first in (recording, recording.requests):
+        with pytest.warns(UserWarning, match="nested calls") as caught:
+            compare(first, recording)
+        assert len(caught) == 1
+
+
+def test_frame_of_calls_gets_no_warning_but_a_caption_that_says_what_it_is():
+    calls = kinds.nested().calls
+    assert "nested calls" in analytics.percentiles(calls)._repr_html_()
+    assert "nested" not in analytics.percentiles(calls.filter(service="db"))._repr_html_()
+    spans = analytics.percentiles(kinds.traces().calls, by="service")
+    assert "1,200 calls, 480 inner or outgoing" in spans._repr_html_()
+
+
+def test_remedy_for_outgoing_spans_gives_the_time_of_the_server():
+    with pytest.warns(UserWarning, match=r"480 of these 1,200 .* analytics.incoming\(recording\)"):
+        analytics.percentiles(kinds.traces(), by="service")
+    found = analytics.percentiles(analytics.incoming(kinds.traces()), by="service")
+    assert found.filter(service="cart")["min"][0] == pytest.approx(0.1)
+    assert len(analytics.percentiles(kinds.traces(), by=["service", "kind"])) == 3
+
+
+def test_remedies_for_recordings_without_calls_give_figures():
+    with pytest.warns(UserWarning, match="no calls") as caught:
+        analytics.percentiles(kinds.simpy_model())
+    (code,) = re.findall(r"recording\.frame\(.*?\)\.filter\(.*?\)", str(caught[0].message))
+    waits = analytics.percentiles(eval(code, {"recording": kinds.simpy_model()}))
+    usage = analytics.resource_usage(kinds.simpy_model())
+    assert waits["mean"][0] == pytest.approx(usage["mean_wait"][0])
+    assert "model time" in waits._repr_html_()
+
+    with pytest.raises(ValueError, match=r"'metric.sample'.*'value'.*\['metric', 'labels'\]"):
+        analytics.trends(kinds.metrics())
+    samples = kinds.metrics().frame("metric.sample")
+    found = analytics.trends(samples, "value", by=["metric", "labels"])
+    assert found.select("metric", "direction").rows() == [("cpu", "none"), ("queue", "increasing")]
+    with pytest.warns(UserWarning, match="samples of 2 metrics"):
+        analytics.trend(samples)
+
+
+def test_trend_of_a_recording_is_that_of_its_requests():
+    requests = kinds.nested().requests
+    slope = stats.theilslopes(requests["duration"], requests["time"]).slope
+    for source in (kinds.nested(), requests, kinds.pandas()):
+        assert analytics.trend(source).slope_per_second == pytest.approx(slope, rel=1e-4)
+
+
+def test_analyses_of_values_take_the_durations_of_the_requests():
+    durations = kinds.nested().requests["duration"]
+    assert analytics.batch_means(kinds.nested()) == analytics.batch_means(durations)
+
+
+def test_trends_by_service_count_the_spans_that_each_one_received():
+    found = analytics.trends(kinds.traces(), by="service")
+    assert found.select("service", "count").rows() == [("stock", 480), ("cart", 240)]
+
+
+def test_column_value_stays_the_default_where_it_exists():
+    rows = pl.DataFrame({"time": range(9), "value": range(9), "duration": range(9, 0, -1)})
+    assert analytics.trend(rows).direction == "increasing"
+    assert analytics.trend(rows.drop("value")).direction == "decreasing"
+
+
+@pytest.mark.parametrize(
+    ("span", "rows", "length"),
+    [(1, 9000, 0.01), (300, 9000, 5), (300, 100, 15), (3600, 9000, 30), (4e7, 9000, 5 * 86_400)],
+)
+def test_default_window_is_round_and_has_several_rows(span, rows, length):
+    windows = analytics.tumbling(pl.DataFrame({"time": np.linspace(0, span, rows)}))
+    assert windows["end"][0] == length
+
+
+def test_correlations_of_a_recording_are_those_of_durations_between_services():
+    recording = kinds.nested()
+    windows = recording.calls.group_by("service", window=pl.col("time") // 2).agg(
+        pl.mean("duration")
+    )
+    means = windows.pivot("service", index="window", values="duration").drop_nulls()
+    for found in (analytics.correlations(recording), analytics.correlations(recording.calls)):
+        together = found.filter(pl.col("p_value") < 0.05)
+        assert {*together["first"], *together["second"]} == {"api", "db", "readers"}
+        pair = together.filter(first="db", second="api")
+        assert pair["correlation"][0] == pytest.approx(np.corrcoef(means["db"], means["api"])[0, 1])
+
+
+def test_correlations_of_counts_say_so():
+    with pytest.warns(UserWarning, match="numbers of calls.*column='duration'"):
+        found = analytics.correlations(kinds.nested(), by="service", window=2)
+    assert found.filter(first="index", second="api")["correlation"][0] > 0.8
+    assert "Correlations of counts by service" in found._repr_html_()
+
+
+def test_single_service_has_its_load_correlated_with_its_duration():
+    sim = Simulation(seed=1)
+    db = Backend(sim, "db", concurrency=1, service_time=0.05)
+    Workload(sim, "web", poisson(rate=12), db.request)
+    sim.run(until=120)
+    best = analytics.correlations(sim.recording.requests).row(0, named=True)
+    assert (best["first"], best["second"], best["lag"]) == ("rate", "duration", 0)
+    assert best["p_value"] < 0.05
+
+
+def test_identifiers_are_correlated_only_if_they_are_named():
+    numbers = dict.fromkeys(
+        ["time", "user_id", "http.status_code", "pid", "paid", "grid"], range(40)
+    )
+    assert analytics.correlations(pl.DataFrame(numbers)).rows()[0][:2] == ("paid", "grid")
+    assert len(analytics.correlations(pl.DataFrame(numbers))) == 1
+    assert analytics.correlations(pl.DataFrame(numbers), ["pid", "paid"])["first"][0] == "pid"
+
+
+def test_journey_of_a_trace_lasts_as_long_as_its_request():
+    spans = analytics.journeys(kinds.traces())["span"]
+    assert spans.to_list() == pytest.approx(kinds.traces().requests["duration"].to_list())
