@@ -1,7 +1,8 @@
 """The rows that an analysis is about: which ones a recording stands for, and how they are named.
 
-A recording stands for its calls. They may be nested, so that a request counts several times, and
-some recordings have none. An analysis warns of both, and names the call that gives a useful result.
+A recording stands for its calls, or without any for the sessions of its agents. Calls may be
+nested, so that a request counts several times, and some recordings have neither calls nor sessions.
+An analysis warns of both, and names the call that gives a useful result.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from foundation_lab.recording.calls import incoming_among
 from foundation_lab.recording.dataframes import like
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.sessions.table import are_sessions, noun_for
 from foundation_lab.telemetry.event import NAMESPACE
 
 if TYPE_CHECKING:
@@ -41,6 +43,8 @@ _ELSEWHERE: Final = {
 }
 """Where the data of a recording without calls are, by an event that it has."""
 
+_SESSIONS_ELSEWHERE: Final = "for the sessions of its agents, give recording.sessions"
+
 _IDENTIFIER: Final = re.compile(
     r"(?i)sequence|parent|cause|pid|(.*[\W_])?(id|port|status|status_code)"
 )
@@ -51,8 +55,9 @@ _SEARCHED: Final = 100
 
 
 def rows_of(recording: Recording) -> pl.DataFrame:
-    """Return the rows that a recording stands for: its calls, or without calls its requests."""
-    return recording.requests if recording.calls.is_empty() else recording.calls
+    """Return the rows that a recording stands for: its calls, or else the sessions of agents."""
+    has_only_sessions = recording.calls.is_empty() and not recording.sessions.is_empty()
+    return recording.sessions if has_only_sessions else recording.calls
 
 
 def unmixed(source: Any, by: str | Sequence[str] = ()) -> Any:
@@ -68,7 +73,7 @@ def unmixed(source: Any, by: str | Sequence[str] = ()) -> Any:
         return source
     require_calls(source)
     groups = {by} if isinstance(by, (str, int)) else set(by)
-    if groups & _LEVELS:
+    if groups & _LEVELS or source.calls.is_empty():
         return rows_of(source)
     if "service" in groups:
         return like(source, incoming_among(rows_of(source)))
@@ -109,10 +114,10 @@ def warn_of_rows(source: object, groups: Sequence[str] = ()) -> tuple[str, ...]:
     if not isinstance(source, Recording):
         return ()
     note = lack_of_calls(source) or _mixture(source, groups)
-    if note is None:
-        return ()
-    warn(note)
-    return (note,)
+    if note is not None:
+        warn(note)
+    lacks_sessions = not (source.calls.is_empty() or source.sessions.is_empty())
+    return tuple(filter(None, [note, _SESSIONS_ELSEWHERE if lacks_sessions else None]))
 
 
 def warn_of_metrics(rows: pl.DataFrame, groups: Sequence[str]) -> tuple[str, ...]:
@@ -142,10 +147,12 @@ def rows_text(rows: pl.DataFrame, groups: Sequence[str] = ()) -> str:
     ('2 nested calls, 1 failed', '1 row')
     """
     names = rows.columns
-    if not {"sequence", "parent", "outcome"} <= set(names):
+    if are_sessions(rows):
+        noun = noun_for(rows["protocol"].unique())
+    elif not {"sequence", "parent", "outcome"} <= set(names):
         is_model = {"resource", "change", "waiting"} <= set(names)
         return count_text(len(rows), "row") + (" (1 s is a unit of model time)" if is_model else "")
-    if len(rows) and not rows["parent"].count():
+    elif len(rows) and not rows["parent"].count():
         noun = "request"
     else:
         is_split = bool({"service", *_LEVELS} & set(groups))
@@ -172,7 +179,7 @@ def measures_of(rows: pl.DataFrame) -> list[str]:
     """
     names = set(rows.columns)
     others = {"time"}
-    if names >= {"sequence", "parent"}:
+    if names >= {"sequence", "parent"} or are_sessions(rows):
         others |= {"start", "attempt"}
     if names >= {"window", "start", "end"}:
         others |= {"window", "start", "end"}

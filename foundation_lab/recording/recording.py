@@ -17,6 +17,7 @@ from foundation_lab.recording.calls import calls_of, lazy_calls_of, open_request
 from foundation_lab.recording.dates import dated, indexed
 from foundation_lab.recording.excerpt import between
 from foundation_lab.recording.schema import KINDS, SPINE, STAMPS, Facts, TableFacts
+from foundation_lab.recording.sessions.table import ended_sessions
 from foundation_lab.recording.storage.batches import batches_of
 from foundation_lab.recording.storage.columns import kind_of
 from foundation_lab.recording.storage.digest import digest_of
@@ -299,6 +300,32 @@ class Recording:
         """
         return dataframes.with_facts_of(self, requests_of(self))
 
+    @cached_property
+    def sessions(self) -> pl.DataFrame:
+        """One row for each session of agents that has ended, such as a vote or an auction.
+
+        Analyses take it like `requests`. A recording without calls stands for its sessions.
+
+        Columns:
+
+        - `session_id`, `protocol`, and `service`, the coordinator or the agent that began it
+        - `outcome`: ``ok``, ``error``, ``timeout`` or ``cancelled``; `result`, or else `error`
+        - `start`, `time`: when it began and ended, in seconds; `duration` is the difference
+        - `messages`: the number that were sent. `lost` counts those that the network or an absent
+          agent dropped, and `late` those that were dropped because the session had ended.
+        - `correlation_id`, and the `sequence` of its last event
+
+        Without a coordinator, no event says that a session has failed. One that falls silent
+        without a result has the error ``no_result``, the time of its last message, and no duration.
+
+        Examples:
+            >>> from foundation_lab import lab
+            >>> sessions = lab.run("agents_vote", until=15).sessions
+            >>> sessions.select("protocol", "outcome").rows()
+            [('majority_vote', 'ok'), ('majority_vote', 'ok')]
+        """
+        return ended_sessions(self)
+
     def lazy_calls(self) -> pl.LazyFrame:
         """Return `calls` as a lazy frame; of an import, for more calls than the memory holds.
 
@@ -436,7 +463,8 @@ class Recording:
             event: ``"calls"`` gives `calls` with the columns of `with_attributes`; ``"requests"``
                 gives the outermost of them. Their index, `time`, and `start` hold dates, or
                 timedeltas if the recording has no wall clock; `duration` is in seconds. Analyses
-                give the same results for them as for `calls`. Events keep their times in seconds.
+                give the same results for them as for `calls`. ``"sessions"`` gives `sessions` in
+                the same form. Events keep their times in seconds.
 
         Examples:
             >>> from foundation_lab import lab
@@ -444,6 +472,8 @@ class Recording:
             >>> requests.resample("1min").size().tolist()
             [54]
         """
+        if event == "sessions":
+            return indexed(self.sessions, self)
         if event in ("calls", "requests"):
             calls = self.calls if event == "calls" else self.requests
             return indexed(with_attributes(self, calls), self)

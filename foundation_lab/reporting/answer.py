@@ -11,6 +11,7 @@ import polars as pl
 
 from foundation_lab.recording.texts.shown import shown_errors
 from foundation_lab.recording.traces.attributes import with_routes
+from foundation_lab.reporting.of_agents import findings as of_agents
 from foundation_lab.reporting.summary import bottleneck
 from foundation_lab.reporting.summary.incidents import fault_plans
 from foundation_lab.reporting.units import count_text, duration_text, share_text
@@ -44,7 +45,7 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     """Return what went wrong, when, and which service is probably the cause."""
     if _is_about_a_model(summary):
         finding, is_trouble = bottleneck.finding(summary)
-        other = _other_trouble(summary)
+        other = _other_trouble(evidence, summary)
         sentence = "; ".join([*other, finding])
         return Answer(f"{sentence[0].upper()}{sentence[1:]}.", is_trouble or bool(other))
     found = evidence.found
@@ -52,7 +53,7 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
         return Answer(_change(evidence), is_trouble=True)
     facts = [] if evidence.requests.is_empty() else [_steady(evidence)]
     is_trouble = found.during.errors > USUAL_FAILURES
-    other = _other_trouble(summary)
+    other = _other_trouble(evidence, summary)
     if is_trouble or other:
         sentence = "; ".join([*facts, *other] if is_trouble else [*other, *facts])
     elif not facts:
@@ -82,7 +83,7 @@ def reasons(evidence: Evidence, summary: Summary) -> list[tuple[str, str]]:
         lines += [*_course(evidence), *_slowest(evidence)]
     if full := [each.finding for each in summary.servers if each.all_busy and each.finding]:
         lines.append(("Workers", "\n".join(full[:_LISTED])))
-    lines += _incidents(summary, clock)
+    lines += [*of_agents.reasons(evidence.recording, summary), *_incidents(summary, clock)]
     share = f"one request in {evidence.weight:,}"
     if scope := evidence.found.scope:
         exact = f" Calls between services are those of {share}; requests are all counted."
@@ -180,7 +181,7 @@ def _steady(evidence: Evidence) -> str:
     return "; ".join(filter(None, [text, _failing_route(evidence)]))
 
 
-def _other_trouble(summary: Summary) -> list[str]:
+def _other_trouble(evidence: Evidence, summary: Summary) -> list[str]:
     """Return what forbids the answer that nothing is unusual, although no request shows it."""
     found, requests, run = [], summary.requests, summary.run
     if run.error is not None:
@@ -188,6 +189,7 @@ def _other_trouble(summary: Summary) -> list[str]:
     if failed := sum(each.failed for each in summary.protocols):
         started = sum(each.started for each in summary.protocols)
         found.append(f"{failed:,} of {count_text(started, 'session')} of agents failed")
+    found += filter(None, [of_agents.worse_period(evidence.recording)])
     # By Little's law, the rate times the latency are in flight at any time.
     usual = (requests.throughput or 0) * (requests.latency.max or 0)
     if requests.in_flight > 2 * usual + 10:

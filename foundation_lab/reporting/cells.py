@@ -16,6 +16,7 @@ import polars as pl
 from foundation_lab.recording import overview
 from foundation_lab.reporting.answer import Answer, answer
 from foundation_lab.reporting.evidence import Evidence
+from foundation_lab.reporting.of_agents.findings import key_figures
 from foundation_lab.reporting.palette import GREEN, RED
 from foundation_lab.reporting.summary.description import Column, cell_text
 from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL, total
@@ -173,7 +174,11 @@ def _findings(recording: Recording) -> list[str]:
         return [_figures(total(recording)) if is_quick else "", _note(hint)]
     summary = summarise(recording)
     found = answer(Evidence(recording), summary)
-    figures = [_figures(summary.requests), *_main_tables(summary)]
+    figures = [
+        _figures(summary.requests),
+        _figures_of_agents(recording, summary),
+        *_main_tables(summary),
+    ]
     return [_answer(found), *figures, *_resources(recording, summary)]
 
 
@@ -200,12 +205,21 @@ def _figures(requests: Client) -> str:
     if requests.latency.p50 is not None:
         figures["p50"] = duration_text(requests.latency.p50)
         figures["p99"] = duration_text(requests.latency.p99)
+    return _tiles(figures) + (_note(ONLY_SUCCESSFUL) if "p50" in figures else "")
+
+
+def _figures_of_agents(recording: Recording, summary: Summary) -> str:
+    figures = {each.name.lower(): each.value for each in key_figures(recording, summary)}
+    return _tiles(figures) if figures else ""
+
+
+def _tiles(figures: dict[str, str]) -> str:
     tiles = "".join(
         '<div style="display:inline-block;margin:4px 28px 4px 0">'
         f'<div style="font-size:140%">{_safe(value)}</div>{_note(name)}</div>'
         for name, value in figures.items()
     )
-    return f"<div>{tiles}</div>{_note(ONLY_SUCCESSFUL) if 'p50' in figures else ''}"
+    return f"<div>{tiles}</div>"
 
 
 def _main_tables(summary: Summary) -> list[str]:

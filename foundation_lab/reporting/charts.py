@@ -19,6 +19,7 @@ Import this module only where needed: plotly takes half a second to import.
 
 from foundation_lab.reporting.figures.figure import as_figure
 from foundation_lab.reporting.of_recordings import (
+    agents,
     alert_charts,
     bars,
     comparison as comparison_chart,
@@ -54,7 +55,7 @@ alert_settings = as_figure(alert_charts.alert_settings)
 assessment = as_figure(alert_charts.assessment)
 breakers = as_figure(bars.breakers)
 comparison = as_figure(comparison_chart.comparison)
-coordination = as_figure(line_charts.coordination)
+coordination = as_figure(agents.coordination)
 error_budget = as_figure(alert_charts.error_budget)
 event_rates = as_figure(line_charts.event_rates)
 hit_ratio = as_figure(levels.hit_ratio)

@@ -26,6 +26,8 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.shown import HIDDEN
 from foundation_lab.reporting.answer import USUAL_FAILURES, answer, reasons
 from foundation_lab.reporting.imported_tables import for_imports
+from foundation_lab.reporting.of_agents.findings import key_figures
+from foundation_lab.reporting.of_agents.tables import for_agents
 from foundation_lab.reporting.summary.objectives import LEAST_SUCCESS
 from foundation_lab.reporting.summary.summary import service_kinds, summarise
 from foundation_lab.reporting.tables import MAX_ROWS, cell_text, tables
@@ -52,7 +54,7 @@ _BYTES_OF_REQUEST, _BYTES_OF_CALL = 400, 1500
 FIRST_ROUTES = 12
 """The number of routes above the views; a click shows the others."""
 
-_KEY_FIGURES = ("chart-latency", "chart-throughput")
+_KEY_FIGURES = ("chart-latency", "chart-throughput", "chart-coordination")
 """The charts that stand above the routes and the views."""
 
 _QUOTATION = re.compile(r"""(?<!\w)b?(['"])(?:\\.|(?!\1).)*+(?:\1|$)""")
@@ -228,6 +230,7 @@ def render(
         cards=_cards(evidence, summary),
         own="" if sections is None else sections.html(),
         views=_resources(recording, summary) + _views(evidence),
+        agents=_example_of_agents(recording),
         key_figures=[each for each in figures if each.id in _KEY_FIGURES],
         figures=[each for each in figures if each.id not in _KEY_FIGURES],
         chart_colours=theme_rules(),
@@ -338,6 +341,7 @@ def _basis(
 def _tables(recording: Recording, summary: Summary) -> tuple[list[Table], list[Table]]:
     """Return the main tables, and those of components and events, which form the appendix."""
     every = for_imports(tables(summary), summary) if recording.facts.files else tables(summary)
+    every = for_agents(every, recording, summary)
     folded = {"services", *service_kinds(), "notifiers", "events"}
     return (
         [each for each in every if each.name not in folded],
@@ -384,6 +388,13 @@ def _resources(recording: Recording, summary: Summary) -> list[Section]:
 
     view = resources_of(recording, summary)
     return [] if view is None else [Section("resources-over-time", view.title, view.fragment())]
+
+
+def _example_of_agents(recording: Recording) -> list[Section]:
+    from foundation_lab.reporting.of_agents.example import example_of
+
+    example = example_of(recording)
+    return [] if example is None else [Section("one-session", *example)]
 
 
 def _views(evidence: Evidence) -> list[Section]:
@@ -461,6 +472,11 @@ def _embedded(summary: Summary) -> str:
 
 
 def _cards(evidence: Evidence, summary: Summary) -> list[Card]:
+    of_agents = [Card(*each) for each in key_figures(evidence.recording, summary)]
+    return [*_cards_of_requests(evidence, summary), *of_agents]
+
+
+def _cards_of_requests(evidence: Evidence, summary: Summary) -> list[Card]:
     if evidence.requests.is_empty():
         return []
     from foundation_lab.analytics.investigation.result import Requests

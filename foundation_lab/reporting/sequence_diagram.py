@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_left, bisect_right
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from foundation_lab.quantities import SignedSeconds, converts_arguments
 from foundation_lab.reporting.drawing.canvas import empty_chart
-from foundation_lab.reporting.figures.figure import Figure, figure_of
 from foundation_lab.reporting.figures.writing import base_layout, label
 from foundation_lab.reporting.palette import BLACK, BLUE, CREAM, GREEN, GREY, RED, SKY, translucent
 from foundation_lab.reporting.sequence_rows import Row, places_of, rows_of
@@ -20,10 +19,13 @@ if TYPE_CHECKING:
     import polars as pl
 
     from foundation_lab.recording.recording import Recording
+    from foundation_lab.reporting.figures.figure import Figure
 
 ROW_PIXELS: Final = 26
 ROWS_BETWEEN_NAMES: Final = 18
 """The names are repeated so often that a window of 500 pixels always shows them."""
+
+_Parts: TypeAlias = tuple[list[dict[str, Any]], dict[str, Any]]
 
 _COLOURS: Final = {"handled": GREEN, "waiting": BLUE, "in_flight": GREY, "dropped": RED}
 _SPECIAL: Final = re.compile(r"\b[eE][nN][dD]\b|[^\w .,?!()'=/+-]")
@@ -57,15 +59,17 @@ def sequence_diagram(
     Raises:
         ValueError: A column is missing, or no message has this agent or request.
     """
+    from foundation_lab.reporting.figures import figure  # noqa: PLC0415  (reports need no plotly)
+
     rows, total = rows_of(messages, agent=agent, request=request, start=start, end=end, fold=fold)
     title = "Messages between agents"
     if not rows:
-        return figure_of(empty_chart(title, "No message was sent."))
+        return figure.figure_of(empty_chart(title, "No message was sent."))
     shown = sum(row.messages for row in rows)
     note = count_text(total, "message")
     if shown < total:
         note = f"the first {shown:,} of {note}; select others with agent=, request= or start="
-    return _Drawing(rows).figure(title, note)
+    return figure.Figure(*traces_and_layout(rows, title, note))
 
 
 @converts_arguments
@@ -98,6 +102,11 @@ def mermaid(
     return "\n    ".join(["sequenceDiagram", *lines]) + "\n"
 
 
+def traces_and_layout(rows: list[Row], title: str, note: str) -> _Parts:
+    """Return the diagram of some rows in the terms of plotly."""
+    return _Drawing(rows).parts(title, note)
+
+
 # -- private ---------------------------------------------------------------------------------------
 
 
@@ -121,15 +130,16 @@ class _Drawing:
         }
         self.points: dict[str, list[tuple[Any, ...]]] = {name: [] for name in self.traces}
 
-    def figure(self, title: str, note: str) -> Figure:
+    def parts(self, title: str, note: str) -> _Parts:
         for index, (row, y) in enumerate(zip(self.rows, self.heights, strict=True)):
             if index % ROWS_BETWEEN_NAMES == 0:
                 self._names(y - 1.2)
             if row.kind == "message":
                 self._arrow(row, y)
                 self._work(index)
-            elif row.kind == "fold":
-                self._text(f"↻ {row.text}", self.middle, y - 0.2, bgcolor=CREAM, borderpad=2)
+            elif row.kind in {"fold", "note"}:
+                text = f"↻ {row.text}" if row.kind == "fold" else label(row.text, 80)
+                self._text(text, self.middle, y - 0.2, bgcolor=CREAM, borderpad=2)
             else:
                 self._outage(index)
         layout = base_layout(title, [note], round(130 + ROW_PIXELS * (self.bottom + 1)))
@@ -157,7 +167,7 @@ class _Drawing:
         }
         if len(self.places) > 10:  # each name needs its room, even if the page must be scrolled
             layout["width"] = 90 * len(self.places) + 100
-        return Figure([self._trace(name) for name in self.traces if self.points[name]], layout)
+        return [self._trace(name) for name in self.traces if self.points[name]], layout
 
     def _names(self, y: float) -> None:
         longest = max(11, 110 // len(self.places))
@@ -241,6 +251,7 @@ class _Drawing:
     def _trace(self, name: str) -> dict[str, Any]:
         x, y, tooltips, symbols, sizes = zip(*self.points[name], strict=True)
         return self.traces[name] | {
+            "type": "scatter",
             "name": name.replace("_", " "),
             "x": x,
             "y": y,

@@ -33,7 +33,7 @@ class Row(msgspec.Struct, frozen=True):
     """One row of a diagram.
 
     Attributes:
-        kind: ``message``, ``down``, ``up`` or ``fold``.
+        kind: ``message``, ``down``, ``up``, ``fold`` or ``note``.
         time: Its time in seconds; of a fold, that of its first message.
         text: Its plain text.
         data: The row of the frame of messages, or the event of the agent.
@@ -48,12 +48,14 @@ class Row(msgspec.Struct, frozen=True):
 
 
 def rows_of(
-    source: Recording | pl.DataFrame, *, fold: bool, **filters: Any
+    source: Recording | pl.DataFrame, *, fold: bool, most: int | None = MOST_ROWS, **filters: Any
 ) -> tuple[list[Row], int]:
     """Return the first rows, and the number of messages that pass the filters."""
-    frame = source if isinstance(source, pl.DataFrame) else messages(source)
-    require_columns(frame, "messages", _NEEDED)
-    frame = select_messages(frame, **filters)
+    if isinstance(source, pl.DataFrame):
+        require_columns(source, "messages", _NEEDED)
+        frame = select_messages(source, **filters)
+    else:
+        frame = messages(source, **filters)
     rows = [
         Row("message", row["sent"], _words(row), row, 1)
         for row in frame.head(MOST_FOLDED).sort("sent", maintain_order=True).iter_rows(named=True)
@@ -67,7 +69,7 @@ def rows_of(
         if filters["request"] is not None:  # a crash right after its last message may have ended it
             last = max(index for index, row in enumerate(rows) if row.kind == "message")
             del rows[last + 2 :]
-    return list(islice(_folded(rows) if fold else rows, MOST_ROWS)), len(frame)
+    return list(islice(_folded(rows) if fold else rows, most)), len(frame)
 
 
 def places_of(rows: list[Row]) -> dict[str, int]:

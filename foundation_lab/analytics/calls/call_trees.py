@@ -21,7 +21,7 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Timed, as_polars, holds_seconds, values_of
 from foundation_lab.analytics.samples.percentiles import percentiles
-from foundation_lab.analytics.subjects import lack_of_calls, require_calls, rows_text
+from foundation_lab.analytics.subjects import lack_of_calls, require_calls, rows_of, rows_text, warn
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.calls import incoming_among, requests_among
 from foundation_lab.recording.dataframes import sample_rate_of, start_of
@@ -159,6 +159,8 @@ def critical_path(calls: Frame, correlation_id: str | None = None) -> Frame:
         'db'
     """
     require_calls(calls)
+    if _has_only_sessions(calls):
+        raise ValueError(_ONLY_SESSIONS)
     rows, timed = _timed_calls(calls, "correlation_id")
     rows = request_calls(rows, correlation_id)
     root = rows.row(0, named=True)
@@ -222,7 +224,7 @@ def incoming(calls: Frame) -> Frame:
         >>> incoming(pl.DataFrame({**spans, "service": "shop"}))["kind"].to_list()
         ['server']
     """
-    rows, back = as_polars(calls)
+    rows, back = as_polars(_without_sessions(calls))
     require_columns(rows, "calls", TREE)
     found = incoming_among(rows)
     return _described(back(found), "calls", "Calls that the services received", calls, found)
@@ -251,7 +253,7 @@ def service_map(calls: Frame, pools: Any = None) -> Frame:
         >>> service_map(calls).filter(service="backend:db")["caller"].to_list()
         ['retry:payments_retry']
     """
-    given, _, back = values_of(calls, "duration")
+    given, _, back = values_of(_without_sessions(calls), "duration")
     rows, _ = _calls(given)
     warn_of_sample(sample_rate_of(calls))
     names = rows.select("sequence", caller=pl.format("{}:{}", "kind", "service"))
@@ -275,7 +277,8 @@ def service_map(calls: Frame, pools: Any = None) -> Frame:
         require_columns(pools, "pools", ["service", "utilisation"])
         busy = pools.select("utilisation", service=pl.format("server:{}", "service"))
         result = result.join(busy, on="service", how="left")
-    notes = (lack_of_calls(calls) or "durations are those of the successful calls",)
+    lack = _ONLY_SESSIONS if _has_only_sessions(calls) else lack_of_calls(calls)
+    notes = (lack or "durations are those of the successful calls",)
     about = About("service_map", "Which service calls which", rows_text(rows, ["kind"]))
     return back(result.sort("caller", "service", nulls_last=False), replace(about, notes=notes))
 
@@ -285,7 +288,7 @@ def service_map(calls: Frame, pools: Any = None) -> Frame:
 
 def _calls(calls: Frame, *more: str) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Frame]]:
     """Return `as_polars` of calls that have the needed columns and `more`."""
-    rows, back = as_polars(calls)
+    rows, back = as_polars(_without_sessions(calls))
     require_columns(rows, "calls", [*_NEEDED, *more])
     # In pandas, whole numbers with gaps are floats.
     return rows.with_columns(pl.col("parent").cast(rows.schema["sequence"])), back
@@ -312,10 +315,26 @@ def _described(
 
 def _timed_calls(calls: Frame, *more: str) -> tuple[pl.DataFrame, Timed[Frame]]:
     """Return the rows of `_calls` with times and durations in seconds, and the way back."""
-    timed = Timed.of(calls, column="duration", also=["start"])
+    timed = Timed.of(_without_sessions(calls), column="duration", also=["start"])
     return _calls(timed.rows, *more)[0], timed
 
 
+def _has_only_sessions(calls: object) -> bool:
+    return isinstance(calls, Recording) and rows_of(calls) is not calls.calls
+
+
+def _without_sessions(calls: Any) -> Any:
+    """Return the empty calls of a recording that stands for its sessions, which have no tree."""
+    if not _has_only_sessions(calls):
+        return calls
+    warn(_ONLY_SESSIONS)
+    return calls.calls
+
+
+_ONLY_SESSIONS: Final = (
+    "this recording has sessions of agents, but no calls; see recording.sessions, "
+    "analytics.agent_activity(recording) and analytics.messages(recording)"
+)
 _MOST_SKEW: Final = 0.1
 _AS_CALLER: Final = {
     "parent": pl.col("sequence"),

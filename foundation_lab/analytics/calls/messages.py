@@ -17,6 +17,7 @@ from foundation_lab.analytics.frames import Frame, as_polars, require_recording
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.quantities import SignedSeconds, converts_arguments
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.sessions.table import sessions_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -65,8 +66,8 @@ def messages(
     Args:
         recording: The recording.
         agent: Only messages from or to this agent, or these agents.
-        request: Only the messages with this `correlation_id` or `session_id`; for a `message_id`,
-            that message and all that it led to.
+        request: Only the messages with this `correlation_id`, or of this session of
+            `Recording.sessions`; for a `message_id`, that message and all that it led to.
         start: Only messages sent at or after this time.
         end: Only messages sent before this time.
 
@@ -131,6 +132,11 @@ def messages(
         after=pl.Series(after, dtype=pl.String),
         round=pl.Series(list(rounds.values()), dtype=pl.Int64),
     ).select(pl.col(name).cast(dtype) for name, dtype in SCHEMA.items())
+    if request is not None and request not in whole["session_id"]:
+        # The messages of an auction have no `session_id`, because it has no coordinator.
+        own = sessions_of(recording).messages.filter(session_id=request)["message_id"]
+        if len(own):
+            whole, request = whole.filter(pl.col("message_id").is_in(own.implode())), None
     return _described(select_messages(whole, agent=agent, request=request, start=start, end=end))
 
 

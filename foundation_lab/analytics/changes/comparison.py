@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, get_args
 
 import numpy as np
@@ -11,10 +12,11 @@ import polars as pl
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.changes import significance
 from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure, cells_of
-from foundation_lab.analytics.changes.result import ALL, REST, Change, Changes
+from foundation_lab.analytics.changes.result import Change, Changes
 from foundation_lab.analytics.changes.search import LEAST_RATIO, MAX_CONDITIONS, Estimate, Search
 from foundation_lab.analytics.changes.sides import AFTER, BEFORE, NAMES, Sides, sides_of
 from foundation_lab.analytics.wording import share_text
+from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -65,7 +67,8 @@ def what_changed(
         before: A recording, or a frame of polars or pandas with a row for each request: `duration`
             (s) or `outcome`, and `time`, without which the order of the rows counts. Routes come
             from `route`, or else from a column such as `operation`, `endpoint` or `path`. Filters
-            of `Recording.with_attributes` are such frames.
+            of `Recording.with_attributes` are such frames, and so is `Recording.sessions`, for
+            which a recording without requests stands.
         after: The same for the later period, the canary, or the slow requests.
         by: The columns whose values make slices. By default they are the route and all columns of
             labels, but not those with numbers, unique ids or results such as a status, nor those
@@ -90,7 +93,15 @@ def what_changed(
     comparison = _Comparison(sides, cells_of(sides), error_rate)
     for measure in wanted:
         comparison.add(measure)
-    return comparison.result()
+    found = comparison.result()
+    if sides.noun == "request" and all(_has_sessions(each) for each in (before, after)):
+        note = "Not compared: the sessions of agents; give before.sessions and after.sessions."
+        return replace(found, notes=(*found.notes, note))
+    return found
+
+
+def _has_sessions(side: object) -> bool:
+    return isinstance(side, Recording) and not side.sessions.is_empty()
 
 
 def _measures(given: str | Sequence[str]) -> list[Measure]:
@@ -133,7 +144,8 @@ class _Comparison:
         search = Search(self._cells, measure, self._error_rate, self._lengths)
         whole = search.estimate((), self._everything)
         if whole is None:
-            self._notes.append(f"Not compared: {measure}; it needs {FEWEST} requests on each side.")
+            needed = f"{FEWEST} {self._sides.noun}s"
+            self._notes.append(f"Not compared: {measure}; it needs {needed} on each side.")
             return
         self._measures.append(measure)
         found, left = search.slices(self._steady_latency if measure == "tail" else self._everything)
@@ -165,7 +177,12 @@ class _Comparison:
             measures=tuple(self._measures),
             columns=tuple(self._cells.columns),
             notes=tuple(self._notes),
+            noun=self._sides.noun,
         )
+
+    def _name_of(self, left: np.ndarray) -> str:
+        """Return the name of the cells that no slice has taken."""
+        return f"{'all' if left.all() else 'the other'} {self._sides.noun}s"
 
     def _add_bursts(self, measure: Measure, estimate: Estimate) -> None:
         """Leave a share undecided if it is far above that of even the worst earlier block."""
@@ -208,7 +225,8 @@ class _Comparison:
         self._findings.append(
             Change(
                 measure="rate",
-                slice=ALL if left.all() else REST,
+                slice=self._name_of(left),
+                noun=self._sides.noun,
                 conditions={},
                 before=float(rates[BEFORE].mean()),
                 after=float(rates[AFTER].mean()),
@@ -233,7 +251,8 @@ class _Comparison:
         )
         return Change(
             measure=measure,
-            slice=text or (ALL if estimate.left.all() else REST),
+            slice=text or self._name_of(estimate.left),
+            noun=self._sides.noun,
             conditions=conditions,
             before=float(before),
             after=float(after),

@@ -14,9 +14,6 @@ from foundation_lab.analytics.wording import duration_text, share_text
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-ALL: Final = "all requests"
-REST: Final = "the other requests"
-
 _TABLE: Final = {
     "measure": pl.String(),
     "slice": pl.String(),
@@ -44,6 +41,7 @@ class Change:
         requests: The number of later requests in the slice that the measure counts.
         same_as: Other conditions that select nearly the same requests.
         blocks: The measure over time: `side`, `block`, `slice` and `others`.
+        noun: What is counted: a ``request``, or a session of agents such as a ``vote``.
     """
 
     measure: Literal["latency", "tail", "errors", "traffic", "rate"]
@@ -57,6 +55,7 @@ class Change:
     requests: int
     same_as: tuple[str, ...] = ()
     blocks: pl.DataFrame = field(repr=False, compare=False)
+    noun: str = "request"
 
     @property
     def is_regression(self) -> bool:
@@ -68,7 +67,7 @@ class Change:
         """The change without its slice."""
         text = {"latency": duration_text, "rate": _rate_text}.get(self.measure, share_text)
         values = f"{text(self.after)} instead of {text(self.before)}"
-        count = f"{self.requests:,} requests"
+        count = f"{self.requests:,} {self.noun}s"
         return {
             "latency": f"latency {self._factor()}, median {values} in {count}",
             "tail": f"slow outliers {self._factor()}, {values} of {count}",
@@ -78,7 +77,7 @@ class Change:
         }[self.measure]
 
     def __str__(self) -> str:
-        same = f" (the same requests as {' or '.join(self.same_as)})" if self.same_as else ""
+        same = f" (the same {self.noun}s as {' or '.join(self.same_as)})" if self.same_as else ""
         return f"{self.slice}{same}: {self.summary}."
 
     def _factor(self) -> str:
@@ -100,6 +99,7 @@ class Changes:
         measures: The measures that had enough requests to be compared.
         columns: The columns whose values were tried as slices.
         notes: What could not be compared.
+        noun: As in `Change`.
         private_columns: The columns that are not known labels; pages and figures hide their values.
     """
 
@@ -110,6 +110,7 @@ class Changes:
     measures: tuple[str, ...]
     columns: tuple[str, ...]
     notes: tuple[str, ...]
+    noun: str = "request"
     private_columns: tuple[str, ...] = field(default=(), kw_only=True)
 
     @property
@@ -134,13 +135,14 @@ class Changes:
         if not lines:
             lines = ["No slice changed by more than it varies over time."]
             lines += [
-                f"For all requests: {each.summary}."
+                f"For all {self.noun}s: {each.summary}."
                 for each in self.overall
                 if each.after or each.before
             ]
         before, after = self.requests
         by = f", by {', '.join(self.columns)}" if self.columns else ""
-        basis = f"Compared {', '.join(self.measures)} of {before:,} and {after:,} requests{by}."
+        counts = f"{before:,} and {after:,} {self.noun}s"
+        basis = f"Compared {', '.join(self.measures)} of {counts}{by}."
         return [*lines, *self.notes, basis]
 
     def __repr__(self) -> str:

@@ -20,6 +20,7 @@ from foundation_lab.analytics.frames import (
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import OUTCOMES
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.sessions.table import are_sessions, noun_for
 from foundation_lab.recording.texts.field_names import is_private
 from foundation_lab.recording.texts.shown import is_shown
 from foundation_lab.recording.traces import routes
@@ -63,6 +64,7 @@ class Sides:
         times: The times of each side in seconds; ``None`` if rates cannot be compared.
         are_simultaneous: Whether the sides are from the same period, like a canary and the rest.
         sample_rates: The share of all requests that each side has.
+        noun: What a row is: a request, or a session of agents such as a vote.
     """
 
     side: np.ndarray
@@ -74,6 +76,7 @@ class Sides:
     times: tuple[np.ndarray, np.ndarray] | None
     are_simultaneous: bool
     sample_rates: tuple[float, float]
+    noun: str = "request"
 
 
 def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
@@ -90,6 +93,9 @@ def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
     duration = rows["duration"].fill_null(np.nan).to_numpy()
     names = _usual_labels(rows) if by is None else group_columns(rows, by)
     strata = [name for name in ("service", "route") if name in rows.columns]
+    if are_sessions(first) != are_sessions(second):
+        raise ValueError("one side has requests, the other sessions of agents; give two of a kind")
+    strata += ["protocol"] * are_sessions(rows)
     times = None
     if all("time" in each.columns for each in (first, second)):
         times = first["time"].to_numpy(), second["time"].to_numpy()
@@ -109,6 +115,7 @@ def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
         times=times if is_sampled_alike and not are_simultaneous else None,
         are_simultaneous=are_simultaneous,
         sample_rates=sample_rates,
+        noun=noun_for(rows["protocol"].unique()) if are_sessions(rows) else "request",
     )
 
 
@@ -118,7 +125,12 @@ def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
 def _rows(source: Any, name: str) -> pl.DataFrame:
     """Return one side in order of time, with `time` and `duration` in seconds."""
     if isinstance(source, Recording):
-        rows = with_attribute_columns(source, source.requests)
+        has_only_sessions = source.requests.is_empty() and not source.sessions.is_empty()
+        rows = (
+            source.sessions
+            if has_only_sessions
+            else with_attribute_columns(source, source.requests)
+        )
         if source.clock.start is not None:  # each recording counts its seconds from 0
             rows = rows.with_columns(pl.col("time") + source.clock.start.timestamp())
     else:
@@ -196,6 +208,8 @@ def _is_renamed(column: pl.Series, side: np.ndarray) -> bool:
 
 def _usual_labels(rows: pl.DataFrame) -> list[str]:
     """Return the columns that say where a request went or came from; service and route first."""
+    if are_sessions(rows):  # two runs have the same ids
+        rows = rows.drop("session_id")
     excluded = {*_OF_CALLS, *routes.ATTRIBUTES, _source_of_routes(rows)}
     names = [name for name in rows.columns if name not in excluded and _is_label(rows[name])]
     return sorted(names, key=lambda name: (name != "service", name != "route"))

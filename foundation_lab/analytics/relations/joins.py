@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Literal, get_args
+from typing import TYPE_CHECKING, Any, Literal, cast, get_args
 
 import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns
+from foundation_lab.analytics.calls.session_causes import events_behind, explain, session_named
 from foundation_lab.analytics.display import About, described
-from foundation_lab.analytics.frames import Frame, Timed, as_polars, events_of
+from foundation_lab.analytics.frames import Frame, Timed, as_polars, events_of, require_recording
+from foundation_lab.analytics.subjects import warn
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.calls import IMPORTED
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.sessions.table import sessions_of
+from foundation_lab.telemetry.events import coordination
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -148,18 +152,26 @@ def journeys(events: Frame) -> Frame:
     return described(timed.converted(found, "start", "end"), about)
 
 
-def causes(events: Frame, sequence: int) -> Frame:
-    """Return the chain of events that led to an event.
+def causes(events: Frame, sequence: int | str) -> Frame:
+    """Return the chain of events that led to an event, or why a session of agents ended as it did.
+
+    The cause of an event is mostly the step before it in the same process. So a chain has no event
+    that failed to happen, such as the arrival of a lost vote, and it runs back through all earlier
+    sessions of `Coordinator.repeat`. Give the id of a session to get its obstacles instead.
 
     Args:
-        events: `Recording.events`, or any frame of polars or pandas with `sequence` and `cause`.
-        sequence: The `sequence` of the event.
+        events: A recording; for an event also `Recording.events`, or any frame of polars or pandas
+            with `sequence` and `cause`.
+        sequence: The `sequence` of the event, or a `session_id` of `Recording.sessions`.
 
     Returns:
-        The rows of the first cause, of what it led to, and so on, up to the event itself.
+        The rows of the first cause, of what it led to, and so on, up to the event itself. For a
+        session, the events of its beginning and its end, of its lost and late messages, and of the
+        agents that were down, busy or silent; the further column `detail` says each in words. A
+        notebook shows the answer as sentences above them.
 
     Raises:
-        ValueError: A column is missing, or there is no such event.
+        ValueError: A column is missing, or there is no such event or session.
 
     Examples:
         >>> import polars as pl
@@ -167,6 +179,8 @@ def causes(events: Frame, sequence: int) -> Frame:
         >>> causes(events, 3)["sequence"].to_list()
         [0, 2, 3]
     """
+    if isinstance(sequence, str):
+        return cast("Frame", _causes_of_session(events, sequence))
     rows, back = as_polars(events_of(events))
     cause_of = _cause_of(rows, sequence)
     chain: list[int] = []
@@ -174,7 +188,9 @@ def causes(events: Frame, sequence: int) -> Frame:
     while now in cause_of:
         chain.append(now)
         now = cause_of[now]
-    return back(rows.filter(pl.col("sequence").is_in(chain)).sort("sequence"))
+    found = rows.filter(pl.col("sequence").is_in(chain)).sort("sequence")
+    about = _about_chain_of_session(events, found)
+    return back(found) if about is None else described(back(found), about)
 
 
 def effects(events: Frame, sequence: int) -> Frame:
@@ -203,6 +219,37 @@ def effects(events: Frame, sequence: int) -> Frame:
             reached.add(event)
     found = pl.col("sequence").is_in(list(reached - {sequence}))
     return back(rows.filter(found).sort("sequence"))
+
+
+def _causes_of_session(recording: Any, session_id: str) -> pl.DataFrame:
+    require_recording(recording)
+    found = explain(recording, session_named(recording, session_id))
+    about = About("causes", notes=(found.text.removesuffix("."),))
+    return described(events_behind(recording, found), about)
+
+
+def _about_chain_of_session(source: object, chain: pl.DataFrame) -> About | None:
+    """Explain the session that a chain ends, if any, and warn if the chain has earlier ones."""
+    ends = (coordination.Completed, coordination.Timeout, coordination.Failed)
+    if "event" not in chain.columns or chain["event"][-1] not in {e.event_name for e in ends}:
+        return None
+    notes, name = [], "session_id"
+    if isinstance(source, Recording):
+        last = pl.col("sequence") >= chain["sequence"][-1]  # `failed` follows a `timeout`
+        is_own = pl.col("correlation_id").eq_missing(pl.lit(chain["correlation_id"][-1], pl.String))
+        own = sessions_of(source).ended.filter(last, is_own)
+        if len(own):
+            notes.append(explain(source, own.row(0, named=True)).text.removesuffix("."))
+            name = repr(own["session_id"][0])
+    earlier = (chain["event"] == coordination.Started.event_name).sum() - 1
+    if earlier > 0:
+        notes.append(
+            f"this chain runs through {count_text(int(earlier), 'earlier session')}, which only "
+            f"came before in the same process; causes(recording, {name}) gives the lost and late "
+            "messages and the agents that were down"
+        )
+        warn(notes[-1])
+    return About("causes", notes=tuple(notes))
 
 
 def _cause_of(events: pl.DataFrame, sequence: int) -> dict[int, int | None]:

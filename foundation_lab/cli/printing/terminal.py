@@ -230,7 +230,7 @@ def _protocols(summary: Summary) -> Table:
         ("sessions", "completed", "failed", "messages", "lost", "late", "p50", "p99"),
     )
     for each in summary.protocols:
-        counts = (each.started, each.completed, each.failed, each.sent, each.dropped - each.late)
+        counts = (each.started, each.completed, each.failed, each.sent, each.lost)
         numbers = (f"{count:,}" for count in (*counts, each.late))
         seconds = map(duration_text, (each.duration.p50, each.duration.p99))
         table.add_row(Text(each.protocol), *numbers, *seconds)

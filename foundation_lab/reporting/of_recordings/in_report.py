@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.reporting.imported_tables import IMPORTED_EVENTS
-from foundation_lab.reporting.of_recordings import bars, levels, line_charts
+from foundation_lab.reporting.of_recordings import agents, bars, levels, line_charts
 from foundation_lab.reporting.of_recordings.imported_metrics import imported_metrics
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
@@ -16,6 +16,9 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.telemetry.metrics import Metric
+
+
+_OF_AGENTS = "foundation.mabeam.coordination."
 
 
 class ChartOfRecording(Protocol):
@@ -28,6 +31,7 @@ class ChartOfRecording(Protocol):
 CHARTS: dict[str, ChartOfRecording] = {
     "latency": line_charts.latency,
     "throughput": line_charts.throughput,
+    "coordination": agents.coordination,
     "breakers": bars.breakers,
     "pools": line_charts.pools,
     "replicas": levels.replicas,
@@ -35,7 +39,6 @@ CHARTS: dict[str, ChartOfRecording] = {
     "hit_ratio": levels.hit_ratio,
     "event_rates": line_charts.event_rates,
     "incidents": bars.incidents,
-    "coordination": line_charts.coordination,
 }
 """The charts of every report in order, by the names of their sections."""
 
@@ -43,9 +46,12 @@ CHARTS: dict[str, ChartOfRecording] = {
 def charts_in_report(recording: Recording, metrics: Sequence[Metric]) -> dict[str, Chart]:
     """Return the usual charts, then those of declared metrics and of imported ones."""
     usual = {} if is_simpy_model(recording.counts) else dict(CHARTS)  # their axes are in seconds
-    # The rate of samples is only that of the scrapes, and calls have a chart of their own.
+    # The rate of samples is only that of the scrapes, and calls and agents have their own charts.
     is_imported_calls = recording.facts.files and recording.counts.keys() <= IMPORTED_EVENTS
-    if recording.counts.keys() == {SAMPLE} or is_imported_calls:
+    has_only_agents = any(name.startswith(_OF_AGENTS) for name in recording.counts) and (
+        "foundation.request.finished" not in recording.counts
+    )
+    if recording.counts.keys() == {SAMPLE} or is_imported_calls or (has_only_agents and usual):
         del usual["event_rates"]
     # The report labels the timeline itself, so the charts need no dates.
     charts = {name: draw(recording, wall_clock=False) for name, draw in usual.items()}

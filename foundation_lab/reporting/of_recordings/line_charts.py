@@ -1,4 +1,4 @@
-"""Charts of a recording over time: latency, throughput, pools, events and messages."""
+"""Charts of a recording over time: latency, throughput, pools and events."""
 
 from __future__ import annotations
 
@@ -19,22 +19,18 @@ from foundation_lab.reporting.of_recordings.comparison import finished_by, windo
 from foundation_lab.reporting.palette import (
     BLACK,
     BLUE,
-    GREEN,
     ORANGE,
     OUTCOME_COLOURS,
     PERCENTILE_COLOURS,
-    RED,
     SERIES_COLOURS,
 )
 from foundation_lab.reporting.summary.requests import OUTCOMES
 from foundation_lab.reporting.summary.spans import (
     active_connections,
     capacities,
-    running_sessions,
     waiting_owners,
 )
 from foundation_lab.reporting.units import duration_text, unit_of
-from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -235,46 +231,10 @@ def event_rates(
     return canvas.finish(has_joint_tooltip=True)
 
 
-def coordination(
-    recording: Recording, *, width: float | str | None = None, wall_clock: bool | None = None
-) -> Chart:
-    """Return messages between agents per second, and the number of running sessions."""
-    require_recording(recording)
-    title = "Coordination of agents"
-    e = events.coordination
-    kinds: tuple[tuple[str, pl.DataFrame, str, Dash], ...] = (
-        ("sent", recording.frame(e.MessageSent, ["time"]), BLUE, "solid"),
-        ("received", recording.frame(e.MessageReceived, ["time"]), GREEN, "dash"),
-        ("dropped", recording.frame(e.MessageDropped, ["time"]), RED, "dot"),
-    )
-    running = running_sessions(recording)
-    if running.is_empty() and all(frame.is_empty() for _, frame, _, _ in kinds):
-        return empty_chart(title, "No agents coordinated in this recording.")
-    timeline = Timeline(recording, wall_clock=wall_clock)
-    width = timeline.window(width)
-    headings = ["messages per second", "running sessions"]
-    canvas = Canvas(title, timeline, Axis(from_zero=True), headings=headings, panel_height=160)
-    for name, messages, colour, dash in kinds:
-        if messages.height:
-            canvas.add(_rates(name, messages, timeline, width, colour, dash=dash))
-    if running.height:
-        canvas.add(_levels("running", running, timeline, ORANGE, panel=1))
-    canvas.notes.append(f"messages in windows of {duration_text(width)}")
-    return canvas.finish(has_joint_tooltip=True)
-
-
-def _rates(
-    name: str,
-    rows: pl.DataFrame,
-    timeline: Timeline,
-    width: float,
-    colour: str,
-    *,
-    dash: Dash = "solid",
-) -> Line:
+def _rates(name: str, rows: pl.DataFrame, timeline: Timeline, width: float, colour: str) -> Line:
     """Return the rows per second, with a point in the middle of each window."""
     windows = windows_of(rows, timeline, width)
-    return Line(name, timeline.at(windows["middle"]), windows["rate"].to_numpy(), colour, dash=dash)
+    return Line(name, timeline.at(windows["middle"]), windows["rate"].to_numpy(), colour)
 
 
 def _levels(name: str, levels: pl.DataFrame, timeline: Timeline, colour: str, panel: int) -> Steps:

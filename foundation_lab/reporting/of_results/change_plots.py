@@ -65,8 +65,11 @@ def _draw(canvas: Canvas, panel: int, change: Change, *, is_regression: bool) ->
     name, unit, factor = _scale(change)
     canvas.set_axes(panel, y=Axis(f"{name} ({unit})", from_zero=True))
     middles = change.blocks["block"].to_numpy() + 0.5
-    own = ("regression", RED) if is_regression else ("these requests", BLUE)
-    for column, (label, colour) in {"others": ("other requests", GREY), "slice": own}.items():
+    own = ("regression", RED) if is_regression else (f"these {change.noun}s", BLUE)
+    for column, (label, colour) in {
+        "others": (f"other {change.noun}s", GREY),
+        "slice": own,
+    }.items():
         if change.blocks[column].count():
             values = change.blocks[column].to_numpy() * factor
             canvas.add(
@@ -80,5 +83,7 @@ def _scale(change: Change) -> tuple[str, str, float]:
         unit = unit_of(max(change.before, change.after))
         return "median", unit.symbol, 1 / unit.seconds
     return (
-        ("requests", "1/s", 1) if change.measure == "rate" else (_SHARES[change.measure], "%", 100)
+        (f"{change.noun}s", "1/s", 1)
+        if change.measure == "rate"
+        else (_SHARES[change.measure], "%", 100)
     )

@@ -108,24 +108,6 @@ def alert_spans(recording: Recording) -> pl.DataFrame:
     )
 
 
-def session_spans(recording: Recording) -> pl.DataFrame:
-    """Return the spans of agents' sessions.
-
-    Returns:
-        session_id, protocol, agents, then start, end, duration and open as in `paired`.
-    """
-    ended = [
-        recording.frame(event, ["sequence", "time", "session_id"])
-        for event in (events.coordination.Completed, events.coordination.Failed)
-    ]
-    return paired(
-        recording.frame(events.coordination.Started, ["time", "session_id", "protocol", "agents"]),
-        pl.concat(ended).sort("sequence"),
-        ["session_id"],
-        recording.horizon[1],
-    )
-
-
 def down_spans(recording: Recording) -> pl.DataFrame:
     """Return the spans in which services were stopped or had an outage; spans may overlap.
 
@@ -305,27 +287,6 @@ def waiting_owners(recording: Recording) -> pl.DataFrame:
         .agg(pl.col("step").sum())
         .sort("pool_id", "time")
         .select("pool_id", "time", level=pl.col("step").cum_sum().over("pool_id"))
-    )
-
-
-def running_sessions(recording: Recording) -> pl.DataFrame:
-    """Return the number of running sessions of agents after each change.
-
-    Returns:
-        time (s), level; sorted by time.
-    """
-    spans = session_spans(recording)
-    ended = spans.filter(~pl.col("open"))
-    steps = [
-        spans.select(time=pl.col("start"), step=pl.lit(1)),
-        ended.select(time=pl.col("end"), step=pl.lit(-1)),
-    ]
-    return (
-        pl.concat(steps)
-        .group_by("time")
-        .agg(pl.col("step").sum())
-        .sort("time")
-        .select("time", level=pl.col("step").cum_sum())
     )
 
 

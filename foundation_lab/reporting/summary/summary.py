@@ -10,6 +10,8 @@ import msgspec
 import polars as pl
 
 from foundation_lab.recording.overview import cells, understood
+from foundation_lab.recording.sessions.protocols import shapes_in
+from foundation_lab.recording.sessions.table import NO_PROTOCOL, TOO_LATE, sessions_of
 from foundation_lab.reporting.summary.description import Description
 from foundation_lab.reporting.summary.incidents import (
     Alert,
@@ -71,10 +73,6 @@ if TYPE_CHECKING:
     from foundation_lab.recording.aggregates.aggregates import Aggregates
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.event import Event
-
-
-NO_PROTOCOL = "(unknown)"
-"""The protocol of sessions whose start is not in the recording."""
 
 
 class Timing(msgspec.Struct, frozen=True):
@@ -336,12 +334,13 @@ class Protocol(msgspec.Struct, frozen=True):
         results: Number of sessions by result.
         duration: Duration of ended sessions, completed or failed.
         message: Delivery time of received messages.
+        lost: The dropped messages that were not late.
     """
 
     about: ClassVar = Description(
         "Coordination of agents",
         "protocol, started, completed, failed, running, timeouts, duration.mean, duration.p95, "
-        "duration.max, sent, received, dropped, late, votes, message.mean, results",
+        "duration.max, sent, received, dropped, late, votes, message.mean, results, lost",
     )
 
     protocol: str
@@ -358,6 +357,7 @@ class Protocol(msgspec.Struct, frozen=True):
     results: dict[str, int]
     duration: Latency
     message: Latency
+    lost: int = 0
 
 
 def protocols(recording: Recording) -> tuple[Protocol, ...]:
@@ -366,10 +366,11 @@ def protocols(recording: Recording) -> tuple[Protocol, ...]:
         return ()
     names = _names(recording)
     of = {event: _with_protocol(recording, event, names) for event in _EVENTS}
+    of = _with_uncoordinated(recording, of)
     counts = {
         event: dict(frame.group_by("protocol").len().iter_rows()) for event, frame in of.items()
     }
-    late = Counter(of[_C.MessageDropped].filter(reason="session_over")["protocol"])
+    late = Counter(of[_C.MessageDropped].filter(reason=TOO_LATE)["protocol"])
     ended = pl.concat(of[e].select("protocol", "duration") for e in (_C.Completed, _C.Failed))
     durations = latencies(ended, "protocol")
     messages = latencies(of[_C.MessageReceived], "protocol")
@@ -395,6 +396,7 @@ def protocols(recording: Recording) -> tuple[Protocol, ...]:
             results=dict(sorted(results.group_by("result").len().iter_rows())),
             duration=durations.get(name, Latency()),
             message=messages.get(name, Latency()),
+            lost=count(_C.MessageDropped) - late.get(name, 0),
         )
 
     return tuple(protocol(name) for name in known)
@@ -411,6 +413,30 @@ _EVENTS: tuple[type[Event], ...] = (
     _C.MessageDropped,
     _C.Vote,
 )
+
+
+def _with_uncoordinated(
+    recording: Recording, of: dict[type[Event], pl.DataFrame]
+) -> dict[type[Event], pl.DataFrame]:
+    """Return the events with the sessions that have no coordinator, and with their messages."""
+    if not shapes_in(recording):
+        return of
+    found = sessions_of(recording)
+    own = found.all.filter(~pl.col("has_coordinator"))
+    sessions = {
+        _C.Started: own,
+        _C.Completed: own.filter(outcome="ok"),
+        _C.Failed: own.filter(pl.col("outcome") != "ok"),
+    }
+    added = {
+        event: pl.concat([of[event], rows.select("protocol", "duration", "result")], how="diagonal")
+        for event, rows in sessions.items()
+    }
+    messages = found.messages.join(own, on="number").select("message_id", own="protocol")
+    for event in (_C.MessageSent, _C.MessageReceived, _C.MessageDropped):
+        rows = of[event].join(messages, on="message_id", how="left", maintain_order="left")
+        added[event] = rows.with_columns(protocol=pl.coalesce("own", "protocol"))
+    return of | added
 
 
 def _names(recording: Recording) -> pl.DataFrame:

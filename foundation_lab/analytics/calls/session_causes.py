@@ -1,0 +1,255 @@
+"""Why a session of agents ended as it did: its lost and late messages, and the absent agents."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+import polars as pl
+
+from foundation_lab.analytics.wording import duration_text
+from foundation_lab.errors import UnknownName
+from foundation_lab.instants import passed
+from foundation_lab.recording.sessions.table import NO_RESULT, TOO_LATE, noun_for, sessions_of
+from foundation_lab.telemetry import events
+
+if TYPE_CHECKING:
+    from foundation_lab.recording.recording import Recording
+
+Row = dict[str, Any]
+
+ABSENT: Final = ("failed", "stopped", "paused", "suspended", "unregistered")
+"""The states in which an agent does not answer."""
+
+_MOST_NAMED: Final = 8
+"""The messages or agents that one sentence names; the others are counted."""
+
+_ENDINGS: Final = {
+    "timeout": "timed out",
+    "cancelled": "got cancelled",
+    "no_majority": "found no majority",
+    "aborted": "aborted",
+    NO_RESULT: "had no result",
+}
+_HEADINGS: Final = {
+    "lost": "Lost",
+    "late": "Too late",
+    "down": "Down",
+    "busy": "Not available",
+    "silent": "Reached, but sent no answer in time",
+}
+_REASONS: Final = {"loss": "", "receiver_failed": " (the receiver was down)"}
+
+
+class Obstacle(NamedTuple):
+    """An event that stood in the way of a session.
+
+    Attributes:
+        kind: ``lost``, ``late``, ``down``, ``busy`` or ``silent``.
+        agent: The agent whose contribution it concerns.
+        sequence: The event.
+        text: The message or the agent, in words.
+    """
+
+    kind: str
+    agent: str
+    sequence: int
+    text: str
+
+
+class Explanation(NamedTuple):
+    """A session, its messages, how it ended as a sentence, and what stood in its way."""
+
+    session: Row
+    messages: pl.DataFrame
+    outcome: str
+    obstacles: list[Obstacle]
+
+    @property
+    def text(self) -> str:
+        """The outcome, and one sentence for each kind of obstacle."""
+        sentences = [self.outcome]
+        for kind, heading in _HEADINGS.items():
+            if texts := [each.text for each in self.obstacles if each.kind == kind]:
+                sentences.append(f"{heading}: {_listed(texts)}.")
+        if not self.obstacles:
+            sentences.append("No message was lost, and no agent was down.")
+        if not self.obstacles and self.session["error"] == NO_RESULT:
+            sentences.append("Its deadline is not recorded, so answers may have missed it.")
+        return " ".join(sentences)
+
+
+def session_named(recording: Recording, session_id: str) -> Row:
+    """Return the session with an id; of several, the last that failed, or else the last.
+
+    Raises:
+        UnknownName: No session with this id has ended.
+    """
+    ended = sessions_of(recording).ended
+    named = ended.filter(session_id=session_id)
+    if named.is_empty():
+        raise UnknownName.among("ended session", session_id, ended["session_id"].unique().sort())
+    failed = named.filter(pl.col("outcome") != "ok")
+    return (named if failed.is_empty() else failed).row(-1, named=True)
+
+
+def events_behind(recording: Recording, found: Explanation) -> pl.DataFrame:
+    """Return the first and the last event of a session and its obstacles, each with a `detail`."""
+    details = {found.session["opened"]: f"{found.session['session_id']} begins"}
+    details |= {each.sequence: f"{_HEADINGS[each.kind]}: {each.text}" for each in found.obstacles}
+    details[found.session["sequence"]] = found.outcome
+    rows = recording.lazy().filter(pl.col("sequence").is_in(list(details))).collect()
+    detail = pl.col("sequence").replace_strict(details, return_dtype=pl.String).alias("detail")
+    return rows.insert_column(rows.columns.index("event"), rows.select(detail).to_series())
+
+
+def explain(recording: Recording, session: Row) -> Explanation:
+    """Return the explanation of a row of `Sessions.ended`."""
+    messages = sessions_of(recording).messages.filter(number=session["number"])
+    leader = session["service"]
+    invited = [agent for agent in session["agents"] or () if agent != leader]
+    in_time = messages.filter(
+        pl.col("to").is_in([leader]), pl.col("arrived") <= session["time"], pl.col("late") == 0
+    )
+    answered = set(in_time["from"]) & set(invited)
+
+    failures = _lost_and_late(recording, session, messages)
+    expects_answers = session["protocol"] != "gossip"
+    awaited = set(invited) - answered if expects_answers else set()
+    obstacles = [each for each in failures if each.kind == "lost" or each.agent in awaited]
+    obstacles += _absences(recording, session, [*invited, leader])
+    down = {each.agent for each in obstacles if each.kind == "down"}
+    obstacles += _silent(recording, session, messages, awaited - down)
+    count = f"{len(answered):,} of {len(invited):,}" if invited and expects_answers else ""
+    return Explanation(session, messages, _outcome(recording, session, count), obstacles)
+
+
+def ending_text(error: str | None) -> str:
+    """Return how a session ended, such as ``timed out``."""
+    return "completed" if error is None else _ENDINGS.get(error, f"failed with {error}")
+
+
+def absences(recording: Recording) -> pl.DataFrame:
+    """Return the periods in which agents were in a state of `ABSENT`.
+
+    Returns:
+        `agent`, `state`, `reason`, the `sequence` of the change, `start`, and `end`, which is null
+        if the state lasts to the end of the recording.
+    """
+    changes = recording.frame(events.agent.StateChange)
+    periods = changes.select(
+        "reason",
+        "sequence",
+        agent="agent_id",
+        state="to",
+        start="time",
+        end=pl.col("time").shift(-1).over("agent_id"),
+    )
+    return periods.filter(pl.col("state").is_in(ABSENT))
+
+
+# -- Private ---------------------------------------------------------------------------------------
+
+
+def _outcome(recording: Recording, session: Row, answered: str) -> str:
+    error, clock = session["error"], recording.clock
+    subject = f"The {noun_for([session['protocol']])} {session['session_id']!r}"
+    if error == NO_RESULT:
+        text = f"{subject}, begun at {clock.text(session['start'])}, {ending_text(error)}"
+    else:
+        ending = ending_text(error)
+        when = f"at {clock.text(session['time'])}, after {duration_text(session['duration'])}"
+        text = f"{subject} {ending} {when}"
+    if answered:
+        text += f"; {answered} agents had answered"
+    votes = recording.frame(events.coordination.Vote).filter(
+        pl.col("sequence").is_between(session["opened"], session["sequence"]),
+        session_id=session["session_id"],
+    )
+    tally = [f"{count:,} for {choice}" for choice, count in Counter(votes["choice"]).most_common()]
+    return f"{text} ({_listed(tally)})." if tally else f"{text}."
+
+
+def _lost_and_late(recording: Recording, session: Row, messages: pl.DataFrame) -> list[Obstacle]:
+    """Return the messages that were sent before the end, and had not arrived by then."""
+    drops = recording.frame(events.coordination.MessageDropped).select(
+        "message_id", "reason", dropped="time", drop="sequence"
+    )
+    # An answer counts even if it was sent after the end; what announces the result does not.
+    is_answer = pl.col("to").is_in([session["service"]])
+    counted = messages.filter((pl.col("sequence") <= session["sequence"]) | is_answer)
+    fates = counted.join(
+        drops.unique("message_id", keep="first"), on="message_id", how="left", maintain_order="left"
+    )
+    obstacles = []
+    for each in fates.iter_rows(named=True):
+        agent = each["from"] if each["to"] == session["service"] else each["to"]
+        name = f"{each['type']} {_route(each, session['service'])}"
+        arrival = each["dropped"] if each["arrived"] is None else each["arrived"]
+        if each["lost"] and (each["arrived"] is None or each["reason"].startswith("receiver")):
+            reason = _REASONS.get(each["reason"], f" ({each['reason'].replace('_', ' ')})")
+            obstacles.append(Obstacle("lost", agent, each["drop"], name + reason))
+        elif session["error"] == NO_RESULT:
+            continue  # without the time of the end, no message can be called late
+        elif arrival is None:
+            obstacles.append(Obstacle("late", agent, each["sequence"], f"{name} (never arrived)"))
+        elif passed(session["time"], arrival) or _was_refused(each):
+            delay = duration_text(max(arrival - session["time"], 0))
+            event = each["sequence"] if each["drop"] is None else each["drop"]
+            obstacles.append(Obstacle("late", agent, event, f"{name} (by {delay})"))
+    return obstacles
+
+
+def _was_refused(message: Row) -> bool:
+    return message["arrived"] is None and message["reason"] == TOO_LATE
+
+
+def _route(message: Row, leader: str) -> str:
+    if message["from"] == leader:
+        return f"to {message['to']}"
+    receiver = "" if message["to"] == leader else f" to {message['to']}"
+    return f"from {message['from']}{receiver}"
+
+
+def _absences(recording: Recording, session: Row, agents: list[str]) -> list[Obstacle]:
+    """Return the agents that were absent at some time of the session, each once."""
+    periods = absences(recording).filter(
+        pl.col("agent").is_in(agents),
+        pl.col("start") <= session["time"],
+        pl.col("end").is_null() | (pl.col("end") > session["start"]),
+    )
+    obstacles = []
+    for each in periods.unique("agent", keep="first", maintain_order=True).iter_rows(named=True):
+        state = "crashed" if each["state"] == "failed" else each["state"]
+        text = f"{each['agent']} ({state} at {recording.clock.text(each['start'])})"
+        obstacles.append(Obstacle("down", each["agent"], each["sequence"], text))
+    return obstacles
+
+
+def _silent(
+    recording: Recording, session: Row, messages: pl.DataFrame, agents: set[str]
+) -> list[Obstacle]:
+    """Return those of some agents that sent nothing in time, although no message failed them."""
+    before_end = messages.filter(pl.col("sequence") <= session["sequence"])
+    reached = before_end.filter(pl.col("arrived") <= session["time"]).unique("to", keep="first")
+    requests = dict(reached.select("to", "sequence").iter_rows())
+    changes = recording.frame(events.agent.StateChange).filter(
+        pl.col("sequence") < session["opened"],
+        pl.col("correlation_id").ne_missing(pl.lit(session["correlation_id"], pl.String)),
+    )
+    earlier = changes.unique("agent_id", keep="last").select("agent_id", "to", "sequence")
+    states = {agent: (state, sequence) for agent, state, sequence in earlier.iter_rows()}
+    asked, obstacles = set(before_end["to"]), []
+    for agent in sorted(agents - set(before_end["from"])):
+        state, change = states.get(agent, ("idle", None))
+        if agent in requests:
+            obstacles.append(Obstacle("silent", agent, requests[agent], agent))
+        elif agent not in asked and state != "idle":
+            obstacles.append(Obstacle("busy", agent, change, f"{agent} ({state})"))
+    return obstacles
+
+
+def _listed(texts: list[str]) -> str:
+    counted = [text if n == 1 else f"{text} ({n} times)" for text, n in Counter(texts).items()]
+    more = len(counted) - _MOST_NAMED
+    return ", ".join(counted[:_MOST_NAMED]) + (f" and {more:,} more" if more > 0 else "")

@@ -1,0 +1,87 @@
+"""The sequence diagram of the session that explains most: a failed one, or else the slowest."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from foundation_lab.recording.sessions.table import NO_RESULT, noun_for
+from foundation_lab.reporting.figures.reading import from_plotly
+from foundation_lab.reporting.of_agents.findings import telling_session
+from foundation_lab.reporting.picture.page import picture
+from foundation_lab.reporting.sequence_diagram import traces_and_layout
+from foundation_lab.reporting.sequence_rows import Row, places_of, rows_of
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.calls.session_causes import Explanation
+    from foundation_lab.recording.recording import Recording
+
+_MOST_EVENTS: Final = 1_000_000
+"""Finding the messages of a larger recording would double the time of its report."""
+
+_MOST_ROWS: Final = 36
+"""The rows that fit on a printed page."""
+
+_MOST_AGENTS: Final = 10
+"""The lifelines that fit into the width of a page."""
+
+_ABOVE_NAMES: Final = 16
+"""The pixels above the diagram, whose title is the heading of its section."""
+
+
+class Example(NamedTuple):
+    """The heading of the diagram, its HTML, and the sentences that explain it."""
+
+    title: str
+    html: str
+    text: str
+
+
+def example_of(recording: Recording) -> Example | None:
+    """Return the diagram of one session, if a session with messages has ended."""
+    found = telling_session(recording) if len(recording) <= _MOST_EVENTS else None
+    if found is None or not found.session["messages"]:
+        return None
+    session = found.session
+    rows, total = _rows(recording, found), session["messages"]
+    if not any(row.messages for row in rows):
+        return None
+    chart = from_plotly(*traces_and_layout(rows, "", ""))
+    saved = chart.margins.top - _ABOVE_NAMES
+    margins = chart.margins._replace(top=_ABOVE_NAMES)
+    chart = replace(chart, title="", notes=(), margins=margins, height=chart.height - saved)
+
+    noun, text = noun_for([session["protocol"]]), found.outcome
+    if (shown := sum(row.messages for row in rows)) < total:
+        call = f"sequence_diagram(recording, request={session['session_id']!r})"
+        text += f" These are {shown:,} of its {total:,} messages; {call} draws the others, too."
+    which = "the slowest" if session["outcome"] == "ok" else "a failed"
+    return Example(f"Messages of {which} {noun}", f'<div class="part">{picture(chart)}</div>', text)
+
+
+def _rows(recording: Recording, found: Explanation) -> list[Row]:
+    """Return the rows that fit, with one for the end; of many agents, those that had trouble."""
+    session = found.session
+    rows, _ = rows_of(
+        recording,
+        request=session["session_id"],
+        start=session["start"],
+        end=None,
+        agent=None,
+        fold=False,
+        most=None,
+    )
+    own = set(found.messages["message_id"])  # a later session may have the same id
+    rows = [
+        row
+        for row in rows
+        if (row.data["message_id"] in own if row.messages else row.time <= session["time"])
+    ]
+    troubled = [each.agent for each in found.obstacles]
+    agents = list(dict.fromkeys([session["service"], *troubled, *places_of(rows)]))[:_MOST_AGENTS]
+    rows = [row for row in rows if places_of([row]).keys() <= set(agents)][:_MOST_ROWS]
+    if session["error"] == NO_RESULT:
+        return rows
+    ending = f"result: {session['result']}" if session["error"] is None else session["error"]
+    end = Row("note", session["time"], ending, {"sequence": session["sequence"]})
+    return sorted([*rows, end], key=lambda row: row.data["sequence"])

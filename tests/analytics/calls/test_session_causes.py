@@ -1,0 +1,84 @@
+"""Sessions of agents are analysed as requests are, and a failed one is explained."""
+
+import numpy as np
+import pytest
+
+from foundation_lab import Crash, Latency, Partition, analytics, inject
+from foundation_lab.agents import Coordinator
+from foundation_lab.analytics.display import about_of
+from tests.recording.sessions import teams
+
+
+@pytest.fixture(scope="module")
+def lossy():
+    return teams.votes(loss=0.2)
+
+
+def test_a_recording_of_agents_stands_for_its_sessions(lossy):
+    sim, sessions = lossy
+    result = analytics.percentiles(sim.recording)
+    assert result["p90"][0] == pytest.approx(np.quantile([each.duration for each in sessions], 0.9))
+    failed = sum(each.error is not None for each in sessions)
+    assert about_of(result).rows == f"60 votes, {failed} failed"
+    assert analytics.trend(sim.recording).count == 60
+    assert analytics.percentiles(sim.recording.to_pandas("sessions"))["p90"][0] == result["p90"][0]
+
+
+@pytest.mark.parametrize("analysis", ["service_map", "incoming", "requests", "self_times"])
+def test_analyses_of_trees_say_where_the_sessions_are(lossy, analysis):
+    with pytest.warns(UserWarning, match=r"recording\.sessions"):
+        assert getattr(analytics, analysis)(lossy[0].recording).is_empty()
+
+
+def test_what_changed_compares_sessions_and_says_when_it_left_them_out():
+    near, far = (teams.votes(latency=each, with_requests=True)[0].recording for each in (0.02, 0.1))
+    (finding,) = analytics.what_changed(near.sessions, far.sessions).findings
+    assert (finding.slice, finding.ratio) == ("all votes", pytest.approx(5))
+    assert "before.sessions" in repr(analytics.what_changed(near, far))
+    assert "recording.sessions" in about_of(analytics.percentiles(near, by="service")).caption
+    with pytest.raises(ValueError, match="two of a kind"):
+        analytics.what_changed(near, far.sessions)
+
+
+def test_each_obstacle_of_a_failed_vote_is_named():
+    sim, registry, agents = teams.team()
+    registry.register("fatma", think_time=9)
+    coordinator = Coordinator(sim, registry)
+    inject(sim, agents[0], Crash(start=0.5))
+    inject(sim, registry.network.link("coordinator", "bela"), Partition())
+    inject(sim, registry.network.link("chen", "coordinator"), Latency(delay=3))
+    coordinator.coordinate(["dora"], teams.unanimous(), timeout=2)
+    registry.find("dora").think_time = registry.find("fatma").think_time
+    names = [*teams.NAMES, "fatma"]
+    sim.call_at(
+        1, lambda: coordinator.coordinate(names, teams.unanimous(), timeout=2, session_id="v")
+    )
+    sim.run(until=20)
+    found = analytics.causes(sim.recording, "v")
+    assert about_of(found).caption == (
+        "The vote 'v' timed out at 3 s, after 2 s; 1 of 6 agents had answered (1 for yes). "
+        "Lost: vote_request to bela (partition). Too late: vote from chen (by 1.04 s). "
+        "Down: ada (crashed at 0.5 s). Not available: dora (busy). "
+        "Reached, but sent no answer in time: fatma."
+    )
+    events = dict(found.select("detail", "event").iter_rows())
+    assert events["Down: ada (crashed at 0.5 s)"].endswith("agent.state_change")
+    assert events["Too late: vote from chen (by 1.04 s)"].endswith("message_dropped")
+
+
+def test_the_chain_of_a_repeated_vote_says_that_earlier_votes_are_no_causes():
+    sim, registry, _ = teams.team(loss=0.3)
+    Coordinator(sim, registry).repeat(teams.NAMES, teams.unanimous(), interval=5, timeout=2)
+    sim.run(until=60)
+    failed = sim.recording.sessions.filter(outcome="timeout").row(-1, named=True)
+    with pytest.warns(UserWarning, match=f"earlier sessions.*{failed['session_id']}"):
+        chain = analytics.causes(sim.recording, failed["sequence"])
+    assert "Lost: " in about_of(chain).caption
+    with pytest.raises(ValueError, match="ended session"):
+        analytics.causes(sim.recording, "vote-7")
+
+
+def test_the_messages_of_an_auction_are_found_by_its_id():
+    rows = analytics.messages(teams.auctions(), request='auction-a "vase"')
+    assert sorted(set(rows["kind"])) == ["bid", "lost", "offer", "won"]
+    assert rows["sent"].max() == 1

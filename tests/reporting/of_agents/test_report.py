@@ -1,0 +1,84 @@
+"""What the report says and shows of agents."""
+
+import re
+from html import unescape
+
+import pytest
+
+from foundation_lab import Crash, inject
+from foundation_lab.agents import Coordinator
+from foundation_lab.reporting import charts, summarise, tables
+from foundation_lab.reporting.of_agents.tables import for_agents
+from foundation_lab.reporting.report import render
+from tests.recording.sessions import teams
+
+
+def words(page):
+    text = re.sub(r"(?s)<style.*?</style>|<script.*?</script>|<[^>]+>", " ", page)
+    return " ".join(unescape(text).split())
+
+
+@pytest.fixture(scope="module")
+def outage():
+    """Three of five agents are down for 20 of 120 votes."""
+    sim, registry, agents = teams.team()
+    Coordinator(sim, registry).repeat(teams.NAMES, teams.unanimous(), interval=5, timeout=2)
+    for agent in agents[2:]:
+        inject(sim, agent, Crash(start=299, down_for=100))
+    sim.run(until=599)
+    return sim.recording
+
+
+def test_the_report_opens_with_the_failed_votes_their_period_and_their_cause(outage):
+    page = render(outage)
+    text = words(page)
+    start, end = re.search(
+        r"20 of 120 sessions of agents failed; from (\S+) s to (\S+) s", text
+    ).groups()
+    assert (float(start), float(end)) == pytest.approx((300, 400), abs=15)
+    assert "20 found no majority. An agent was down in 20 of the 20 failures, and in 0 of" in text
+    assert "Down: chen (crashed at 299 s), dora" in text
+    assert "Votes completed 100 of 120" in text
+    headings = re.findall(r"<h2>(.*?)</h2>", page)
+    assert len(set(headings)) == len(headings)
+    assert headings.index("Coordination of agents") < headings.index("Sessions by protocol")
+    assert "Events by family" not in headings
+
+
+def test_each_agent_has_its_part(outage):
+    summary = summarise(outage)
+    (table,) = [e for e in for_agents(tables(summary), outage, summary) if e.name == "agents"]
+    names = [column.name for column in table.columns]
+    rows = {row[0]: dict(zip(names, row, strict=True)) for row in table.rows}
+    assert [rows["coordinator"][name] for name in ("sessions led", "invited")] == [120, 0]
+    assert [rows["ada"][name] for name in ("invited", "answered in time", "down for")] == [
+        120,
+        100,
+        None,
+    ]
+    assert rows["ada"]["p50 until its answer"] == pytest.approx(0.04)
+    assert rows["emil"]["down for"] == pytest.approx(100)
+
+
+def test_the_chart_has_each_outcome_and_duration(outage):
+    drawn = {(trace.type, trace.name): trace for trace in charts.coordination(outage).data}
+    assert [sum(drawn["bar", name].y) for name in ("ok", "error")] == [100, 20]
+    assert max(drawn["bar", "ok"].y) >= 4
+    assert list(drawn["scatter", "ok"].y) == pytest.approx([40] * 100)
+
+
+def test_beside_requests_the_report_counts_lost_messages_and_draws_a_failed_vote():
+    sim, _ = teams.votes(loss=0.2, until=99, with_requests=True)
+    page = render(sim.recording)
+    lost = sim.recording.frame("mabeam.coordination.message_dropped").filter(reason="loss").height
+    assert f"Messages lost {lost} of" in words(page)
+    diagram = words(re.search(r'(?s)<section id="one-session">.*?</section>', page)[0])
+    session = re.search(r"Messages of a failed vote The vote '(.*?)' timed out", diagram)[1]
+    assert diagram.count("(loss)") == sim.recording.sessions.filter(session_id=session)["lost"][0]
+
+
+@pytest.mark.parametrize("recorded", [teams.auctions, teams.rumours])
+def test_sessions_without_a_coordinator_are_reported(recorded):
+    text = words(render(recorded()))
+    assert "1 had no result" in text
+    assert "Messages of a failed" in text
