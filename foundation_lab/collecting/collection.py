@@ -22,7 +22,7 @@ from foundation_lab.collecting.receiver import Receiver
 from foundation_lab.errors import InvalidFile
 from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.progress import Progress
-from foundation_lab.output.reservation import reserved
+from foundation_lab.output.reservation import placed, reserved
 from foundation_lab.output.scratch import unused
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.overview import cells
@@ -142,6 +142,7 @@ def collect(
             recording = _save(receiver, output, ended)
         except (OSError, InvalidFile, MemoryError, KeyboardInterrupt):
             note(f"note: what arrived remains in {receiver.folder}")
+            placed.append(receiver.folder)
             raise
     monitor.finish(recording, ended)
     if keep_received or recording.facts.unread:

@@ -119,6 +119,10 @@ def with_variant(document: Document, variant: str) -> Document:
     given = document.data.get("variants")
     variants = given if isinstance(given, dict) else {}
     changes = variants.get(variant)
+    if variant in variants and not isinstance(changes, list):
+        problem = f"the variant {shortened(variant)} is not a list of changes"
+        hint = f"write it as {variant}: [{_as_changes(changes) or 'services.db.concurrency=8'}]"
+        raise InvalidFile(Problem.at(document.place(("variants", variant)), problem, hint))
     if not isinstance(changes, list):
         near = nearest(variant, variants)
         names = ", ".join(variants) or "none"
@@ -129,6 +133,13 @@ def with_variant(document: Document, variant: str) -> Document:
         place = document.place(("variants", variant, number))
         document = document.overridden(str(change), at=place)
     return document
+
+
+def _as_changes(changes: object, above: str = "") -> str:
+    """Return a mapping, which may be nested, as the items of a list of changes."""
+    if not isinstance(changes, dict):
+        return f"{above[:-1]}={changes}" if above else str(changes or "")
+    return ", ".join(_as_changes(value, f"{above}{key}.") for key, value in changes.items())
 
 
 def _sources(scenario: Scenario) -> Iterator[tuple[DataPath, str, Callable[[Path, Note], Section]]]:

@@ -65,11 +65,17 @@ def test_json_has_dates_beside_the_seconds(folder):
         "1773490740,1773491400",
         "1773490740000,1773491400000",
         "19m,30m",
+        "46095.5131944444,46095.5208333333",
     ],
 )
 def test_incidents_are_read_in_many_forms(folder, row):
     (found,) = json.loads(alerts(folder, "--json", incidents=row).stdout)["incidents"]
     assert (found["start"], found["end"], found["time_to_detect"]) == (1140, 1800, 60)
+
+
+def test_incidents_that_are_left_out_were_read_as_seconds_and_the_note_says_so(folder):
+    result = alerts(folder, name="undated", incidents="46095.5131944444,46095.5208333333")
+    assert "read as seconds" in " ".join(result.stderr.split())
 
 
 @pytest.mark.parametrize("row", ["2026-03-14 09:19,09:30", "14.03.2026 09:19,14.03.2026 09:30"])

@@ -12,6 +12,8 @@ import pytest
 
 from foundation_lab import Recording, formats, lab
 from foundation_lab.alerting import PatternRule
+from foundation_lab.collecting import collection
+from foundation_lab.output import reservation
 from tests.collecting.sending import PROTOBUF, in_json, in_protobuf, post, request_at
 
 SENDS = """
@@ -67,6 +69,16 @@ def test_requests_remain_if_a_part_cannot_be_read(tmp_path):
     done = lab.collect(sender("", {"name": "no id"}), out=tmp_path / "shop", note=len)
     assert "without an id" in done.recording.facts.unread[0]
     assert (tmp_path / "shop.received").is_dir()
+
+
+def test_requests_that_remain_after_ctrl_c_count_as_saved(tmp_path, monkeypatch):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(collection, "_save", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        lab.collect(sender(), out=tmp_path / "shop", note=len)
+    assert reservation.placed[-1] == tmp_path / "shop.received"
 
 
 def test_silent_command_is_stopped_in_time_and_gets_a_warning(tmp_path):

@@ -182,6 +182,20 @@ def test_variant_changes_the_scenario_and_options_take_precedence(tmp_path: Path
     assert (varied.seed, varied.horizon) == (3, 9)
 
 
+@pytest.mark.parametrize(
+    "written",
+    [
+        "{services.db.concurrency: 9}",
+        "{services: {db: {concurrency: 9}}}",
+        "services.db.concurrency=9",
+    ],
+)
+def test_variant_that_is_no_list_is_shown_as_one(tmp_path: Path, written: str) -> None:
+    path = shop(tmp_path, ("objectives:\n", f"variants:\n  more: {written}\nobjectives:\n"))
+    (found,) = refused(lambda: load_scenario(path, variant="more"))
+    assert found.hint == "write it as more: [services.db.concurrency=9]"
+
+
 def test_unknown_variant_is_rejected_with_a_suggestion(tmp_path: Path) -> None:
     path = shop(tmp_path, ("objectives:\n", VARIANTS + "objectives:\n"))
     (found,) = refused(lambda: load_scenario(path, variant="mor"))

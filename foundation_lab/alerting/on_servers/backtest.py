@@ -29,7 +29,7 @@ from foundation_lab.alerting.on_servers.schedules import lead_of, phase_of, with
 from foundation_lab.alerting.promql import checked_version
 from foundation_lab.clock import Clock
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formats.servers.connection import Connection, Refused, RequestFailed
+from foundation_lab.formats.servers.connection import Connection, Denied, Refused, RequestFailed
 from foundation_lab.formats.servers.period import Period
 from foundation_lab.formats.servers.prometheus import Prometheus
 from foundation_lab.instants import reached
@@ -138,11 +138,15 @@ class _Backtest:
             period.start - self._lead - round(1000 * max(map(_reach, expressions), default=0))
         )
         begins = first_data(server, expressions, Period(earliest, period.end))
-        if begins is None and server.names(period):  # the rules' metrics get notes of their own
-            begins = earliest
+        lacking = "samples"
+        try:
+            if begins is None and server.names(period):  # the rules' metrics get notes of their own
+                begins = earliest
+        except (Refused, Denied):  # only queries are allowed
+            lacking = "samples of the rules' metrics"
         if begins is None:
             raise InvalidFile(
-                f"{server.connection.url} has no samples in the period "
+                f"{server.connection.url} has no {lacking} in the period "
                 f"{self._clock.period(0, period.length, date=True)}"
             )
         self._data_begin = None if begins == earliest else begins

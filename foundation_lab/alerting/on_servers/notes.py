@@ -14,7 +14,7 @@ from foundation_lab.alerting.promql.blocks import LOOKBACK_MS
 from foundation_lab.alerting.promql.evaluation import Supplied
 from foundation_lab.alerting.promql.labels import NAME
 from foundation_lab.errors import UnknownName
-from foundation_lab.formats.servers.connection import Refused
+from foundation_lab.formats.servers.connection import Denied, Refused
 from foundation_lab.instants import passed
 from foundation_lab.telemetry.metrics.expression import as_expression, walk
 from foundation_lab.telemetry.metrics.selector import Selector
@@ -77,7 +77,7 @@ def on_missing_series(
     try:
         missing = [each for each in rules if not server.names(period, str(each))]
         names = server.names(period) if missing else []
-    except Refused:  # not every server lists its metrics
+    except (Refused, Denied):  # a server may not list its metrics, or a proxy may forbid it
         return
     for selector in missing:
         note = f"{selector} matches no series"

@@ -50,6 +50,11 @@ _SHORTEST_SECRET: Final = 6
 _QUOTED: Final = 300
 """The number of characters of a server's error that a message repeats."""
 
+_OWN_AUTHORITY: Final = (
+    "; if your own authority signed the server's certificate, set SSL_CERT_FILE to a file with the "
+    "authority's certificate"
+)
+
 _OVER_LIMIT: Final = re.compile(
     "too many samples|maximum resolution|query timed out"  # Prometheus
     "|cannot select more than|too many points"  # VictoriaMetrics
@@ -224,7 +229,8 @@ class Connection:
             except httpx.RequestError as error:
                 problem = self.shown(str(error)) or type(error).__name__
                 if not self._has_answered and isinstance(error, httpx.ConnectError):
-                    raise RequestFailed(f"{self.url}: no connection: {problem}") from None
+                    remedy = _OWN_AUTHORITY if "CERTIFICATE_VERIFY_FAILED" in problem else ""
+                    raise RequestFailed(f"{self.url}: no connection: {problem}{remedy}") from None
             else:
                 self._has_answered = True
                 if status == 200:

@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final
+
+import msgspec
 
 from foundation_lab.alerting import Incident
 from foundation_lab.clock import clock_time
 from foundation_lab.errors import InvalidFile
 from foundation_lab.instants import reached
 from foundation_lab.tables.files import read_table
+from foundation_lab.tables.numbers import DAY, extremes
 from foundation_lab.tables.parse_options import ParseOptions
+from foundation_lab.tables.times.number_times import YEAR_1970, YEAR_2100
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -26,15 +31,15 @@ _TIMESTAMP: Final = 1e9
 def incidents_in(path: Path, clock: Clock, note: Callable[[str], object]) -> list[Incident]:
     """Return the incidents in a table with the columns start, end and optionally name.
 
-    Times are seconds of the recording, dates, times of day or Unix timestamps. A date without a
-    time zone is in that of the clock. Incidents outside the recording are left out with a note,
-    since no rule could find them.
+    Times are seconds of the recording, dates, times of day, Unix timestamps, or the day numbers of
+    a spreadsheet. A date without a time zone is in that of the clock. Incidents outside the
+    recording are left out with a note, since no rule could find them.
 
     Raises:
         InvalidFile: A time cannot be read, or is a date and the clock has none.
     """
     table = read_table(path, ["start", "end"], ParseOptions(time_zone=_zone(clock)))
-    starts, ends = (_seconds(table, name, clock) for name in ("start", "end"))
+    starts, ends = _as_days(table, clock) or (_seconds(table, e, clock) for e in ("start", "end"))
     named = any(heading.strip().lower() == "name" for heading in table.headings)
     names = table.texts("name", "name") if named else [None] * len(starts)
     found = []
@@ -54,6 +59,35 @@ def incidents_in(path: Path, clock: Clock, note: Callable[[str], object]) -> lis
     return found
 
 
+def _as_days(table: Table, clock: Clock) -> tuple[list[float], list[float]] | None:
+    """Return the starts and ends in seconds of the recording, if they are days of a spreadsheet.
+
+    They are if an incident then begins and ends near the recording. For seconds to do so, both
+    would have to be nearly the number of that very day.
+    """
+    if clock.start is None:
+        return None
+    in_days = replace(
+        table, parse_options=msgspec.structs.replace(table.parse_options, time_unit="days")
+    )
+    try:
+        if not all(_are_days(*extremes(table.numbers(name, name))) for name in ("start", "end")):
+            return None
+    except InvalidFile:  # they are not numbers
+        return None
+    origin = clock.start.timestamp()
+    starts, ends = ((in_days.times(name, name).seconds - origin) for name in ("start", "end"))
+    is_near = (starts > -DAY) & (ends < clock.length + DAY)
+    if not is_near.any():
+        return None
+    table.note("the times were read as the day numbers of a spreadsheet")
+    return starts.to_list(), ends.to_list()
+
+
+def _are_days(lowest: float, highest: float) -> bool:
+    return lowest >= YEAR_1970 and highest < YEAR_2100
+
+
 def _seconds(table: Table, name: str, clock: Clock) -> list[float]:
     """Return a column of times in seconds of the recording."""
     texts = table.texts(name, name)
@@ -69,6 +103,8 @@ def _seconds(table: Table, name: str, clock: Clock) -> list[float]:
             raise
     else:
         if clock.start is None or min(numbers) < _TIMESTAMP:
+            if max(numbers) > clock.length:
+                table.note("numbers were read as seconds since the start of the recording")
             return numbers
     _need_date(table, clock)
     try:

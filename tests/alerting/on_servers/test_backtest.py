@@ -149,6 +149,16 @@ def test_login_page_in_place_of_results_is_an_error(server):
         of(url, FULL)
 
 
+def test_proxy_that_allows_only_queries_is_enough(server):
+    def only_queries(request):
+        return passed_on(server, request.path) if "/api/v1/query" in request.path else (403, b"")
+
+    with front(only_queries) as (url, _):
+        assert fired(of(url, FULL)) == fired(of(server, FULL))
+        with pytest.raises(InvalidFile, match="no samples of the rules' metrics"):
+            of(url, AlertRule("A", "dept > 1"))
+
+
 def test_selectors_without_series_get_notes(server):
     history = of(server, AlertRule("A", 'dept > 1 or owner{team="c"}'))
     assert history.failures == (

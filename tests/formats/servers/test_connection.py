@@ -109,6 +109,17 @@ def test_closed_port_fails_at_once(pauses):
     assert not pauses
 
 
+def test_unknown_certificate_names_the_variable_for_an_own_authority(monkeypatch):
+    import httpx
+
+    def refuse(*_):
+        raise httpx.ConnectError("[SSL: CERTIFICATE_VERIFY_FAILED] certificate verify failed")
+
+    monkeypatch.setattr(Connection, "_reply", refuse)
+    with pytest.raises(RequestFailed, match="set SSL_CERT_FILE"):
+        get(f"https://{free_addresses(1)[0]}")
+
+
 def test_limit_applies_to_the_unpacked_answer(monkeypatch):
     monkeypatch.setattr(connection, "LARGEST_ANSWER", 1000)
     packed = 200, gzip.compress(b" " * 1000 + b"1"), {"Content-Encoding": "gzip"}
