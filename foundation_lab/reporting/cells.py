@@ -101,11 +101,7 @@ def frame_cell(
     size = f"{len(frame):,} × {frame.width}"
     size += f", of which {len(hidden)} columns are not shown" if hidden else ""
     frame = frame.drop(hidden)
-    kinds = dict.fromkeys(_MOMENTS, "text") | dict(kinds)
-    columns = [
-        Column(name, kinds.get(name, "number") if _is_measure(name, dtype) else "text")
-        for name, dtype in frame.schema.items()
-    ]
+    columns = [Column(name, _kind_of(name, dtype, kinds)) for name, dtype in frame.schema.items()]
     rows: list[Sequence[Any] | None] = [*frame.head(most_rows).rows()]
     if len(frame) > most_rows:
         half = most_rows // 2
@@ -279,6 +275,12 @@ def _grid(columns: Sequence[Column], rows: Iterable[Sequence[Any] | None], right
         '<div style="overflow-x:auto"><table style="margin:8px 0 4px;table-layout:auto">'
         f"<thead><tr>{head}</tr></thead><tbody>{body}</tbody></table></div>"
     )
+
+
+def _kind_of(name: str, dtype: pl.DataType, kinds: Mapping[str, Kind]) -> Kind:
+    if not _is_measure(name, dtype):
+        return "text"
+    return kinds.get(name, "text" if name in _MOMENTS else "number")
 
 
 def _is_measure(name: str, dtype: pl.DataType) -> bool:

@@ -82,7 +82,7 @@ def percentiles(rows: pl.DataFrame, about: About) -> Chart:
     axis = Axis(x.title, "log") if is_log else Axis(x.title, from_zero=True)
     is_single = len(rows) == 1 and not about.groups
     if is_single:
-        canvas, names = in_rows("Percentiles", axis, measures, row_height=40), []
+        canvas, names = in_rows("Percentiles", axis, measures, row_height=40), measures
     else:
         canvas, names, shown = _canvas_of_rows("Percentiles", axis, rows, about.groups)
     for measure, colour in zip(measures, SERIES_COLOURS, strict=False):
