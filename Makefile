@@ -7,7 +7,7 @@ MANUAL_TESTS = tests/manual tests/test_readme.py tests/cli/test_examples.py \
 WITHOUT_MANUAL = $(addprefix --deselect ,$(MANUAL_TESTS))
 
 .DEFAULT_GOAL := help
-.PHONY: help setup core run check static format format-check lint types contracts sleeps test test-slow \
+.PHONY: help setup core run check static format format-check lint types contracts sleeps test test-special \
         test-manual test-downloads test-newer test-internals search coverage coverage-report floors latest bench docs manual outputs gallery \
         notebooks notebook-pages schema constraints clean
 
@@ -48,11 +48,11 @@ contracts:  ## the architecture: who may import whom
 sleeps:  ## no test sleeps: the auditor finds none
 	$(BIN)foundation-lab audit-sleeps tests --max 0
 
-test:  ## the tests, without those marked slow
+test:  ## the tests, without those that need a browser, a server, a download or many trials
 	$(BIN)pytest -n auto
 
-test-slow:  ## the tests marked slow, without those of the manual, notebooks and downloads
-	$(BIN)pytest -q -n $(or $(SLOW_WORKERS),auto) -m 'slow and not download' --ignore tests/notebooks $(WITHOUT_MANUAL)
+test-special:  ## those other tests, but not those of the manual, notebooks and downloads
+	$(BIN)pytest -q -n $(or $(SPECIAL_WORKERS),auto) -m 'special and not download' --ignore tests/notebooks $(WITHOUT_MANUAL)
 
 test-manual:  ## the examples and commands of README.md, the manual and --help, from the installed wheel
 	CI=true .ci/manual $(BIN)python -n auto $(MANUAL_TESTS)
@@ -71,7 +71,7 @@ search:  ## search the services and the virtual runtime for races
 
 coverage:  ## all tests in pure Python, with branch coverage and its gate
 	rm -f .coverage .coverage.*
-	FOUNDATION_LAB_PURE=1 $(BIN)coverage run -m pytest -n auto -m 'slow or not slow'
+	FOUNDATION_LAB_PURE=1 $(BIN)coverage run -m pytest -n auto -m 'special or not special'
 	@$(MAKE) --no-print-directory coverage-report
 
 coverage-report:

@@ -2,8 +2,10 @@ import gc
 import os
 import shutil
 import signal
+from collections import defaultdict
 from collections.abc import Generator, Iterator
 from pathlib import Path
+from zlib import crc32
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -51,6 +53,19 @@ def same_output_everywhere() -> Iterator[None]:
 
 
 @pytest.fixture(scope="session", autouse=True)
+def programs_keep_their_bytecode(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Keep each Python that a test starts from compiling all its modules again.
+
+    If the user forbids bytecode beside the sources, it goes to a temporary folder.
+    """
+    with pytest.MonkeyPatch.context() as surroundings:
+        if os.environ.get("PYTHONDONTWRITEBYTECODE"):
+            surroundings.delenv("PYTHONDONTWRITEBYTECODE")
+            surroundings.setenv("PYTHONPYCACHEPREFIX", str(tmp_path_factory.mktemp("bytecode")))
+        yield
+
+
+@pytest.fixture(scope="session", autouse=True)
 def ctrl_c_is_heard() -> Iterator[None]:
     """Restore the default SIGINT handler, because shells start background jobs with it ignored."""
     before = signal.getsignal(signal.SIGINT)
@@ -76,8 +91,11 @@ def no_garbage_collection() -> Iterator[None]:
     gc.enable()
 
 
+NEEDS = ("browser", "server", "download", "trials")
+"""The marks that keep a test out of the default run. Each of them also gives it `special`."""
+
 RARE_COLLECTIONS = (20_000, 20, 50)
-"""Thresholds of the garbage collector; with all tests loaded, a full collection takes seconds."""
+"""Thresholds of the garbage collector; most objects of a test end without it."""
 
 
 def runs_default_tests(config: pytest.Config) -> bool:
@@ -86,30 +104,59 @@ def runs_default_tests(config: pytest.Config) -> bool:
 
 def pytest_configure(config: pytest.Config) -> None:
     by_default = runs_default_tests(config) and not os.environ.get("CI")
-    sizes.quick = by_default or config.option.markexpr.startswith("not slow")
+    sizes.quick = by_default or config.option.markexpr == "not special"
     if runs_default_tests(config) or sizes.quick:
         gc.set_threshold(*RARE_COLLECTIONS)
+    # The tests of a file share recordings, so neighbours should run in the same worker.
+    if getattr(config.option, "dist", None) == "load":
+        config.option.dist = "worksteal"
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Generator[None, object, object]:
-    """Pause the garbage collector, which would traverse the imported modules again and again."""
+    """Hide the imported modules and the collected tests from the garbage collector.
+
+    They live until the end, and traversing them would take seconds in each full collection.
+    """
     gc.disable()
     try:
         return (yield)
     finally:
+        gc.freeze()
         gc.enable()
 
 
+@pytest.hookimpl(tryfirst=True)  # before -m selects by the marks that are added here
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    reasons = {
+    for item in further_cases_of_grids(items):
+        item.add_marker(pytest.mark.trials)
+    reasons_to_skip = {
         "browser": not shutil.which("chromium") and "no chromium here: apt-get install -y chromium",
         "download": not os.environ.get("CI") and "downloads packages: set CI=true to run it",
     }
+    ordinary, special = [], []
     for item in items:
-        for marker, reason in reasons.items():
-            if reason and item.get_closest_marker(marker):
-                item.add_marker(pytest.mark.skip(reason=reason))
+        needs = [mark.name for mark in item.iter_markers() if mark.name in NEEDS]
+        (special if needs else ordinary).append(item)
+        if needs:
+            item.add_marker(pytest.mark.special)
+        for reason in filter(None, map(reasons_to_skip.get, needs)):
+            item.add_marker(pytest.mark.skip(reason=reason))
     if runs_default_tests(config):
-        config.hook.pytest_deselected(items=[i for i in items if i.get_closest_marker("slow")])
-        items[:] = [item for item in items if not item.get_closest_marker("slow")]
+        config.hook.pytest_deselected(items=special)
+        items[:] = ordinary
+
+
+def further_cases_of_grids(items: list[pytest.Item]) -> Iterator[pytest.Item]:
+    """Yield four fifths of the cases of each function that is marked `grid`, and never all.
+
+    A checksum of their names chooses them, so that the rest is spread over all parameters.
+    """
+    grids = defaultdict(list)
+    for item in items:
+        if item.get_closest_marker("grid"):
+            function = item.nodeid.partition("[")[0]
+            grids[function].append(item)
+    for cases in grids.values():
+        cases.sort(key=lambda case: crc32(case.name.encode()))
+        yield from cases[sizes.fifth(len(cases)) :]

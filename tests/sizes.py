@@ -1,4 +1,4 @@
-"""The size of property tests: smaller in runs that leave out the slow tests, except in CI."""
+"""The size of property tests: smaller in runs of the default tests, except in CI."""
 
 from __future__ import annotations
 
@@ -15,4 +15,9 @@ def examples(number: int) -> settings:
 
 def scaled(number: int) -> int:
     """Return a number of random cases, or a fifth of it in a quick run."""
-    return max(1, number // 5) if quick else number
+    return fifth(number) if quick else number
+
+
+def fifth(number: int) -> int:
+    """Return the size of a quick run's share of this many cases."""
+    return max(1, number // 5)

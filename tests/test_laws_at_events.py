@@ -59,6 +59,7 @@ def test_invariants_hold_at_the_first_events_of_a_scenario(path: Path) -> None:
 
 
 @pytest.mark.parametrize("first", range(0, 120, 20))
+@pytest.mark.grid
 def test_invariants_hold_at_every_event_of_random_models(first: int) -> None:
     for seed in range(first, first + 20):
         stream = Simulation(seed=seed).stream("picks")

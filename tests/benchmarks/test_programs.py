@@ -19,6 +19,7 @@ def test_benchmark_programs_are_found() -> None:
 
 
 @pytest.mark.parametrize("name", PROGRAMS)
+@pytest.mark.grid
 def test_program_writes_its_measurements_as_json(name: str) -> None:
     done = run(f"{name}.py", "1", SIZE.get(name, "240"), "--json")
     assert done.returncode == 0, done.stdout + done.stderr

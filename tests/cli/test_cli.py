@@ -145,7 +145,7 @@ def test_wrong_usage_exits_with_2_and_refers_to_help(
 
 @pytest.mark.parametrize(
     "arguments",
-    [("--help",), ("events", "--json"), pytest.param(("schema",), marks=pytest.mark.trials)],
+    [("--help",), ("events", "--json"), ("schema",)],
     ids=" ".join,
 )
 def test_light_commands_import_no_heavy_modules(arguments: tuple[str, ...], tmp_path: Path) -> None:
@@ -906,7 +906,7 @@ def test_alerts_requires_a_rule_file_if_the_recording_has_none(path: Path, tmp_p
         ("replay",),
         ("events",),
         ("events", "--json"),
-        pytest.param(("schema",), marks=pytest.mark.trials),
+        ("schema",),
     ],
     ids=" ".join,
 )

@@ -82,6 +82,7 @@ def folder(prepared: Path, tmp_path: Path) -> Path:
 
 
 @pytest.mark.parametrize("example", [*EXAMPLES, *OPTIONS])
+@pytest.mark.grid
 def test_example_runs(folder: Path, example: str) -> None:
     name, *arguments = shlex.split(example)
     options = {text for option in GROUP.commands[name].params for text in option.opts}

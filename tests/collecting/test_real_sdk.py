@@ -90,6 +90,7 @@ def output_of(process, code=0):
     return out
 
 
+@pytest.mark.server
 def test_three_commands_give_a_model(start, tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
@@ -110,6 +111,7 @@ def test_three_commands_give_a_model(start, tmp_path):
     assert "learned from 100 calls" in output_of(start(LEARN))
 
 
+@pytest.mark.server
 def test_compare_finds_the_slower_route_in_two_runs_of_pytest(start, tmp_path):
     (tmp_path / "test_app.py").write_text(TESTS)
     output_of(start(BEFORE, DELAY="0.005"))

@@ -135,6 +135,7 @@ SYSTEMS = {
 
 
 @pytest.mark.parametrize("name", SYSTEMS)
+@pytest.mark.grid
 def test_limit_is_found_and_gives_the_latency_at_more_load(name):
     handle, sizes, expected = SYSTEMS[name]
     world = World(handle, **sizes)

@@ -14,6 +14,7 @@ from foundation_lab import lab
 PROGRAM = Path(__file__).with_name("real_servers.py")
 
 
+@pytest.mark.server
 def test_model_of_real_servers_has_their_workers_and_their_latency_at_twice_the_load(tmp_path):
     pytest.importorskip("opentelemetry.sdk")
     environment = {key: value for key, value in os.environ.items() if not key.startswith("OTEL_")}

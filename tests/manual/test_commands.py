@@ -96,6 +96,7 @@ def shortened(arguments):
 
 
 @pytest.mark.parametrize("block", SCRIPTS, ids=str)
+@pytest.mark.grid
 def test_commands_run(block, prepared, tmp_path, monkeypatch):
     folder = shutil.copytree(prepared, tmp_path / "work")
     if block.page == "objectives":

@@ -6,6 +6,7 @@ from tests.manual.blocks import RECIPES, ROOT, blocks_of, run_command, run_page
 
 
 @pytest.mark.parametrize("page", RECIPES)
+@pytest.mark.grid
 def test_recipe_prints_what_its_page_shows(page, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     run_page(page, tmp_path)

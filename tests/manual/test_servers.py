@@ -86,6 +86,7 @@ def test_every_command_with_an_address_has_a_test():
 
 
 @pytest.mark.parametrize("line", commands_for(PROMETHEUS, "alerts"))
+@pytest.mark.server
 def test_rule_fires_in_the_past_of_prometheus(line, metrics, run, tmp_path):
     (tmp_path / "rules.yaml").write_text(RULES)
     printed = run(line.replace(PROMETHEUS, metrics))
@@ -93,23 +94,27 @@ def test_rule_fires_in_the_past_of_prometheus(line, metrics, run, tmp_path):
 
 
 @pytest.mark.parametrize("line", commands_for(PROMETHEUS, "import"))
+@pytest.mark.server
 def test_samples_of_prometheus_are_imported(line, metrics, run, tmp_path):
     folder = run(line.replace(PROMETHEUS, metrics)).splitlines()[0]
     assert Recording.load(tmp_path / folder).counts["metric.sample"] == SAMPLES
 
 
 @pytest.mark.parametrize("line", commands_for(JAEGER, "import"))
+@pytest.mark.server
 def test_traces_of_jaeger_are_imported(line, traces, run, tmp_path):
     folder = run(line.replace(JAEGER, traces)).splitlines()[0]
     assert Recording.load(tmp_path / folder).calls.height == TRACES
 
 
 @pytest.mark.parametrize("line", commands_for(JAEGER, "learn"))
+@pytest.mark.server
 def test_model_is_learned_from_jaeger(line, traces, run, tmp_path):
     run(line.replace(JAEGER, traces))
     assert list(load_scenario(tmp_path / "shop.yaml").services) == ["shop"]
 
 
+@pytest.mark.server
 def test_experiment_runs_on_the_dask_cluster_of_the_manual(run, tmp_path):
     pytest.importorskip("distributed")
     scheduler, dashboard = free_addresses(2)

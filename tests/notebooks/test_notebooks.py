@@ -168,6 +168,7 @@ CHECKS = {
 @pytest.mark.timeout(300)
 @pytest.mark.filterwarnings("ignore::DeprecationWarning", "ignore::ResourceWarning")
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
+@pytest.mark.grid
 def test_notebook_runs_and_displays_its_results(path: Path) -> None:
     notebook = executed(path)
     assert displayed(notebook)

@@ -72,6 +72,7 @@ def names(folder: Path) -> list[str]:
 @pytest.mark.parametrize(
     ("how", "left"), [("kill", ["next", "run"]), ("interrupt", ["run"]), ("full", ["run"])]
 )
+@pytest.mark.grid
 def test_interrupted_save_loses_nothing_at_any_step(
     how: str, left: list[str], tmp_path: Path
 ) -> None:

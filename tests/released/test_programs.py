@@ -43,6 +43,7 @@ def test_released_plugin_tests_pass(path: Path, folder: Path) -> None:
 
 
 @pytest.mark.parametrize("path", parts("notebooks/*.ipynb"), ids=name)
+@pytest.mark.grid
 def test_released_notebook_runs(
     path: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -64,6 +65,7 @@ def test_released_notebook_runs(
 
 @pytest.mark.parametrize("path", parts("commands/*.txt"), ids=name)
 @pytest.mark.usefixtures("folder")
+@pytest.mark.grid
 def test_released_commands_succeed(path: Path) -> None:
     for line in path.read_text(encoding="utf-8").splitlines():
         program, *arguments = shlex.split(line, comments=True) or ("",)

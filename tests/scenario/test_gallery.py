@@ -220,13 +220,14 @@ def test_metastable_failure_persists_after_its_trigger() -> None:
 @pytest.mark.parametrize(
     ("cure", "seconds"),
     [
-        pytest.param("no_retries", 150, marks=pytest.mark.trials),
-        pytest.param("budget_of_successes", 160, marks=pytest.mark.trials),
-        pytest.param("newest_first", 25, marks=pytest.mark.trials),
+        ("no_retries", 150),
+        ("budget_of_successes", 160),
+        ("newest_first", 25),
         ("short_line", 5),
         ("drop_the_expired", 20),
     ],
 )
+@pytest.mark.grid
 def test_metastable_failure_ends_within_the_expected_time(cure: str, seconds: float) -> None:
     # Without retries, a backlog of 560 requests shrinks by 4 per second.
     assert success(run("metastable_failure", cure), 40 + seconds, 300) > 0.985

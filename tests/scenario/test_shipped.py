@@ -166,6 +166,7 @@ def test_retry_storm_persists_after_its_trigger() -> None:
         ("services.client_retry.backoff={kind: exponential, base: 0.5}", False),
     ],
 )
+@pytest.mark.grid
 def test_retry_storm_ends_only_with_effective_overrides(override: str, recovers: bool) -> None:  # noqa: FBT001
     recording = recorded("retry_storm", override, until=120.0)
     assert (success(recording, 90, 120) > 0.999) == recovers

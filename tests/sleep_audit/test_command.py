@@ -122,7 +122,9 @@ def test_fix_without_the_extra_is_refused(folder: Path, monkeypatch: pytest.Monk
 
 @pytest.fixture
 def here(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let the measured suites import this package, installed or not."""
+    """Let the measured suites import this package, installed or not, and no other plugin."""
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.setenv("PYTEST_PLUGINS", "foundation_lab.testing.plugin")
     monkeypatch.setenv("PYTHONPATH", ":".join(sys.path))
 
 

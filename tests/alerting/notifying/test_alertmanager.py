@@ -259,6 +259,7 @@ def differences(interval: float, folder: Path) -> dict[str, Counter[Seen]]:
 
 
 @pytest.mark.skipif(PROGRAM is None, reason="needs Debian's prometheus-alertmanager")
+@pytest.mark.server
 def test_router_notifies_as_alertmanager_does(tmp_path: Path) -> None:
     for interval in INTERVALS:
         folder = tmp_path / str(interval)
@@ -270,6 +271,7 @@ def test_router_notifies_as_alertmanager_does(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(PROGRAM is None, reason="needs Debian's prometheus-alertmanager")
+@pytest.mark.server
 def test_same_file_gives_the_same_webhook(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("NO_PROXY", "127.0.0.1")
     routes = [

@@ -30,9 +30,8 @@ FORMS = (
 )
 
 
-@pytest.mark.parametrize(
-    "seed", [pytest.param(n, marks=[pytest.mark.trials] * (n > 7)) for n in range(25)]
-)
+@pytest.mark.parametrize("seed", range(25))
+@pytest.mark.grid
 def test_rules_that_read_each_other_give_the_same_alerts_at_once_as_tick_by_tick(seed: int) -> None:
     rng, groups = Random(seed), []
     for number in range(8):

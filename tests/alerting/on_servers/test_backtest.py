@@ -56,6 +56,7 @@ def of(server, *rules, interval=60, **period):
     return backtest(server, [RuleGroup("new", rules, interval)], **(period or PERIOD))
 
 
+@pytest.mark.server
 def test_deployed_group_is_evaluated_at_the_ticks_of_the_server(server):
     def firing_ticks(name, end):
         query = {"query": f'ALERTS{{alertname="{name}",alertstate="firing"}}[2s]', "time": end}
@@ -76,6 +77,7 @@ def test_deployed_group_is_evaluated_at_the_ticks_of_the_server(server):
     assert not history.borderline
 
 
+@pytest.mark.server
 def test_alerts_of_the_period_are_found_whatever_the_limit(server):
     history = of(server, FULL, interval=15)
     assert fired(history) == [(0, 300), (1320, 1800), (2520, 2700)]
@@ -86,6 +88,7 @@ def test_alerts_of_the_period_are_found_whatever_the_limit(server):
     assert not history.borderline
 
 
+@pytest.mark.server
 def test_group_without_an_interval_has_that_of_the_server(server):
     history = of(server, AlertRule("Full", "depth > 100", for_=10), interval=None)
     assert fired(history)[1] == (1230, 1800)
@@ -100,18 +103,21 @@ def test_group_without_an_interval_has_that_of_the_server(server):
         ("count_over_time(twice[20m]) > 15", "count_over_time(depth[20m:1m]) > 15"),
     ],
 )
+@pytest.mark.server
 def test_new_recording_rule_gives_what_its_expression_gives(server, own, direct):
     history = of(server, RecordingRule("twice", "2 * depth"), AlertRule("A", own))
     assert fired(history) == fired(of(server, AlertRule("A", direct)))
     assert fired(history)[0][0] == 0
 
 
+@pytest.mark.server
 def test_alert_that_depends_on_the_phase_is_borderline(server):
     history = of(server, FULL, AlertRule("Spike", "spike > 0"))
     assert history.borderline == {"Spike#1"}
     assert "rule 'Spike' is borderline" in history.failures[0]
 
 
+@pytest.mark.server
 def test_time_before_the_data_raises_no_alert(server):
     history = of(server, AlertRule("Gone", "absent(depth)"), last="1d", end=PERIOD["end"])
     assert not fired(history)
@@ -121,6 +127,7 @@ def test_time_before_the_data_raises_no_alert(server):
         of(server, FULL, last="1h", end=datetime.fromtimestamp(START - 7200, UTC))
 
 
+@pytest.mark.server
 def test_error_at_some_ticks_leaves_the_others_and_names_the_expression(server):
     history = of(server, AlertRule("Owned", "depth * on () group_left () owner > 300"))
     assert fired(history) == [(0, 300), (1200, 1860)]  # it keeps its state while it fails
@@ -128,6 +135,7 @@ def test_error_at_some_ticks_leaves_the_others_and_names_the_expression(server):
     assert not history.uncertain
 
 
+@pytest.mark.server
 def test_rules_are_uncertain_if_the_search_for_errors_stops(server, tmp_path, monkeypatch):
     monkeypatch.setattr("foundation_lab.formats.servers.prometheus._SEARCHES", 1)
     rules = [
@@ -140,6 +148,7 @@ def test_rules_are_uncertain_if_the_search_for_errors_stops(server, tmp_path, mo
     assert "refused parts of the period: Any, Owned." in alerts(server, tmp_path, rules=rules)
 
 
+@pytest.mark.server
 def test_login_page_in_place_of_results_is_an_error(server):
     def expired(request):
         is_rule = "100" in parse_qs(urlsplit(request.path).query).get("query", [""])[0]
@@ -149,6 +158,7 @@ def test_login_page_in_place_of_results_is_an_error(server):
         of(url, FULL)
 
 
+@pytest.mark.server
 def test_proxy_that_allows_only_queries_is_enough(server):
     def only_queries(request):
         return passed_on(server, request.path) if "/api/v1/query" in request.path else (403, b"")
@@ -159,6 +169,7 @@ def test_proxy_that_allows_only_queries_is_enough(server):
             of(url, AlertRule("A", "dept > 1"))
 
 
+@pytest.mark.server
 def test_selectors_without_series_get_notes(server):
     history = of(server, AlertRule("A", 'dept > 1 or owner{team="c"}'))
     assert history.failures == (
@@ -167,18 +178,21 @@ def test_selectors_without_series_get_notes(server):
     )
 
 
+@pytest.mark.server
 def test_pattern_of_names_that_matches_a_recording_rule_gets_a_note(server):
     rules = RecordingRule("depth:twice", "2 * depth"), RecordingRule("other", "depth")
     history = of(server, *rules, AlertRule("Any", '{__name__=~"depth.*"} > 600'))
     assert "reads depth:twice only where the server has recorded it" in history.failures[-1]
 
 
+@pytest.mark.server
 def test_passwords_in_labels_are_removed_and_their_alerts_stay_apart(server):
     keys = of(server, AlertRule("Down", "probe == 0")).episodes["key"].to_list()
     assert len(set(keys)) == 2
     assert not [word for word in WORDS if word in str(keys)]
 
 
+@pytest.mark.server
 def test_warning_of_the_server_is_passed_on(server):
     def warning(request):
         status, body = passed_on(server, request.path)
@@ -196,6 +210,7 @@ def alerts(url, folder, *options, rules=(FULL,)):
     return done.stdout
 
 
+@pytest.mark.server
 def test_thresholds_share_one_query(server, tmp_path):
     with front(lambda request: passed_on(server, request.path)) as (url, requests):
         shown = " ".join(alerts(url, tmp_path, "--vary", "threshold=300,100,900").split())
@@ -205,6 +220,7 @@ def test_thresholds_share_one_query(server, tmp_path):
     assert {each for each in queries if ">" in each} == {"depth > 100"}
 
 
+@pytest.mark.server
 def test_incidents_and_receivers_work_as_for_a_recording(server, tmp_path):
     (tmp_path / "known.csv").write_text(f"start,end\n{START + 1200},{START + 1800}\n")
     (tmp_path / "am.yml").write_text("{route: {receiver: ops}, receivers: [{name: ops}]}")

@@ -17,10 +17,12 @@ from foundation_lab.alerting.promql.labels import Labels, labels_of
 from foundation_lab.telemetry.metrics.notation import number_text, quoted, seconds
 from foundation_lab.telemetry.metrics.series import Series
 
-needs_promtool = pytest.mark.skipif(
-    shutil.which("promtool") is None,
-    reason="promtool is missing; install Debian's package prometheus",
-)
+
+def needs_promtool(test):
+    """Mark a test that runs promtool, and skip it where that is missing."""
+    reason = "promtool is missing; install Debian's package prometheus"
+    return pytest.mark.server(pytest.mark.skipif(not shutil.which("promtool"), reason=reason)(test))
+
 
 STEP = 15
 """Seconds between samples, and between evaluations of rules."""

@@ -65,9 +65,7 @@ def test_order_in_which_runs_end_does_not_matter(serial):
 
 
 @pytest.mark.filterwarnings("ignore:.*fork")
-@pytest.mark.parametrize(
-    "kind", [pytest.param(ThreadPoolExecutor, marks=pytest.mark.trials), ProcessPoolExecutor]
-)
+@pytest.mark.parametrize("kind", [ThreadPoolExecutor, ProcessPoolExecutor])
 def test_executors_of_the_standard_library_work_and_stay_open(kind, serial):
     with kind(2) as executor:
         assert lab.sweep(queue, **PLAN, executor=executor).digest == serial.digest
@@ -102,6 +100,7 @@ def test_function_that_cannot_be_sent_names_a_remedy_that_works(tmp_path):
     assert len(sweep_here(lambda seed: lock.locked(), out=tmp_path)) == 20
 
 
+@pytest.mark.server
 def test_dask_cluster_survives_crashing_runs_and_a_killed_worker(serial, tmp_path):
     pytest.importorskip("distributed")
     (crashes := tmp_path / "crashes").mkdir()
@@ -138,7 +137,7 @@ def started(program):
     )
 
 
-@pytest.mark.parametrize("end", ["killed", pytest.param("Ctrl-C", marks=pytest.mark.trials)])
+@pytest.mark.parametrize("end", ["killed", "Ctrl-C"])
 def test_sweep_resumes_without_repeating_a_finished_run(end, serial, tmp_path):
     program = f"""
 from functools import partial

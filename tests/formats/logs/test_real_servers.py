@@ -52,6 +52,7 @@ def exercise():
         yield run
 
 
+@pytest.mark.server
 def test_nginx_with_a_retry(exercise):
     check = exercise(servers.NGINX, OUTCOMES | {"/retry": "ok"})
     assert check.backend.requests["/retry"].attempts == 2
@@ -59,25 +60,30 @@ def test_nginx_with_a_retry(exercise):
         check(log, time_step=1)
 
 
+@pytest.mark.server
 def test_apache(exercise):
     check = exercise(servers.APACHE)
     check("access.log", time_step=1, unit="us")
     check("ltsv.log", time_step=1)
 
 
+@pytest.mark.server
 def test_haproxy_with_a_server_that_dies_after_the_status(exercise):
     exercise(servers.HAPROXY, OUTCOMES | {"/cut": "error"})("output.log")
 
 
+@pytest.mark.server
 def test_caddy(exercise):
     exercise(servers.CADDY)("access.log")
 
 
+@pytest.mark.server
 def test_tomcat(exercise):
     check = exercise(servers.TOMCAT)
     check("access.log", time_step=1, unit="us")
     check("w3c.log", time_step=1, duration_step=1)
 
 
+@pytest.mark.server
 def test_squid(exercise):
     exercise(servers.SQUID)("access.log")

@@ -30,6 +30,7 @@ def metrics(tmp_path_factory):
         yield url
 
 
+@pytest.mark.server
 def test_each_sample_of_the_period_is_read_once_whatever_the_limit(metrics):
     recording = formats.read(metrics, metric=["depth", 'depth{queue="a"}'], **PERIOD)
     rows = recording.frame("metric.sample", ["time", "value"]).rows()
@@ -37,6 +38,7 @@ def test_each_sample_of_the_period_is_read_once_whatever_the_limit(metrics):
     assert not recording.facts.unread
 
 
+@pytest.mark.server
 def test_recording_covers_the_period_that_was_asked_for(metrics):
     recording = formats.read(metrics, metric="odd", **PERIOD)
     rows = recording.frame("metric.sample", ["time", "value"]).rows()
@@ -48,11 +50,13 @@ def test_recording_covers_the_period_that_was_asked_for(metrics):
 @pytest.mark.parametrize(
     ("metric", "words"), [((), "They are: depth, odd"), ("dept", "did you mean 'depth'")]
 )
+@pytest.mark.server
 def test_missing_metric_is_answered_with_the_names(metrics, metric, words):
     with pytest.raises(InvalidFile, match=words):
         formats.read(metrics, metric=metric, **PERIOD)
 
 
+@pytest.mark.server
 def test_expression_in_place_of_a_metric_gets_a_remedy(metrics):
     with pytest.raises(OSError, match="is not a selector; give a metric"):
         formats.read(metrics, metric="rate(depth[1m])", **PERIOD)
@@ -63,6 +67,7 @@ def test_url_in_place_of_a_recording_is_not_repeated():
         Recording.load("http://me:s3cret@localhost:9090")
 
 
+@pytest.mark.server
 def test_warning_of_the_server_is_passed_on_each_time(metrics):
     def warning(request):
         status, body = passed_on(metrics, request.path)
@@ -74,6 +79,7 @@ def test_warning_of_the_server_is_passed_on_each_time(metrics):
                 assert "cache" not in str(formats.read(url, metric="odd", **PERIOD))
 
 
+@pytest.mark.server
 def test_command_stores_no_header(metrics, tmp_path, monkeypatch):
     monkeypatch.setenv("FOUNDATION_LAB_HEADERS", "Authorization=Bearer s3cret-t0ken")
     monkeypatch.chdir(tmp_path)
@@ -113,6 +119,7 @@ def traces():
 
 
 @pytest.mark.parametrize("limit", [25, 1000])
+@pytest.mark.server
 def test_all_traces_of_the_period_are_read_whatever_the_limit(traces, monkeypatch, limit):
     monkeypatch.setattr(client, "LIMIT", limit)
     recording = formats.read(traces, **PERIOD)
@@ -122,6 +129,7 @@ def test_all_traces_of_the_period_are_read_whatever_the_limit(traces, monkeypatc
     assert not recording.facts.unread
 
 
+@pytest.mark.server
 def test_lower_limit_of_the_server_is_found_and_a_full_instant_is_named(traces):
     def limited(request):
         return passed_on(traces, re.sub(r"limit=\d+", "limit=40", request.path))
@@ -132,6 +140,7 @@ def test_lower_limit_of_the_server_is_found_and_a_full_instant_is_named(traces):
     assert (starts != 2400.5).sum() == len(INSIDE) - BURST
 
 
+@pytest.mark.server
 def test_second_import_comes_from_the_cache_and_says_so(traces):
     with front(lambda request: passed_on(traces, request.path)) as (url, requests):
         first = formats.read(url, **PERIOD)
@@ -142,12 +151,14 @@ def test_second_import_comes_from_the_cache_and_says_so(traces):
     assert "from the cache" in str(second)
 
 
+@pytest.mark.server
 def test_sample_rate_applies_to_a_server(traces):
     recording = formats.read(traces, sample_rate=0.5, **PERIOD)
     assert 0.3 < len(recording) / 2 / len(INSIDE) < 0.7
     assert recording.facts.sample_rate == 0.5
 
 
+@pytest.mark.server
 def test_other_commands_take_the_period_as_a_setting(traces):
     url = Path(traces.replace("127.0.0.1", "localhost"))
     assert len(read_traces([url], ["last=9h"])) == 2 * (len(INSIDE) + 2)

@@ -85,6 +85,7 @@ def test_configuration_that_alertmanager_accepts_is_read_without_a_note(tmp_path
 
 
 @pytest.mark.skipif(shutil.which("amtool") is None, reason="install prometheus-alertmanager")
+@pytest.mark.server
 def test_amtool_refuses_and_accepts_the_same(tmp_path):
     texts = [text for note, text in REFUSED.items() if note != "before 0.27"]
     refused = len(texts)

@@ -145,6 +145,7 @@ def lasts_by_itself(fault: dict[str, Any]) -> bool:
 
 
 @pytest.mark.parametrize("fault", FAULTS, ids=str)
+@pytest.mark.grid
 def test_every_fault_is_injected_with_every_schedule(
     fault: dict[str, Any],
 ) -> None:

@@ -293,6 +293,7 @@ LIMITS: dict[str, tuple[Made, tuple[float, float], float]] = {
 
 
 @pytest.mark.parametrize(("make", "region", "share"), LIMITS.values(), ids=LIMITS)
+@pytest.mark.grid
 def test_limit_converges_near_the_capacity_of_the_backend(
     make: Made, region: tuple[float, float], share: float
 ) -> None:

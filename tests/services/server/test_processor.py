@@ -62,6 +62,7 @@ def test_serial_work_needs_a_core_too(sim):
     ],
 )
 @pytest.mark.parametrize("seconds", [1.0, exponential(1.0)])
+@pytest.mark.grid
 def test_the_mean_time_is_that_of_processor_sharing(sim, options, rate, mean, seconds):
     _, get = serving(sim, seconds, **options)
     Workload(sim, "web", poisson(rate), get)

@@ -42,9 +42,7 @@ def uvicorn_server():
     uvicorn.run(app, host="0.0.0.0", port=80, lifespan="off", log_config=None, ws="none")
 
 
-@pytest.mark.parametrize(
-    "server", [http_server, pytest.param(uvicorn_server, marks=[pytest.mark.trials, needs_uvicorn])]
-)
+@pytest.mark.parametrize("server", [http_server, pytest.param(uvicorn_server, marks=needs_uvicorn)])
 def test_web_server_answers_after_a_restart_and_not_in_a_partition(virtual, server):
     def fetch():
         began = virtual.now
