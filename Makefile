@@ -51,8 +51,8 @@ sleeps:  ## no test sleeps: the auditor finds none
 test:  ## the tests, without those that need a browser, a server, a download or many trials
 	$(BIN)pytest -n auto
 
-test-special:  ## those other tests, but not those of the manual, notebooks and downloads
-	$(BIN)pytest -q -n $(or $(SPECIAL_WORKERS),auto) -m 'special and not download' --ignore tests/notebooks $(WITHOUT_MANUAL)
+test-special:  ## those other tests, but not those of the manual and downloads
+	$(BIN)pytest -q -n $(or $(SPECIAL_WORKERS),auto) -m 'special and not download' $(WITHOUT_MANUAL)
 
 test-manual:  ## the examples and commands of README.md, the manual and --help, from the installed wheel
 	CI=true .ci/manual $(BIN)python -n auto $(MANUAL_TESTS)
