@@ -30,7 +30,15 @@ _MOST_COLUMNS: Final = 10
 """With more columns, those that an analysis adds lie beyond the edge of a notebook."""
 
 _TIME: Final = re.compile(r"mean_(time|wait|wait_served)")
-_SHARES: Final = ("share", "errors", "error_ratio", "utilisation", "own_work", "waiting")
+_SHARES: Final = (
+    "share",
+    "errors",
+    "error_ratio",
+    "usual_error_ratio",
+    "utilisation",
+    "own_work",
+    "waiting",
+)
 
 
 class Period(NamedTuple):

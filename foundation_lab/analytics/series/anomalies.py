@@ -1,4 +1,4 @@
-"""Detection of anomalies: values far from those of a trailing window."""
+"""Anomalies: unusual periods of calls, or values far from those of a trailing window."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ from foundation_lab.analytics.arguments import (
 from foundation_lab.analytics.floats import tick_count, ticks
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.series.anomaly_scores import may_be_anomalies
+from foundation_lab.analytics.series.unusual_periods import find_unusual_periods, holds_calls
 from foundation_lab.quantities import seconds
 
 if TYPE_CHECKING:
@@ -27,25 +28,34 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics.floats import Numbers
 
-_WINDOW = 300.0
+_WINDOW, _THRESHOLD, _MIN_POINTS, _MIN_DEVIATION = 300.0, 3.5, 10, 1e-9
 _TICK, _ROW = "__tick", "__row"
 
 
 def anomalies(
     frame: Frame,
-    column: str = "duration",
+    column: str | None = None,
     window: float | str | None = None,
     *,
-    threshold: float = 3.5,
+    threshold: float = _THRESHOLD,
     refractory: float | str = 0.0,
     by: str | Sequence[str] = (),
-    min_points: int = 10,
-    min_deviation: float = 1e-9,
+    min_points: int = _MIN_POINTS,
+    min_deviation: float = _MIN_DEVIATION,
     time: str = "time",
 ) -> Frame:
-    """Return the rows whose robust z-score against a trailing window reaches a threshold.
+    """Return the unusual periods of a recording or its calls, or the unusual values of a series.
 
-    If `window` is not given, a row must also score above 1 in `anomaly_scores`. This second check
+    **Periods.** For a recording, or its requests, calls or sessions, the result has a row for each
+    period in which they were slower or failed more often than in the rest of the time. A period has
+    at least five such calls, and lies at least twice as far above the usual level as any equally
+    long stretch of the rest. So single slow calls, and queues that form by chance, do not count.
+    A call is compared with those of its own operation, and nested calls count once. A steady rise
+    to less than ten times counts as usual; see `trend`. A quarter of the calls must be healthy.
+
+    **Values.** For any other frame, or if an argument other than `by` and `time` is given, the
+    result has the rows whose robust z-score against a trailing window reaches a threshold. If
+    `window` is not given, a row must also score above 1 in `anomaly_scores`. This second check
     avoids many false alarms on skewed values, such as latencies, and on counts of rare events. It
     applies only to rows with at least 58 earlier values.
 
@@ -66,7 +76,7 @@ def anomalies(
     Args:
         frame: A polars or pandas frame with rows in any order. If the rows of a group are not in
             time order, the rows are sorted by time. Rows with null or NaN in `column` are ignored.
-        column: Numeric column to check.
+        column: Numeric column whose single values are checked; by default `duration`.
         window: Length of the trailing window in seconds, or as text: ``"1h"``. The default is
             300 s. If 300 s would typically contain fewer than `min_points` rows, the default is 100
             times the median gap between rows.
@@ -79,7 +89,13 @@ def anomalies(
         time: Time column: seconds, dates, durations, or dates as text.
 
     Returns:
-        The flagged rows in the order of the frame: its columns, `baseline` (median), `spread`
+        The periods in time order: the columns of `by`, `time` and `end` (when its first and its
+        last call ended), `finding` (``slow``, ``failing`` or ``slow and failing``), `count`,
+        `duration` (the median of its successful calls), `baseline` (that median outside all
+        periods), `error_ratio`, `usual_error_ratio`, `score` (standard errors), `episode` and
+        `is_start`; each period is an episode.
+
+        Or the flagged rows in the order of the frame: its columns, `baseline` (median), `spread`
         (estimated standard deviation), `score`, `points` (rows in the window), `episode` (Int64,
         from 0 in each group) and `is_start` (Boolean, first row of its episode).
 
@@ -89,6 +105,16 @@ def anomalies(
             has the name of a result column, or a time is missing.
 
     Examples:
+        >>> from foundation_lab import Backend, ErrorRate, Simulation, Window, Workload, inject, lab
+        >>> from foundation_lab import poisson
+        >>> sim = Simulation(seed=1)
+        >>> db = Backend(sim, "db", concurrency=4, service_time=0.02)
+        >>> _ = Workload(sim, "readers", poisson(rate=10), db.request)
+        >>> _ = inject(sim, db, ErrorRate(rate=1), when=Window(start=20, duration=10))
+        >>> found = anomalies(lab.run(sim, until=60))
+        >>> [(round(time), round(end), what) for time, end, what in found[:, :3].rows()]
+        [(20, 30, 'failing')]
+
         The window 8, 9, 10, 11, 12 has median 10 and MAD 1, so 20 scores 10 / 1.4826.
 
         >>> import polars as pl
@@ -98,7 +124,11 @@ def anomalies(
         >>> found.select("time", "queue", "baseline", pl.col("score").round(3), "is_start").rows()
         [(5.0, 20, 10.0, 6.745, True)]
     """
-    timed = Timed.of(frame, time, column)
+    options = (column, window, threshold, refractory, min_points, min_deviation)
+    defaults = (None, None, _THRESHOLD, 0.0, _MIN_POINTS, _MIN_DEVIATION)
+    if options == defaults and holds_calls(frame):
+        return find_unusual_periods(frame, by, time)
+    timed = Timed.of(frame, time, "duration" if column is None else column)
     column = timed.column
     given = timed.rows
     groups = group_columns(given, by)
@@ -134,6 +164,8 @@ def anomalies(
     empty = _with_episodes(judged(rows.clear(), selects=False), gap)
     found = pl.concat([empty, *flagged]).sort(_ROW).drop(_ROW, _TICK)
     timed = timed.used_by("anomalies", "Anomalies of {}", groups, keeps_series=True)
+    if holds_calls(frame):
+        timed = timed.noting("these are single calls; without further arguments, you get periods")
     return timed.restored(found, "baseline", "spread")
 
 
@@ -153,7 +185,8 @@ def _scored(
     times, values = part[_TICK], part.select(value).to_series()
     found: Iterable[tuple[float, float, int]]
     if selects:
-        chosen = np.flatnonzero(may_be_anomalies(values.to_numpy()))
+        instants = part["time"].cast(pl.Float64).to_numpy()
+        chosen = np.flatnonzero(may_be_anomalies(values.to_numpy(), instants))
         past_of = partial(spread_before, times.to_numpy(), values.to_numpy(), period)
         found, part = map(past_of, chosen), part[chosen]
     else:

@@ -29,6 +29,11 @@ _FEWEST_VALUES: Final = 58  # before the first one that gets a score
 _MARGIN: Final = 1.05  # factor by which an anomaly exceeds everything before it
 _GROWTH: Final = 1.5  # factor by which a value soon after an anomaly exceeds it to be another one
 
+_MOST_BLOCKS: Final = 50  # earlier blocks, each as long as a segment, that show the ordinary range
+_RARE: Final = 7  # of these blocks may hold spikes; a value that is 1 of 100 occurs in 11 of them
+_SPIKE: Final = 3.0  # widths of the ordinary range: 12 standard deviations of normal values
+_DAY, _HOUR = 86_400.0, 3_600.0
+
 _BATCH: Final = 64  # segments that are compared with the same past
 _CHUNK: Final = 16 * _BATCH  # segments that are prepared together
 _ROUNDING: Final = 1e-6  # share of the deviation in the past below which a distance is 0
@@ -40,14 +45,17 @@ def anomaly_scores(
 ) -> Frame:
     """Return a frame with a score for every value, and the band in which it was to be expected.
 
-    A value with a score above 1 is an anomaly. The score is the larger of two ratios, divided by
+    A value with a score above 1 is an anomaly. The score is the largest of three ratios, divided by
     1.05:
 
     - how unusual the recent pattern is: the last 24 values form a segment, which is compared with
       the 2 most similar segments in the last 1000 values. The mean distance to these two segments
       is divided by the largest such distance seen in the last 1200 values;
     - how extreme the value is: its distance to the minimum or the maximum of all earlier values,
-      whichever is farther, divided by the difference between that maximum and minimum.
+      whichever is farther, divided by the difference between that maximum and minimum;
+    - whether it is a spike: the same ratio for the range of the last 1200 values without their
+      rare extremes, divided by 3. So one spike does not hide the next. This ratio does not count
+      within 24 values of another spike, nor if there was one at that hour of the day before.
 
     The scores of the 24 values after an anomaly are divided by 1.5. A lasting fault is therefore
     flagged only at its start, but a stronger fault that follows is still flagged.
@@ -92,31 +100,33 @@ def anomaly_scores(
     rows = timed.in_time_order(groups).rows
     values = rows[column].cast(pl.Float64)
     is_finite = values.is_finite().fill_null(value=False)
-    numbers = values.to_numpy()
+    numbers, times = values.to_numpy(), rows["time"].cast(pl.Float64).to_numpy()
     results = np.full((len(rows), len(_RESULTS)), np.nan)
     parts = rows.select(*groups, row=pl.int_range(pl.len())).filter(is_finite)
     for part in parts.partition_by(groups) if groups else [parts]:
         places = part["row"].to_numpy()
-        results[places] = _scores(numbers[places])
+        results[places] = _scores(numbers[places], times[places])
     found = pl.DataFrame(results, schema=list(_RESULTS), orient="row").fill_nan(None)
     timed = timed.used_by("anomaly_scores", "Anomaly scores of {}", groups)
     return timed.restored(rows.hstack(found), "expected", "low", "high")
 
 
-def may_be_anomalies(values: Numbers) -> Numbers:
+def may_be_anomalies(values: Numbers, times: Numbers) -> Numbers:
     """Return which values have a score above 1 or none: infinities and the first values."""
     found = np.ones(len(values), dtype=bool)
     is_finite = np.isfinite(values)
-    found[is_finite] = ~(_scores(values[is_finite])[:, 0] <= 1)  # NaN is not below 1
+    scores = _scores(values[is_finite], times[is_finite])[:, 0]
+    found[is_finite] = ~(scores <= 1)  # NaN is not below 1
     return found
 
 
-def _scores(values: Numbers) -> Numbers:
+def _scores(values: Numbers, times: Numbers) -> Numbers:
     """Return score, expected value and band of each of some finite numbers in order of time."""
     distances, expected = _distances(values)
     with np.errstate(divide="ignore", invalid="ignore"):
         novelty = distances / _largest_before(distances, _MOST_DISTANCES)
-    unusual = np.fmax(novelty, _extremeness(values)) / _MARGIN  # NaN, for 0 / 0, is ignored
+    extremeness = np.fmax(_extremeness(values), _spikes(values, times))
+    unusual = np.fmax(novelty, extremeness) / _MARGIN  # NaN, for 0 / 0, is ignored
     unusual[:_FEWEST_VALUES] = np.nan
     is_soon = _largest_before(unusual > 1, _SEGMENT) > 0
     score = np.where(is_soon, unusual / _GROWTH, unusual)
@@ -137,6 +147,31 @@ def _extremeness(values: Numbers) -> Numbers:
     distance[distance <= _PRECISION * np.abs(now)] = 0
     with np.errstate(divide="ignore", invalid="ignore"):
         return np.concatenate([[0.0], distance / (high - low)])
+
+
+def _spikes(values: Numbers, times: Numbers) -> Numbers:
+    """Return a ratio above 1 for each value that begins a spike, and 0 for all others."""
+    low, high = -_ordinary_maximum(-values), _ordinary_maximum(values)
+    distance, width = np.maximum(values - low, high - values), high - low
+    has_noise = width > _PRECISION * np.abs(high)
+    ratios = np.divide(distance, _SPIKE * width, out=np.zeros(len(values)), where=has_noise)
+    is_spike = ratios > _MARGIN
+    continues = _largest_before(is_spike, _SEGMENT) > 0
+    day_before = times - _DAY
+    first, last = np.searchsorted(times[is_spike], [day_before - _HOUR, day_before + _HOUR])
+    is_daily = last > first
+    return np.where(is_spike & ~continues & ~is_daily, ratios, 0.0)
+
+
+def _ordinary_maximum(values: Numbers) -> Numbers:
+    """Return the maximum before each value, without the highest blocks: 7, or a third of all."""
+    count = len(values) // _SEGMENT
+    maxima = values[: count * _SEGMENT].reshape(count, _SEGMENT).max(1)
+    padded = np.append(np.full(_MOST_BLOCKS, -np.inf), maxima)
+    earlier = np.sort(sliding_window_view(padded, _MOST_BLOCKS))
+    blocks = np.arange(count + 1)
+    left_out = np.minimum(blocks // 3, _RARE)
+    return np.repeat(earlier[blocks, -1 - left_out], _SEGMENT)[: len(values)]
 
 
 def _distances(values: Numbers) -> tuple[Numbers, Numbers]:

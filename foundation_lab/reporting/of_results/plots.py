@@ -36,6 +36,7 @@ from foundation_lab.reporting.of_results import (
     distribution_plots,
     guesses,
     last_window,
+    period_plots,
     relation_plots,
     series_plots,
     service_map,
@@ -190,6 +191,8 @@ def _over_time(
     analysed = rows if about.series is None else about.series
     if not about.title and not about.groups:
         about = replace(about, groups=guesses.groups(analysed, at))
+    if about.analysis == "anomalies" and "usual_error_ratio" in rows.columns:
+        return _titled(period_plots.unusual_periods(rows, about), about)
     draw = _OF_SERIES.get(about.analysis)
     if draw is None:
         shown = guesses.measures(rows, about) if column is None else [column]

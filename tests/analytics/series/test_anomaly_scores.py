@@ -4,7 +4,7 @@ import numpy as np
 import polars as pl
 import pytest
 
-from foundation_lab.analytics import anomaly_scores
+from foundation_lab.analytics import anomalies, anomaly_scores
 
 
 def series(values, **columns):
@@ -78,6 +78,34 @@ def test_weak_anomaly_does_not_mask_a_later_strong_one(chance):
     values[2040] += 500
     flagged = found(series(values))
     assert {2000, 2040} <= set(flagged)
+
+
+@pytest.mark.parametrize("size", [50, -50])
+@pytest.mark.parametrize("spikes", [[200, 600, 1000, 1300], [100, 150, 260, 330, 420, 500]])
+def test_spike_does_not_hide_the_next_ones(chance, spikes, size):
+    values = chance.normal(10, 1, 1440)
+    values[spikes] = 10 + size
+    assert set(spikes) <= set(found(series(values)))
+    assert set(spikes) <= set(anomalies(series(values), "value")["time"] // 60)
+
+
+def test_long_and_strong_fault_does_not_hide_weaker_spikes(chance):
+    latencies, spikes = chance.lognormal(0, 0.2, 1440), [500, 800, 1100, 1400]
+    latencies[200:260] *= 50
+    latencies[spikes] *= 10
+    assert set(spikes) <= set(found(series(latencies)))
+
+
+def test_nightly_job_is_an_anomaly_once_and_another_spike_is_one_too(chance):
+    values = chance.normal(10, 1, 5 * 288)
+    values[[200, 489, 775, 1064, 1200]] = 60
+    every_five_minutes = series(values).with_columns(pl.col("time") * 5)
+    assert [row for row in found(every_five_minutes) if values[row] == 60] == [200, 1200]
+
+
+def test_frequent_cache_misses_are_no_spikes(chance):
+    values = chance.normal(10, 1, 6000) + 100 * (chance.random(6000) < 0.015)
+    assert len([row for row in found(series(values)) if row > 1200]) <= 5
 
 
 def test_recovery_after_a_fault_is_no_anomaly(chance):

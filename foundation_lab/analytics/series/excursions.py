@@ -1,0 +1,209 @@
+"""Excursions: stretches in which a series of noisy values lies far above its usual level.
+
+The values belong to successive calls, and are logarithms of durations, or 1 for a failure and 0 for
+a success. No formula says how far such a series strays while all is well, because queues form and
+dissolve by chance. So the series is its own yardstick:
+
+1. Change points divide it into parts. Neighbouring parts above the usual level form a candidate.
+2. A candidate is an excursion if it lies far higher than any stretch of its length in the rest.
+3. Excursions would hide each other if they counted as the rest. So all candidates are set aside,
+   and the weakest is put back until one passes the test, as in Rosner's test for several outliers.
+
+The margins were measured on simulated queues; docs/evidence.md has the rates of error.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+
+from foundation_lab.analytics.autocorrelation import INDEPENDENT, correlation_time
+from foundation_lab.analytics.series.segmentation import best_division, explained
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.analytics.floats import Numbers
+
+FEWEST_VALUES: Final = 30
+"""Fewer values do not show what is usual."""
+
+_FEWEST_AFFECTED: Final = 5
+"""Fewer high values are single events, not a period."""
+
+_MOST_BLOCKS: Final = 2_000
+"""Values are averaged in at most this many blocks, which keeps the search below 0.1 s."""
+
+_MOST_CANDIDATES: Final = 100
+"""What happens more often than this is usual."""
+
+_USUAL_SHARE: Final = 0.25
+"""The share of the values that must be healthy."""
+
+_FEWEST_STRETCHES: Final = 8
+"""The rest is cut into at least as many stretches, so that their highest one means something."""
+
+_LEAST_SCORE: Final = 5.0
+"""Normal values reach this many standard errors in one of 3 million stretches."""
+
+_MARGIN: Final = 2.0
+"""The factor by which an excursion exceeds the highest stretch of the rest."""
+
+_MARGIN_OF_QUEUE: Final = 4.0
+"""The same if it builds up and drains like a queue. With 2, one healthy queue in five has one."""
+
+_FEWEST_BLOCKS: Final = 10
+"""Fewer blocks do not show whether a candidate is a queue."""
+
+_PREFERENCE: Final = 0.75
+"""A step can choose its place, so it must leave at most this share of the deviations of a line."""
+
+
+class Scale(NamedTuple):
+    """What differences mean for one kind of values.
+
+    Attributes:
+        least_rise: A smaller rise above the usual level does not matter.
+        huge_rise: A queue does not rise this far by chance.
+        least_noise: The standard deviation that is assumed even if the values vary less.
+    """
+
+    least_rise: float
+    huge_rise: float
+    least_noise: float
+
+
+class Excursion(NamedTuple):
+    """The values from `begin` to before `end`, and by how many standard errors they are higher."""
+
+    begin: int
+    end: int
+    score: float
+
+
+def find_excursions(values: Numbers, scale: Scale) -> list[Excursion]:
+    """Return the excursions of finite values, in their order. They may touch or overlap."""
+    if len(values) < FEWEST_VALUES:
+        return []
+    size = max(3, math.ceil(len(values) / _MOST_BLOCKS))
+    starts = np.arange(0, len(values) - size + 1, size)
+    bounds = np.append(starts, len(values))
+    blocks = np.add.reduceat(values, starts) / np.diff(bounds)
+    scale = scale._replace(least_noise=scale.least_noise / math.sqrt(size))
+
+    candidates = _find_candidates(blocks, scale)
+    is_usual = np.ones(len(blocks), dtype=bool)
+    for candidate in candidates:
+        is_usual[candidate] = False
+    while candidates and not _score(blocks[candidates[-1]], blocks[is_usual], scale):
+        is_usual[candidates.pop()] = True
+
+    rest = blocks[is_usual]
+    found = []
+    for candidate in candidates:
+        halfway = (blocks[candidate].mean() + rest.mean()) / 2
+        begin, end = bounds[candidate.start], bounds[candidate.stop]
+        begin, end = _find_edges(values, halfway, begin, end, reach=2 * size)
+        affected = np.sum(values[begin:end] > halfway)
+        score = _score(blocks[candidate], rest, scale)
+        if score and affected >= _FEWEST_AFFECTED:
+            found.append(Excursion(begin, end, score))
+    return sorted(found)
+
+
+def fit_drift(values: Numbers) -> Numbers:
+    """Return the straight line that a series follows; zeros if a single step describes it better.
+
+    The line is fitted to the medians of 15 parts, by the median of the slopes between them (Theil
+    and Sen), so that an excursion does not tilt it.
+    """
+    if len(values) < FEWEST_VALUES:
+        return np.zeros(len(values))
+    medians = np.array([np.median(part) for part in np.array_split(values, 15)])
+    places = np.arange(len(medians))
+    first, second = np.triu_indices(len(medians), 1)
+    slope = np.median((medians[second] - medians[first]) / (second - first))
+    step = 1 + int(explained(medians, places[1:]).argmax())
+    beside_step = _deviation(medians[:step]) + _deviation(medians[step:])
+    beside_line = _deviation(medians - slope * places)
+    if beside_step <= _PREFERENCE * beside_line:
+        return np.zeros(len(values))
+    return np.linspace(0, slope * len(medians), len(values))
+
+
+# -- private ---------------------------------------------------------------------------------------
+
+
+def _find_candidates(blocks: Numbers, scale: Scale) -> list[slice]:
+    """Return the stretches above the usual level, the strongest first."""
+    variance = max(np.mean(np.diff(blocks) ** 2) / 2, scale.least_noise**2)
+    changes = best_division(blocks, least=2, penalty=3 * variance * math.log(len(blocks)))
+    bounds = np.array([0, *changes, len(blocks)])
+    lengths = np.diff(bounds)
+    levels = np.add.reduceat(blocks, bounds[:-1]) / lengths
+    usual = np.quantile(np.repeat(levels, lengths), _USUAL_SHARE)
+    is_high = levels - usual > scale.least_rise
+    runs = np.flatnonzero(np.diff(is_high, prepend=False, append=False)).reshape(-1, 2)
+    sums = np.cumsum(np.append(0.0, blocks - usual))
+    found = [each for first, last in runs for each in _split_run(bounds[first : last + 1], sums)]
+    strongest = sorted(found, reverse=True)[:_MOST_CANDIDATES]
+    return [slice(begin, end) for _, begin, end in strongest]
+
+
+def _split_run(bounds: Numbers, sums: Numbers) -> Iterator[tuple[float, int, int]]:
+    """Yield strength and bounds of the strongest stretch of a run, then those of what is left.
+
+    Otherwise, a long and slightly raised neighbour would dilute a short excursion.
+    """
+    runs = [bounds]
+    while runs:
+        run = runs.pop()
+        first, last = np.triu_indices(len(run), 1)
+        strengths = (sums[run[last]] - sums[run[first]]) / np.sqrt(run[last] - run[first])
+        best = strengths.argmax()
+        yield strengths[best], run[first[best]], run[last[best]]
+        runs += [left for left in (run[: first[best] + 1], run[last[best] :]) if len(left) > 1]
+
+
+def _score(candidate: Numbers, rest: Numbers, scale: Scale) -> float:
+    """Return by how many standard errors a candidate lies above the rest; 0 if it may be chance."""
+    rise = float(candidate.mean() - rest.mean())
+    highest_of_rest = _highest_stretch(rest - rest.mean(), len(candidate))
+    if rise <= max(_MARGIN * highest_of_rest, scale.least_rise):
+        return 0.0
+    residuals = np.append(rest - rest.mean(), candidate - candidate.mean())
+    alike = 1.0  # the number of successive blocks that are worth one independent block
+    if rise < scale.huge_rise:
+        may_be_queue = len(candidate) < _FEWEST_BLOCKS or correlation_time(candidate) > INDEPENDENT
+        if may_be_queue and rise <= _MARGIN_OF_QUEUE * highest_of_rest:
+            return 0.0
+        alike = max(correlation_time(residuals), 1.0)
+    variance = max(residuals.var(), scale.least_noise**2)
+    of_candidate = variance * min(alike / len(candidate), 1.0)
+    of_rest = variance * alike / len(rest)
+    score = rise / math.sqrt(of_candidate + of_rest)
+    return score if score >= _LEAST_SCORE else 0.0
+
+
+def _highest_stretch(values: Numbers, length: int) -> float:
+    """Return the largest mean of `length` successive values, or of fewer if there are not many."""
+    length = max(1, min(length, len(values) // _FEWEST_STRETCHES))
+    sums = np.cumsum(np.append(0.0, values))
+    return float(np.max(sums[length:] - sums[:-length])) / length
+
+
+def _find_edges(values: Numbers, level: float, begin: int, end: int, reach: int) -> tuple[int, int]:
+    """Return the bounds nearby between which the values exceed a level by the largest sum."""
+    first = max(begin - reach, 0)
+    sums = np.cumsum(np.append(0.0, values[first : end + reach] - level))
+    start = int(sums[: begin + reach - first].argmin())
+    earliest_stop = max(end - reach - first, start + 1)
+    stop = earliest_stop + int(sums[earliest_stop:].argmax())
+    return int(first + start), int(first + stop)
+
+
+def _deviation(values: Numbers) -> float:
+    """Return the sum of the distances from the median."""
+    return float(np.abs(values - np.median(values)).sum())

@@ -1,0 +1,205 @@
+"""The periods in which calls were slower or failed more often than usual; see `anomalies`."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.arguments import group_columns
+from foundation_lab.analytics.frames import Frame, Timed, as_polars
+from foundation_lab.analytics.series.excursions import (
+    FEWEST_VALUES,
+    Scale,
+    find_excursions,
+    fit_drift,
+)
+from foundation_lab.analytics.subjects import lack_of_calls, unmixed
+from foundation_lab.analytics.wording import count_text, duration_text, share_text
+from foundation_lab.clock import Clock
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+_OF_DURATIONS: Final = Scale(least_rise=math.log(1.25), huge_rise=math.log(10), least_noise=0.01)
+"""For logarithms: a quarter more is noticed, and a queue at 90 % seldom reaches ten times."""
+
+_OF_FAILURES: Final = Scale(least_rise=0.01, huge_rise=0.5, least_noise=0.1)
+"""For shares: the least noise is that of 1 % of failures, so that a few are no period."""
+
+_SHORTEST: Final = 1e-6
+"""The seconds that replace a duration of 0, which has no logarithm."""
+
+_NOTABLE_DRIFT: Final = 1.5
+"""The factor of a steady change that the caption mentions; smaller ones are often chance."""
+
+_MOST_SENTENCES: Final = 4
+
+_COLUMNS: Final[dict[str, Any]] = {
+    "time": pl.Float64,
+    "end": pl.Float64,
+    "finding": pl.String,
+    "count": pl.Int64,
+    "duration": pl.Float64,
+    "baseline": pl.Float64,
+    "error_ratio": pl.Float64,
+    "usual_error_ratio": pl.Float64,
+    "score": pl.Float64,
+    "episode": pl.Int64,
+    "is_start": pl.Boolean,
+}
+
+IS_OK: Final = pl.col("outcome").cast(pl.String).eq_missing("ok")
+"""Whether a call has succeeded."""
+
+
+class _Period(NamedTuple):
+    """The calls from number `begin` to before `end`, and what is unusual about them."""
+
+    begin: int
+    end: int
+    score: float
+    findings: frozenset[str]
+
+
+def holds_calls(frame: object) -> bool:
+    """Return whether a frame or a recording has calls, requests or sessions as its rows."""
+    rows, _ = as_polars(frame)
+    has_columns = {"sequence", "start", "duration", "outcome"} <= set(rows.columns)
+    return has_columns and not lack_of_calls(frame)
+
+
+def find_unusual_periods(frame: Frame, by: str | Sequence[str], time: str) -> Frame:
+    """Return the result of `anomalies` for calls."""
+    timed = Timed.of(unmixed(frame, by), time, "duration")
+    groups = group_columns(timed.rows, by, reserved=list(_COLUMNS))
+    timed = timed.in_time_order()
+    calls = _drop_nested(timed.rows, groups)
+    timed = timed.of_rows(calls).used_by("anomalies", "Unusual periods", groups, keeps_series=True)
+
+    parts = calls.partition_by(groups, maintain_order=True) if groups else [calls]
+    judged = [part for part in parts if len(part) >= FEWEST_VALUES]
+    rows, drifts = [], []
+    for part in judged:
+        key = part.select(groups).row(0) if groups else ()
+        periods, drift = _find_periods(part)
+        rows += [(*key, *row) for row in _describe_periods(part, periods)]
+        drifts.append(drift)
+    schema = {name: calls.schema[name] for name in groups} | _COLUMNS
+    found = pl.DataFrame(rows, schema=schema, orient="row").sort("time", maintain_order=True)
+
+    notes = _list_periods(found, timed) if judged else []
+    if len(judged) < len(parts) or not parts:
+        subject = count_text(len(parts) - len(judged), "group") if groups else "these rows"
+        notes.append(f"{subject} cannot be judged: it takes {FEWEST_VALUES} calls to see the usual")
+    if max(drifts, default=0.0) > math.log(_NOTABLE_DRIFT):
+        notes.append("a steady change of the durations counts as usual; analytics.trend shows it")
+    series = cast("pl.DataFrame", timed.about.series).with_columns(calls["outcome"])
+    timed = replace(timed, about=replace(timed.about, series=series, time="time")).noting(*notes)
+    seconds = ["duration", "baseline"] if timed.about.is_seconds else []
+    return timed.converted(found, "time", "end", seconds=seconds)
+
+
+# -- private ---------------------------------------------------------------------------------------
+
+
+def _drop_nested(calls: pl.DataFrame, groups: Sequence[str]) -> pl.DataFrame:
+    """Return the calls that are not part of another call of their group."""
+    if "parent" not in calls.columns or not calls["parent"].count():
+        return calls
+    enclosing = calls.select(*groups, parent=pl.col("sequence").cast(calls.schema["parent"]))
+    keys = [*groups, "parent"]
+    return calls.join(enclosing, on=keys, how="anti", nulls_equal=True, maintain_order="left")
+
+
+def _find_periods(calls: pl.DataFrame) -> tuple[list[_Period], float]:
+    """Return the periods of one group, and the logarithm of the steady change of its durations."""
+    is_ok = calls.select(IS_OK).to_series()
+    failures = (~is_ok).cast(pl.Float64).to_numpy()
+    periods = [
+        _Period(*each, frozenset({"failing"})) for each in find_excursions(failures, _OF_FAILURES)
+    ]
+    is_measured = is_ok & calls["duration"].cast(pl.Float64).is_finite().fill_null(value=False)
+    numbers = np.flatnonzero(is_measured.to_numpy())
+    slowness = _relate_to_routes(calls.filter(is_measured))
+    drift = fit_drift(slowness)
+    change = float(np.ptp(drift)) if len(drift) else 0.0
+    if change >= _OF_DURATIONS.huge_rise:  # an overload, which is not usual
+        drift, change = np.zeros(len(drift)), 0.0
+    for begin, end, score in find_excursions(slowness - drift, _OF_DURATIONS):
+        bounds = int(numbers[begin]), int(numbers[end - 1]) + 1
+        periods.append(_Period(*bounds, score, frozenset({"slow"})))
+    return _merge_overlaps(periods), change
+
+
+def _relate_to_routes(calls: pl.DataFrame) -> np.ndarray:
+    """Return the logarithm of each duration, less the median of its route.
+
+    So a time with more calls of a slow route is no slow period. Rare routes share one median.
+    """
+    logarithm = pl.col("duration").cast(pl.Float64).clip(lower_bound=_SHORTEST).log()
+    usual = logarithm.median()
+    if route := [name for name in ("service", "operation", "protocol") if name in calls.columns]:
+        is_frequent = pl.len().over(route) >= FEWEST_VALUES
+        usual = pl.when(is_frequent).then(usual.over(route)).otherwise(usual)
+    return calls.select(logarithm - usual).to_series().to_numpy()
+
+
+def _merge_overlaps(periods: list[_Period]) -> list[_Period]:
+    """Return the periods in their order; those that touch become one."""
+    merged: list[_Period] = []
+    for period in sorted(periods):
+        if not merged or period.begin > merged[-1].end:
+            merged.append(period)
+            continue
+        last = merged[-1]
+        end, score = max(last.end, period.end), max(last.score, period.score)
+        merged[-1] = _Period(last.begin, end, score, last.findings | period.findings)
+    return merged
+
+
+def _describe_periods(calls: pl.DataFrame, periods: list[_Period]) -> list[tuple[Any, ...]]:
+    """Return a row with the values of `_COLUMNS` for each period."""
+    is_usual = np.ones(len(calls), dtype=bool)
+    for period in periods:
+        is_usual[period.begin : period.end] = False
+    median = pl.col("duration").cast(pl.Float64).fill_nan(None).filter(IS_OK).median()
+    figures = median, (~IS_OK).mean()
+    baseline, usual_errors = calls.filter(is_usual).select(figures).row(0)
+    rows = []
+    for number, period in enumerate(periods):
+        inside = calls[period.begin : period.end]
+        duration, errors = inside.select(figures).row(0)
+        when = inside["time"][0], inside["time"][-1]
+        what = " and ".join(sorted(period.findings, reverse=True)), len(inside)
+        how_much = duration, baseline, errors, usual_errors, period.score
+        rows.append((*when, *what, *how_much, number, True))
+    return rows
+
+
+def _list_periods(found: pl.DataFrame, timed: Timed[Any]) -> list[str]:
+    """Return a sentence for each of the clearest periods."""
+    if found.is_empty():
+        return ["no period was unusually slow or had unusually many failures"]
+    clock = Clock.of(timed.origin, timed.rows["time"][-1])
+    as_text = duration_text if timed.about.is_seconds else "{:.3g}".format
+    clearest = found.sort("score", descending=True, maintain_order=True).head(_MOST_SENTENCES)
+    sentences = []
+    for row in clearest.sort("time", maintain_order=True).iter_rows(named=True):
+        facts = []
+        if "slow" in row["finding"]:
+            usual = as_text(row["baseline"] or 0.0)
+            facts.append(f"the median was {as_text(row['duration'])} instead of {usual}")
+        if "failing" in row["finding"]:
+            usual = share_text(row["usual_error_ratio"] or 0.0)
+            facts.append(f"{share_text(row['error_ratio'])} failed instead of {usual}")
+        group = " ".join(str(row[name]) for name in timed.about.groups)
+        when = f"from {clock.period(row['time'], row['end'])}"
+        where = f"in {group}, " if group else ""
+        sentences.append(f"{where}{when}, {' and '.join(facts)}")
+    if len(found) > len(clearest):
+        sentences.append(f"these are the clearest of {len(found):,} periods")
+    return sentences

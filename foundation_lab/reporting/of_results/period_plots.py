@@ -1,0 +1,166 @@
+"""The plot of unusual periods: durations and failures over time, with each period shaded."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import product
+from typing import TYPE_CHECKING, Any, Final
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.series.unusual_periods import IS_OK
+from foundation_lab.reporting.drawing.canvas import MAX_POINTS
+from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.marks import (
+    Label,
+    Line,
+    Marker,
+    Points,
+    Position,
+    Share,
+    period,
+)
+from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.of_results.parts import (
+    ValueAxis,
+    add_line,
+    floats,
+    group_name,
+    groups_of,
+    over_time,
+)
+from foundation_lab.reporting.palette import BLACK, BLUE, GREY, ORANGE, RED, translucent
+from foundation_lab.reporting.units import count_text, number_text, share_text
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.display import About
+    from foundation_lab.reporting.drawing.canvas import Canvas
+    from foundation_lab.reporting.drawing.chart import Chart
+    from foundation_lab.reporting.drawing.timeline import TimeColumn
+
+_MOST_WINDOWS: Final = 100
+_IN_WINDOW: Final = 20
+"""The mean number of calls in a window; the median of fewer would be restless."""
+
+_LABEL_WIDTH: Final = 0.2
+"""The share of the chart's width that a label may need."""
+
+_SHADE: Final = translucent(ORANGE, 0.2)
+_HEIGHT: Final = 360
+_MOST_PERIODS: Final = 200
+_PART: Final = "__part"
+
+
+def unusual_periods(found: pl.DataFrame, about: About) -> Chart:
+    """Return the median duration and the failures of each group, with the unusual periods."""
+    calls = about.series if about.series is not None and "outcome" in about.series else None
+    windows = found if calls is None else _summarise(calls, found, about)
+    most_failed = 100 * float(floats(windows["error_ratio"]).max())
+    panels = range(2 if most_failed else 1)
+    times = pl.concat([windows["time"], found["end"].cast(windows["time"].dtype)])
+    canvas, time = over_time(
+        "Unusual periods", times, headings=[""] * len(panels), panel_height=_HEIGHT // len(panels)
+    )
+    y = ValueAxis(about, windows["duration"], name="duration")
+    canvas.set_axes(0, y=Axis(y.title, "log"))
+    if most_failed:
+        canvas.set_axes(1, y=Axis("failed (%)", from_zero=True))
+    if calls is not None and not about.groups:
+        canvas.add(_dots(calls, time, y))
+    for name, rows, colour in groups_of(canvas, windows, about.groups):
+        x, failed = time.at(rows["time"]), 100 * floats(rows["error_ratio"])
+        medians = Line(name or "median", x, y.at(rows["duration"]), unit=y.unit, width=2)
+        add_line(canvas, replace(medians, colour=colour if name else BLUE))
+        if most_failed:
+            failures = Line(name or "failed", x, failed, panel=1, unit="%", width=2)
+            add_line(canvas, replace(failures, colour=colour if name else RED))
+    clearest = found.sort("score", descending=True, maintain_order=True).head(_MOST_PERIODS)
+    _shade_periods(canvas, time, clearest, panels)
+    _label_periods(canvas, time, clearest, about, room=_LABEL_WIDTH * np.ptp(time.at(times)))
+    if len(found) <= 1 and about.notes:
+        canvas.notes.append(about.notes[0])
+    else:
+        canvas.notes.append(count_text(len(found), "unusual period"))
+    return canvas.finish()
+
+
+def _summarise(calls: pl.DataFrame, found: pl.DataFrame, about: About) -> pl.DataFrame:
+    """Return the median and the failures in windows, first those of groups with unusual periods.
+
+    No window crosses the edge of a period, so that even a short period has its true height.
+    """
+    times = calls["time"]
+    begun, ended = (found[name].cast(times.dtype).sort() for name in ("time", "end"))
+    edges_passed = begun.search_sorted(times, "right") + ended.search_sorted(times, "left")
+    count = (pl.len() // _IN_WINDOW).clip(_IN_WINDOW, _MOST_WINDOWS)
+    count = count.over(about.groups) if about.groups else count
+    instant = pl.col("time").to_physical().cast(pl.Float64)
+    passed = instant - instant.min().over(_PART)
+    length = passed.max().over(_PART)
+    count_of_part = (count * length / (instant.max() - instant.min())).round().clip(lower_bound=1)
+    window = (count_of_part * passed / length).floor().clip(upper_bound=count_of_part - 1)
+    windows = (
+        calls.with_columns(edges_passed.alias(_PART))
+        .group_by(*about.groups, _PART, window.alias("__window"), maintain_order=True)
+        .agg(
+            pl.col("time").mean(),
+            pl.col("duration").filter(IS_OK).median(),
+            error_ratio=(~IS_OK).mean(),
+        )
+    )
+    if not about.groups:
+        return windows
+    scores = found.group_by(about.groups).agg(__score=pl.max("score"))
+    ranked = windows.join(scores, about.groups, "left", nulls_equal=True, maintain_order="left")
+    return ranked.sort("__score", descending=True, nulls_last=True, maintain_order=True)
+
+
+def _dots(calls: pl.DataFrame, time: TimeColumn, y: ValueAxis) -> Points:
+    """Return a dot for each successful call, or for an even choice of them."""
+    successes = calls.filter(IS_OK, pl.col("duration") > 0)
+    shown = successes.gather_every(len(successes) // MAX_POINTS + 1)
+    name = "successes" if len(shown) == len(successes) else "a sample of the successes"
+    places = time.at(shown["time"]), y.at(shown["duration"])
+    return Points(name, *places, translucent(GREY, 0.5), marker=Marker(3), unit=y.unit)
+
+
+def _shade_periods(canvas: Canvas, time: TimeColumn, found: pl.DataFrame, panels: range) -> None:
+    """Add a box to each panel for each period; periods of several groups may share one."""
+    spans: list[list[Any]] = []
+    for start, end in sorted(zip(time.at(found["time"]), time.at(found["end"]), strict=True)):
+        if spans and start <= spans[-1][1]:
+            spans[-1][1] = max(spans[-1][1], end)
+        else:
+            spans.append([start, end])
+    for (start, end), panel in product(spans, panels):
+        box = period(start, end, _SHADE, outline=_SHADE, panel=panel)
+        canvas.annotate(replace(box, name="unusual period"))
+
+
+def _label_periods(
+    canvas: Canvas, time: TimeColumn, found: pl.DataFrame, about: About, room: Any
+) -> None:
+    """Add a label to each period that has room: what happened, or else in which groups."""
+    starts, ends = time.at(found["time"]), time.at(found["end"])
+    labelled: list[Any] = []
+    for middle, row in zip(starts + (ends - starts) / 2, found.to_dicts(), strict=True):
+        if any(abs(middle - other) < room for other in labelled):
+            continue
+        labelled.append(middle)
+        if about.groups:
+            at_once = found.filter((starts <= middle) & (middle <= ends)).select(about.groups)
+            text = shortened(", ".join(map(group_name, at_once.rows())))
+        else:
+            text = _describe(row)
+        canvas.annotate(Label(text, Position(middle, Share(0), up=4), BLACK, edge="bottom"))
+
+
+def _describe(row: dict[str, Any]) -> str:
+    facts = []
+    if "slow" in row["finding"]:
+        ratio = round(row["duration"] / row["baseline"], 1) if row["baseline"] else 1
+        facts.append(f"{number_text(ratio)} × as slow" if ratio > 1 else "slow")
+    if "failing" in row["finding"]:
+        facts.append(f"{share_text(round(row['error_ratio'], 3))} failed")
+    return "\n".join(facts)
