@@ -202,7 +202,7 @@ def test_long_assertion_names_are_equivalent_to_the_short_ones() -> None:
     breaker = CircuitBreaker(sim, "test_service", failure_threshold=3)
     change = ("foundation", "circuit_breaker", "state_change")
     service_id = "test_service"
-    with refute_telemetry_event(sim, change), capture_telemetry(sim, change) as captured:
+    with capture_telemetry(sim, change) as captured, refute_telemetry_event(sim, change):
         sim.process(calling(breaker, fail, times=2))
     assert len(captured) == 0
     with assert_telemetry_sequence(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 from pathlib import Path
@@ -15,6 +16,11 @@ from foundation_lab.cli.output_files import created
 
 _STARTER = Path(__file__).with_name("starter")
 """The files of a new project, with NAME in place of its name."""
+
+
+_SETTINGS = "pytest.ini"
+_OTHER_SETTINGS = (".pytest.ini", "pytest.toml", "pyproject.toml", "tox.ini", "setup.cfg")
+"""The files in which a folder may have settings for pytest already; ours would hide them."""
 
 
 @app.command(epilog=examples("new checkout"))
@@ -43,6 +49,8 @@ def new(
         path: original.read_bytes().replace(b"NAME", name.encode())
         for path, original in files.items()
     }
+    if not any(os.path.lexists(folder / each) for each in (_SETTINGS, *_OTHER_SETTINGS)):
+        contents[folder / _SETTINGS] = (_STARTER / f"{_SETTINGS}.txt").read_bytes()
     for path in _created_together(folder, contents):
         show(path)
     notebook, scenario, test = (shlex.quote(path.as_posix()) for path in files)

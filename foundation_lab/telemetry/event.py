@@ -27,7 +27,14 @@ class Measurement(msgspec.Struct, frozen=True):
 
 
 class Metadata(msgspec.Struct, frozen=True):
-    """Marks a field as a label."""
+    """Marks a field as a label.
+
+    Attributes:
+        values: All values that the label can have, if they are known. A test that refutes another
+            value gets a warning. They are not checked when an event is emitted, and not stored.
+    """
+
+    values: tuple[str, ...] = ()
 
 
 Seconds = Annotated[float, Measurement("s")]
@@ -39,6 +46,12 @@ Labels = Annotated[tuple[str, ...], Metadata()]
 Details = Annotated[dict[str, Any], Metadata()]
 OptionalSeconds = Annotated[float | None, Measurement("s")]
 OptionalLabel = Annotated[str | None, Metadata()]
+
+OUTCOMES = ("ok", "error", "timeout", "rejected", "cancelled")
+"""The ways in which a call can end."""
+
+Outcome = Annotated[str, Metadata(OUTCOMES)]
+HealthStatus = Annotated[str, Metadata(("healthy", "degraded", "unhealthy", "unknown"))]
 
 SUBJECT_FIELDS = (
     "service_id",
@@ -79,6 +92,7 @@ class Field(msgspec.Struct, frozen=True):
         type: The Python type, without the mark and without ``None``.
         optional: Whether ``None`` is allowed.
         unit: The unit of a measurement; ``None`` for metadata.
+        values: All values of a label, if its class declares them.
     """
 
     name: str
@@ -86,6 +100,7 @@ class Field(msgspec.Struct, frozen=True):
     type: Any
     optional: bool
     unit: str | None
+    values: tuple[str, ...] = ()
 
     @property
     def kind(self) -> str:
@@ -310,4 +325,5 @@ def _field(cls: type[Event], attribute: str, name: str, hint: Any) -> Field:
         type=plain,
         optional=optional,
         unit=mark.unit if isinstance(mark, Measurement) else None,
+        values=mark.values if isinstance(mark, Metadata) else (),
     )

@@ -6,9 +6,6 @@ from foundation_lab.testing.clock_and_events import (
 from foundation_lab.testing.configuration import (
     settings as settings,
 )
-from foundation_lab.testing.expecting.conditions import (
-    VacuousWait as VacuousWait,
-)
 from foundation_lab.testing.expecting.event_counts import (
     capture_events as capture_events,
     capture_telemetry as capture_telemetry,
@@ -37,6 +34,9 @@ from foundation_lab.testing.expecting.steps import (
 from foundation_lab.testing.exploring.exploration import Exploration as Exploration
 from foundation_lab.testing.exploring.schedules import (
     lab_schedules as lab_schedules,
+)
+from foundation_lab.testing.guarding.vacuous import (
+    VacuousWait as VacuousWait,
 )
 from foundation_lab.testing.leaks import (
     check_leaks as check_leaks,

@@ -64,22 +64,6 @@ def describe_wanted(value: object) -> str:
     return str(value) if getattr(value, "spells_itself", False) else describe_got(value)
 
 
-def is_misspelt(name: str, other: str) -> bool:
-    """Return whether two names differ only by a typing error.
-
-    That is one letter too many, too few or wrong, two letters swapped, or other punctuation.
-
-    >>> [is_misspelt("shop.sold", other) for other in ("shop.slod", "shop_sold", "shop.held")]
-    [True, True, False]
-    """
-    one, two = (re.sub(r"[\W_]", "", text).casefold() for text in (name, other))
-    while one and two and one[0] == two[0]:
-        one, two = one[1:], two[1:]
-    while one and two and one[-1] == two[-1]:
-        one, two = one[:-1], two[:-1]
-    return max(len(one), len(two)) <= 1 or (len(one) == 2 and one == two[::-1])
-
-
 def _lambda(function: FunctionType) -> str:
     body = _body(function.__code__)
     if not body:

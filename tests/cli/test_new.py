@@ -55,3 +55,14 @@ def test_full_disk_is_named_and_leaves_the_name_free(tmp_path, monkeypatch):
         failed = CliRunner().invoke(app, ["new", "shop"])
     assert str(failed.exception).endswith("is full: shop is not written")
     assert CliRunner().invoke(app, ["new", "shop"]).exit_code == 0
+
+
+def test_project_turns_vacuous_checks_into_errors_unless_it_has_settings(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "old").mkdir()
+    (tmp_path / "old" / "pyproject.toml").touch()
+    for name in ("shop", "old"):
+        assert CliRunner().invoke(app, ["new", name]).exit_code == 0
+    settings = (tmp_path / "shop" / "pytest.ini").read_text()
+    assert "error::foundation_lab.testing.VacuousWait" in settings
+    assert not (tmp_path / "old" / "pytest.ini").exists()

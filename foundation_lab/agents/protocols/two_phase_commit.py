@@ -11,11 +11,11 @@ Obermarck, "Transaction Management in the R* Distributed Database Management Sys
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar, Final
+from typing import TYPE_CHECKING, Annotated, ClassVar, Final
 
 from foundation_lab.agents.protocols.protocol import as_members
 from foundation_lab.quantities import PositiveSeconds, converts_arguments
-from foundation_lab.telemetry import Event, Invariant, Label
+from foundation_lab.telemetry import Event, Invariant, Label, Metadata
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -31,7 +31,7 @@ class Ended(Event, frozen=True):
 
     agent_id: Label
     transaction: Label
-    outcome: Label
+    outcome: Annotated[str, Metadata(("commit", "abort"))]
 
 
 ALL_OR_NONE: Final = Invariant(

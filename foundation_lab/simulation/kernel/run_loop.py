@@ -12,6 +12,7 @@ from itertools import islice, repeat
 from sys import getrefcount
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final
+from weakref import ref
 
 import simpy
 from simpy.core import EmptySchedule, StopSimulation
@@ -34,6 +35,9 @@ PROGRESS_EVERY = 4096
 
 LOOK_EVERY = 65536
 """Number of steps between two checks that time advances."""
+
+LAST_USED: Final[list[Callable[[], object]]] = [lambda: None]
+"""A weak reference to the environment that was created or run last, for the checks of tests."""
 
 
 def _references_of_an_ended_process() -> int:
@@ -85,6 +89,8 @@ def process_until_stopped(
     Raises:
         LivelockError: Time has not advanced for too long; see `Environment.longest_instant`.
     """
+    env._runs += 1
+    LAST_USED[0] = ref(env)
     if getattr(env.step, "__func__", None) is not type(env)._step:
         while True:  # `step` was overridden, for example by a monitor
             for _ in range(PROGRESS_EVERY):

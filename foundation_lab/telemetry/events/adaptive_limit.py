@@ -2,12 +2,22 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Count, Event, Label, OptionalLabel, Seconds
+from foundation_lab.telemetry.event import (
+    Count,
+    Event,
+    Label,
+    Metadata,
+    OptionalLabel,
+    Outcome,
+    Seconds,
+)
 
 CALLS: Final = CallKind("adaptive_limit", "wrapper")
+
+Refusal = Annotated[str, Metadata(("limit", "timeout", "down"))]
 
 
 class Permitted(Event, frozen=True):
@@ -29,7 +39,7 @@ class Rejected(Event, frozen=True):
     call_part: ClassVar = CALLS.whole("rejected", fields={"duration": "wait"}, since=2)
 
     service_id: Label
-    reason: Label
+    reason: Refusal
     wait: Seconds
     limit: Count
 
@@ -56,6 +66,6 @@ class Finished(Event, frozen=True):
     added_in_revision: ClassVar[int] = 2
 
     service_id: Label
-    outcome: Label
+    outcome: Outcome
     error: OptionalLabel
     duration: Seconds

@@ -2,11 +2,25 @@
 
 from __future__ import annotations
 
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
 import msgspec
 
-from foundation_lab.telemetry.event import Details, Event, Flag, Label, Labels
+from foundation_lab.telemetry.event import (
+    Details,
+    Event,
+    Flag,
+    HealthStatus,
+    Label,
+    Labels,
+    Metadata,
+)
+
+STATES = (
+    "registered", "starting", "idle", "busy", "paused", "suspended", "stopping", "stopped",
+    "failed", "unregistered",
+)  # fmt: skip
+State = Annotated[str, Metadata(STATES)]
 
 
 class Registered(Event, frozen=True):
@@ -34,7 +48,7 @@ class HealthCheck(Event, frozen=True):
 
     agent_id: Label
     healthy: Flag
-    health: Label
+    health: HealthStatus
     metrics: Details
 
 
@@ -44,6 +58,6 @@ class StateChange(Event, frozen=True):
     event_name: ClassVar[str] = "foundation.mabeam.agent.state_change"
 
     agent_id: Label
-    from_: Label = msgspec.field(name="from")
-    to: Label
+    from_: State = msgspec.field(name="from")
+    to: State
     reason: Label

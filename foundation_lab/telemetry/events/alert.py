@@ -4,7 +4,18 @@ from __future__ import annotations
 
 from typing import Annotated, ClassVar
 
-from foundation_lab.telemetry.event import Count, Event, Flag, Label, Labels, Measurement, Seconds
+from foundation_lab.telemetry.event import (
+    Count,
+    Event,
+    Flag,
+    Label,
+    Labels,
+    Measurement,
+    Metadata,
+    Seconds,
+)
+
+State = Annotated[str, Metadata(("firing", "resolved"))]
 
 
 class Pending(Event, frozen=True):
@@ -49,7 +60,7 @@ class Notified(Event, frozen=True):
     rule: Label
     alert_id: Label
     notifier: Label
-    state: Label
+    state: State
     delivered: Flag
 
 

@@ -2,13 +2,23 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Count, Event, Label, OptionalLabel, Seconds
+from foundation_lab.telemetry.event import (
+    Count,
+    Event,
+    Label,
+    Metadata,
+    OptionalLabel,
+    Outcome,
+    Seconds,
+)
 
 CALLS: Final = CallKind("backend", "server")
 TRANSITS: Final = CallKind("transit", "wrapper")
+
+Stage = Annotated[str, Metadata(("waiting", "serving"))]
 
 
 class Served(Event, frozen=True):
@@ -21,7 +31,7 @@ class Served(Event, frozen=True):
     call_part: ClassVar = CALLS.whole()
 
     service_id: Label
-    outcome: Label
+    outcome: Outcome
     wait: Seconds
     service_time: Seconds
     duration: Seconds
@@ -48,7 +58,7 @@ class Abandoned(Event, frozen=True):
     call_part: ClassVar = CALLS.whole("cancelled")
 
     service_id: Label
-    stage: Label
+    stage: Stage
     duration: Seconds
 
 
@@ -63,6 +73,6 @@ class HeldUp(Event, frozen=True):
     added_in_revision: ClassVar[int] = 2
 
     service_id: Label
-    outcome: Label
+    outcome: Outcome
     error: OptionalLabel
     duration: Seconds

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Count, Event, Label, Seconds
+from foundation_lab.telemetry.event import Count, Event, Label, Metadata, Outcome, Seconds
 
 CALLS: Final = CallKind("bulkhead", "wrapper")
+
+Refusal = Annotated[str, Metadata(("full", "timeout", "down"))]
 
 
 class Permitted(Event, frozen=True):
@@ -28,7 +30,7 @@ class Rejected(Event, frozen=True):
     call_part: ClassVar = CALLS.whole("rejected", fields={"duration": "wait"})
 
     service_id: Label
-    reason: Label
+    reason: Refusal
     wait: Seconds
 
 
@@ -39,5 +41,5 @@ class Finished(Event, frozen=True):
     call_part: ClassVar = CALLS.end()
 
     service_id: Label
-    outcome: Label
+    outcome: Outcome
     duration: Seconds

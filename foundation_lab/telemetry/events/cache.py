@@ -2,12 +2,23 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Count, Event, Flag, Label, OptionalLabel, Seconds
+from foundation_lab.telemetry.event import (
+    Count,
+    Event,
+    Flag,
+    Label,
+    Metadata,
+    OptionalLabel,
+    Outcome,
+    Seconds,
+)
 
 CALLS: Final = CallKind("cache", "wrapper")
+
+Eviction = Annotated[str, Metadata(("expired", "invalidated", "flushed", "least_used"))]
 
 
 class Hit(Event, frozen=True):
@@ -50,7 +61,7 @@ class Put(Event, frozen=True):
 
 
 class Evicted(Event, frozen=True):
-    """A key was removed because it was ``expired``, ``invalidated`` or the ``least_used``.
+    """A key was removed as ``expired``, ``invalidated``, ``flushed`` or the ``least_used``.
 
     An eviction that makes room comes before the `put` that needs it.
     """
@@ -59,7 +70,7 @@ class Evicted(Event, frozen=True):
 
     service_id: Label
     key: Label
-    reason: Label
+    reason: Eviction
     age: Seconds
 
 
@@ -71,7 +82,7 @@ class Loaded(Event, frozen=True):
     added_in_revision: ClassVar[int] = 2
 
     service_id: Label
-    outcome: Label
+    outcome: Outcome
     error: OptionalLabel
     duration: Seconds
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 import msgspec
 
@@ -11,12 +11,17 @@ from foundation_lab.telemetry.event import (
     Event,
     Flag,
     Label,
+    Metadata,
     OptionalLabel,
     OptionalSeconds,
     Seconds,
 )
 
 CALLS: Final = CallKind("circuit_breaker", "wrapper")
+
+STATES = ("closed", "open", "half_open", "forced_open", "disabled", "metrics_only")
+State = Annotated[str, Metadata(STATES)]
+StateOrDown = Annotated[str, Metadata((*STATES, "down"))]
 
 
 class CallStart(Event, frozen=True):
@@ -72,7 +77,7 @@ class CallRejected(Event, frozen=True):
     call_part: ClassVar = CALLS.whole("rejected", error="CircuitOpen")
 
     service_id: Label
-    state: Label
+    state: StateOrDown
     retry_after: OptionalSeconds
 
 
@@ -116,8 +121,8 @@ class StateChange(Event, frozen=True):
     event_name: ClassVar[str] = "foundation.circuit_breaker.state_change"
 
     service_id: Label
-    from_: Label = msgspec.field(name="from")
-    to: Label
+    from_: State = msgspec.field(name="from")
+    to: State
     reason: Label
 
 
@@ -130,7 +135,7 @@ class Reset(Event, frozen=True):
     event_name: ClassVar[str] = "foundation.circuit_breaker.reset"
 
     service_id: Label
-    from_: Label = msgspec.field(name="from")
+    from_: State = msgspec.field(name="from")
 
 
 class HealthCheck(Event, frozen=True):

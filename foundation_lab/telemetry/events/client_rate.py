@@ -5,7 +5,14 @@ from __future__ import annotations
 from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Event, Label, Measurement, OptionalLabel, Seconds
+from foundation_lab.telemetry.event import (
+    Event,
+    Label,
+    Measurement,
+    OptionalLabel,
+    Outcome,
+    Seconds,
+)
 
 CALLS: Final = CallKind("client_rate", "gate")
 
@@ -40,6 +47,6 @@ class Refused(Event, frozen=True):
     added_in_revision: ClassVar[int] = 2
 
     service_id: Label
-    outcome: Label
+    outcome: Outcome
     error: OptionalLabel
     duration: Seconds

@@ -2,12 +2,26 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Count, Event, Label, OptionalLabel, Seconds
+from foundation_lab.telemetry.event import (
+    Count,
+    Event,
+    Label,
+    Metadata,
+    OptionalLabel,
+    Outcome,
+    Seconds,
+)
 
 CALLS: Final = CallKind("connection", "gate")
+
+Opener = Annotated[str, Metadata(("caller", "pool"))]
+EVICTIONS = (
+    "overflow", "max_lifetime", "recycled", "idle_timeout", "invalid", "resized", "drained",
+)  # fmt: skip
+Eviction = Annotated[str, Metadata(EVICTIONS)]
 
 
 class PoolCreated(Event, frozen=True):
@@ -107,7 +121,7 @@ class ConnectFailed(Event, frozen=True):
     event_name: ClassVar[str] = "foundation.connection.connect_failed"
 
     pool_id: Label
-    opened_by: Label
+    opened_by: Opener
     duration: Seconds
 
 
@@ -123,7 +137,7 @@ class Evicted(Event, frozen=True):
 
     pool_id: Label
     connection_id: Label
-    reason: Label
+    reason: Eviction
     age: Seconds
 
 
@@ -168,7 +182,7 @@ class Refused(Event, frozen=True):
     added_in_revision: ClassVar[int] = 2
 
     pool_id: Label
-    outcome: Label
+    outcome: Outcome
     error: OptionalLabel
     duration: Seconds
 

@@ -12,9 +12,15 @@ from foundation_lab.telemetry.event import (
     Label,
     Labels,
     Measurement,
+    Metadata,
     OptionalLabel,
     Seconds,
 )
+from foundation_lab.telemetry.events import agent
+
+_OF_RECEIVERS = tuple(f"receiver_{state}" for state in agent.STATES)
+_DROPS = ("loss", "partition", "no_link", "request_over", "session_over", *_OF_RECEIVERS)
+DropReason = Annotated[str, Metadata(_DROPS)]
 
 
 class MessageFields(msgspec.Struct, frozen=True, gc=False):
@@ -86,7 +92,7 @@ class MessageDropped(MessageFields, Event, frozen=True):
 
     event_name: ClassVar[str] = "foundation.mabeam.coordination.message_dropped"
 
-    reason: Label
+    reason: DropReason
 
 
 class Vote(Event, frozen=True):

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Count, Event, Label, Seconds
+from foundation_lab.telemetry.event import Count, Event, Label, Metadata, Outcome, Seconds
 
 CALLS: Final = CallKind("event_loop", "server")
+
+Stage = Annotated[str, Metadata(("ready", "cpu", "io"))]
 
 
 class Served(Event, frozen=True):
@@ -21,7 +23,7 @@ class Served(Event, frozen=True):
     call_part: ClassVar = CALLS.whole()
 
     service_id: Label
-    outcome: Label
+    outcome: Outcome
     cpu: Seconds
     io: Seconds
     lag: Seconds
@@ -46,7 +48,7 @@ class Abandoned(Event, frozen=True):
     call_part: ClassVar = CALLS.whole("cancelled")
 
     service_id: Label
-    stage: Label
+    stage: Stage
     duration: Seconds
 
 

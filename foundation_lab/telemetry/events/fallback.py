@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Event, Label
+from foundation_lab.telemetry.event import Event, Label, Metadata, Outcome
 
 CALLS: Final = CallKind("fallback", "gate")
+
+Source = Annotated[str, Metadata(("value", "function", "call"))]
 
 
 class Used(Event, frozen=True):
@@ -20,7 +22,7 @@ class Used(Event, frozen=True):
 
     service_id: Label
     error: Label
-    source: Label
+    source: Source
 
 
 class Passed(Event, frozen=True):
@@ -29,7 +31,7 @@ class Passed(Event, frozen=True):
     event_name: ClassVar[str] = "foundation.fallback.passed"
 
     service_id: Label
-    outcome: Label
+    outcome: Outcome
 
 
 class Refused(Event, frozen=True):

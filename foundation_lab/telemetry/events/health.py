@@ -6,7 +6,7 @@ from typing import ClassVar
 
 import msgspec
 
-from foundation_lab.telemetry.event import Count, Event, Label, Seconds
+from foundation_lab.telemetry.event import Count, Event, HealthStatus, Label, Seconds
 
 
 class Checked(Event, frozen=True):
@@ -19,7 +19,7 @@ class Checked(Event, frozen=True):
 
     service: Label
     monitor: Label
-    status: Label
+    status: HealthStatus
     reason: Label
     in_a_row: Count
     duration: Seconds
@@ -35,8 +35,8 @@ class StatusChanged(Event, frozen=True):
 
     service: Label
     monitor: Label
-    from_: Label = msgspec.field(name="from")
-    to: Label
+    from_: HealthStatus = msgspec.field(name="from")
+    to: HealthStatus
     reason: Label
 
 
@@ -68,6 +68,6 @@ class OverallChanged(Event, frozen=True):
     event_name: ClassVar[str] = "foundation.health.overall_changed"
 
     service: Label
-    from_: Label = msgspec.field(name="from")
-    to: Label
+    from_: HealthStatus = msgspec.field(name="from")
+    to: HealthStatus
     target: Label

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Count, Event, Flag, Label, Seconds
+from foundation_lab.telemetry.event import Count, Event, Flag, Label, Metadata, Seconds
 
 CALLS: Final = CallKind("load_balancer", "gate")
+
+Refusal = Annotated[str, Metadata(("no_host", "down"))]
+Ejection = Annotated[str, Metadata(("outlier", "health"))]
+Change = Annotated[str, Metadata(("added", "removed", "weighed"))]
 
 
 class Picked(Event, frozen=True):
@@ -27,7 +31,7 @@ class Rejected(Event, frozen=True):
     call_part: ClassVar = CALLS.whole("rejected", since=2)
 
     service_id: Label
-    reason: Label
+    reason: Refusal
 
 
 class Ejected(Event, frozen=True):
@@ -37,7 +41,7 @@ class Ejected(Event, frozen=True):
 
     service_id: Label
     host: Label
-    reason: Label
+    reason: Ejection
     in_rotation: Count
 
 
@@ -48,7 +52,7 @@ class Readmitted(Event, frozen=True):
 
     service_id: Label
     host: Label
-    reason: Label
+    reason: Ejection
     duration: Seconds
     in_rotation: Count
 
@@ -71,5 +75,5 @@ class HostsChanged(Event, frozen=True):
 
     service_id: Label
     host: Label
-    change: Label
+    change: Change
     hosts: Count

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Count, Event, Label, Metadata, Seconds
+from foundation_lab.telemetry.event import Count, Event, Label, Metadata, Outcome, Seconds
 
 Priority = Annotated[int, Metadata()]
 
@@ -69,6 +69,6 @@ class Finished(Event, frozen=True):
     call_part: ClassVar = CALLS.end()
 
     service_id: Label
-    outcome: Label
+    outcome: Outcome
     priority: Priority
     duration: Seconds

@@ -4,7 +4,15 @@ from __future__ import annotations
 
 from typing import Annotated, ClassVar
 
-from foundation_lab.telemetry.event import Count, Event, Label, Measurement, OptionalLabel, Seconds
+from foundation_lab.telemetry.event import (
+    Count,
+    Event,
+    Label,
+    Measurement,
+    OptionalLabel,
+    Outcome,
+    Seconds,
+)
 
 
 class Call(Event, frozen=True):
@@ -23,7 +31,7 @@ class Call(Event, frozen=True):
     service_id: Label
     agent_id: Label
     model: Label
-    outcome: Label
+    outcome: Outcome
     reason: Label
     prompt_tokens: Count
     completion_tokens: Count

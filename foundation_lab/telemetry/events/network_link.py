@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, Final
+from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Event, Label, OptionalLabel, Seconds
+from foundation_lab.telemetry.event import Event, Label, Metadata, OptionalLabel, Outcome, Seconds
 
 CALLS: Final = CallKind("network_link", "wrapper")
+
+Direction = Annotated[str, Metadata(("request", "answer"))]
 
 
 class Delivered(Event, frozen=True):
@@ -19,7 +21,7 @@ class Delivered(Event, frozen=True):
     event_name: ClassVar[str] = "foundation.network_link.delivered"
 
     service_id: Label
-    direction: Label
+    direction: Direction
     duration: Seconds
 
 
@@ -29,7 +31,7 @@ class Lost(Event, frozen=True):
     event_name: ClassVar[str] = "foundation.network_link.lost"
 
     service_id: Label
-    direction: Label
+    direction: Direction
 
 
 class Started(Event, frozen=True):
@@ -50,6 +52,6 @@ class Finished(Event, frozen=True):
     added_in_revision: ClassVar[int] = 2
 
     service_id: Label
-    outcome: Label
+    outcome: Outcome
     error: OptionalLabel
     duration: Seconds

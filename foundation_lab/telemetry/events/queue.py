@@ -15,7 +15,9 @@ from foundation_lab.telemetry.event import (
     Flag,
     Label,
     Measurement,
+    Metadata,
     OptionalLabel,
+    Outcome,
     Seconds,
 )
 
@@ -26,6 +28,12 @@ DELIVERIES: Final = CallKind("consumer", "consumer")
 """The way of a message from when it can be delivered to the answer of its consumer."""
 
 _OF_CONSUMER: Final = {"service": "consumer"}
+
+Overflow = Annotated[str, Metadata(("reject", "block", "drop_oldest"))]
+Redelivery = Annotated[
+    str, Metadata(("rejected", "visibility_timeout", "consumer_lost", "queue_down"))
+]
+Death = Annotated[str, Metadata(("rejected", "expired", "maxlen", "delivery_limit"))]
 
 
 class Published(Event, frozen=True):
@@ -51,7 +59,7 @@ class Full(Event, frozen=True):
     event_name: ClassVar[str] = "foundation.queue.full"
 
     service_id: Label
-    overflow: Label
+    overflow: Overflow
     capacity: Count
 
 
@@ -106,7 +114,7 @@ class Redelivered(Event, frozen=True):
 
     service_id: Label
     message_id: Label
-    reason: Label
+    reason: Redelivery
     deliveries: Count
     delay: Seconds
 
@@ -145,7 +153,7 @@ class DeadLettered(Event, frozen=True):
 
     service_id: Label
     message_id: Label
-    reason: Label
+    reason: Death
     to: Label
     deliveries: Count
     age: Seconds
@@ -233,6 +241,6 @@ class Refused(Event, frozen=True):
     added_in_revision: ClassVar[int] = 2
 
     service_id: Label
-    outcome: Label
+    outcome: Outcome
     error: OptionalLabel
     duration: Seconds

@@ -5,7 +5,14 @@ from __future__ import annotations
 from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Event, Label, Measurement, OptionalLabel, Seconds
+from foundation_lab.telemetry.event import (
+    Event,
+    Label,
+    Measurement,
+    OptionalLabel,
+    Outcome,
+    Seconds,
+)
 
 CALLS: Final = CallKind("rate_limiter", "wrapper")
 
@@ -66,6 +73,6 @@ class Finished(Event, frozen=True):
     added_in_revision: ClassVar[int] = 2
 
     service_id: Label
-    outcome: Label
+    outcome: Outcome
     error: OptionalLabel
     duration: Seconds

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Details, Event, Label, OptionalLabel, Seconds
+from foundation_lab.telemetry.event import Details, Event, Label, OptionalLabel, Outcome, Seconds
 
 CALLS: Final = CallKind("client", "client")
 
@@ -50,6 +50,6 @@ class Finished(Event, frozen=True):
     call_part: ClassVar = CALLS.end()
 
     client: Label
-    outcome: Label
+    outcome: Outcome
     error: OptionalLabel
     duration: Seconds

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Count, Event, Label, OptionalLabel, Seconds
+from foundation_lab.telemetry.event import Count, Event, Label, OptionalLabel, Outcome, Seconds
 
 CALLS: Final = CallKind("resource", "gate")
 
@@ -62,6 +62,6 @@ class Refused(Event, frozen=True):
 
     resource: Label
     service_id: Label
-    outcome: Label
+    outcome: Outcome
     error: OptionalLabel
     duration: Seconds

@@ -5,7 +5,15 @@ from __future__ import annotations
 from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Count, Event, Label, Measurement, OptionalLabel, Seconds
+from foundation_lab.telemetry.event import (
+    Count,
+    Event,
+    Label,
+    Measurement,
+    OptionalLabel,
+    Outcome,
+    Seconds,
+)
 
 CALLS: Final = CallKind("server", "server")
 
@@ -33,7 +41,7 @@ class Finished(Event, frozen=True):
 
     service_id: Label
     endpoint: Label
-    outcome: Label
+    outcome: Outcome
     error: OptionalLabel
     wait: Seconds
     work: Seconds

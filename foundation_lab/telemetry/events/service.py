@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from foundation_lab.telemetry.event import Count, Details, Event, Label
+from foundation_lab.telemetry.event import Count, Details, Event, HealthStatus, Label
 
 
 class Started(Event, frozen=True):
@@ -51,5 +51,5 @@ class HealthCheck(Event, frozen=True):
 
     service: Label
     kind: Label
-    status: Label
+    status: HealthStatus
     metrics: Details

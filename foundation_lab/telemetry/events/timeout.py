@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import ClassVar, Final
 
 from foundation_lab.telemetry.call_parts import CallKind
-from foundation_lab.telemetry.event import Event, Flag, Label, Seconds
+from foundation_lab.telemetry.event import Event, Flag, Label, Outcome, Seconds
 
 CALLS: Final = CallKind("timeout", "wrapper")
 
@@ -42,7 +42,7 @@ class Finished(Event, frozen=True):
     call_part: ClassVar = CALLS.end()
 
     service_id: Label
-    outcome: Label
+    outcome: Outcome
     duration: Seconds
 
 

@@ -5,9 +5,11 @@ Requests have events of their own, the family `request`.
 
 from __future__ import annotations
 
-from typing import ClassVar
+from typing import Annotated, ClassVar
 
-from foundation_lab.telemetry.event import Count, Event, Label, Ratio, Seconds
+from foundation_lab.telemetry.event import Count, Event, Label, Metadata, Ratio, Seconds
+
+SessionOutcome = Annotated[str, Metadata(("completed", "abandoned", "cancelled"))]
 
 
 class LoadChanged(Event, frozen=True):
@@ -57,7 +59,7 @@ class SessionFinished(Event, frozen=True):
 
     client: Label
     session_id: Label
-    outcome: Label
+    outcome: SessionOutcome
     steps: Count
     failures: Count
     duration: Seconds

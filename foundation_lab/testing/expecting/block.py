@@ -63,6 +63,7 @@ class Expectation(Listener):
         self._has_body = True  # whether a `with` block of the test acts
         self._waited = False
         self._runs = False
+        self._idle: str | None = None
         self._signal: Event | None = None
         self._process: Process | None = None
 
@@ -174,6 +175,7 @@ class Expectation(Listener):
 
     def _go_on(self) -> Ending:
         __tracebackhide__ = True
+        self._idle = None if self._period is None else self._period.why_elsewhere()
         self._runs = True
         try:
             return run_until_settled(self._sim, lambda: self._settled, self.within)
@@ -280,6 +282,8 @@ class Expectation(Listener):
         failure = self._verdict(ending)
         if failure is not None:
             raise AssertionError(failure)
+        if self.passes_on_absence and not self.records:
+            self._warn_if_vacuous(self._idle)
 
     def _raise_unseen(self) -> None:
         """Raise the exception of the block's task, unless it was retrieved already."""

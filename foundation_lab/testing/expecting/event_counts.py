@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import threading
-import warnings
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.quantities import as_whole_number, plain
-from foundation_lab.telemetry.event import catalogue
 from foundation_lab.testing.configuration import current
 from foundation_lab.testing.expecting.block import Expectation
-from foundation_lab.testing.expecting.conditions import VacuousWait, level_of_the_test
 from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.expecting.failure_message import (
     compose,
@@ -20,7 +17,8 @@ from foundation_lab.testing.expecting.failure_message import (
     near_misses,
 )
 from foundation_lab.testing.expecting.listener import Listener
-from foundation_lab.testing.formatting import describe_record, is_misspelt, record_lines
+from foundation_lab.testing.formatting import describe_record, record_lines
+from foundation_lab.testing.guarding.vacuous import warn
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 
 if TYPE_CHECKING:
@@ -59,6 +57,7 @@ class CountExpectation(Expectation):
         super().__init__(sim, "assert_count", [wanted], within, since=since, block=block)
         self.least = least
         self.most = most
+        self.passes_on_absence = least == 0
 
     def __len__(self) -> int:
         return len(self.records)
@@ -180,6 +179,8 @@ class EventExpectation(Expectation):
 class Refutation(Expectation):
     """An event must not be emitted; made by `refute_event`."""
 
+    passes_on_absence = True
+
     def _attach(self) -> None:
         self._threads = set(threading.enumerate())
         super()._attach()
@@ -207,33 +208,16 @@ class Refutation(Expectation):
                 describe_ending(self._sim, ending),
                 describe_simulation(self._sim),
             )
-        self._warn_of_misspelt_name()
         return None
 
     def _warn_of_threads(self) -> None:
         """Warn if the block started threads in real time that are still running."""
         late = set(threading.enumerate()) - self._threads if VirtualLock.scheduler is None else ()
         for name in sorted(thread.name for thread in late):
-            warnings.warn(
+            warn(
                 f"the thread {name!r} still runs, in real time: what it emits later is not seen "
-                "here. Join it in the block, or let the test take the fixture 'virtual_time'",
-                VacuousWait,
-                stacklevel=level_of_the_test(),
+                "here. Join it in the block, or let the test take the fixture 'virtual_time'"
             )
-
-    def _warn_of_misspelt_name(self) -> None:
-        """Warn if no event has the refuted name, but one has a name that is nearly the same."""
-        if self._sim.keep != "events":
-            return
-        name, seen = self._wanted[0].pattern, self._sim.recording.counts
-        if catalogue.get(name) is None and not any(map(self._wanted[0].matches_name, seen)):
-            for other in filter(lambda other: is_misspelt(name, other), seen):
-                warnings.warn(
-                    f"no event {name!r} was ever emitted, but {other!r} was: if you mean that one, "
-                    "the test proves nothing",
-                    VacuousWait,
-                    stacklevel=level_of_the_test(),
-                )
 
 
 class Capture(Listener):
@@ -242,6 +226,8 @@ class Capture(Listener):
     Attributes:
         records: The captured records that were not popped, in order of sequence.
     """
+
+    passes_on_absence = True
 
     def __init__(
         self,
@@ -253,6 +239,7 @@ class Capture(Listener):
     ) -> None:
         super().__init__(sim, wanted, since)
         self._consume = consume
+        self._is_empty = True  # unlike `records`, this is not changed by `pop`
 
     def __len__(self) -> int:
         return len(self.records)
@@ -305,8 +292,16 @@ class Capture(Listener):
     def _proper_use(self) -> str:
         return "'with capture_events(...) as kept:'"
 
+    def _see(self, record: Record) -> None:
+        super()._see(record)
+        self._is_empty = self._is_empty and not self.records
+
     def _leave(self) -> None:
         __tracebackhide__ = True
+        if self._is_empty and self._broken is None and not self._missed_events:
+            # Between two runs, a test may well check that a plain function emits nothing.
+            period, has_run = self._period, self._sim._runs > 0
+            self._warn_if_vacuous(period.why_idle(only_new_work=has_run) if period else None)
         if self._consume and (self._missed_events or not self._receives_events):
             message = (
                 f"{self} may have missed events at t={self._sim.now:.9g}: telemetry was "

@@ -9,6 +9,9 @@ from typing import TYPE_CHECKING, Any, Self
 
 from foundation_lab.testing.expecting.history import past_records, sequence_at
 from foundation_lab.testing.expecting.pending import attempt
+from foundation_lab.testing.guarding.activity import Period
+from foundation_lab.testing.guarding.guard import warn_if_vacuous
+from foundation_lab.testing.guarding.subject import Subject
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -37,6 +40,9 @@ class Listener:
     listens_to_all = False
     """Whether the listener needs events of all names."""
 
+    passes_on_absence = False
+    """Whether the listener can pass without any event, so that it may be vacuous."""
+
     def __init__(
         self, sim: Simulation, wanted: Sequence[Wanted], since: Mark | int | None = None
     ) -> None:
@@ -50,6 +56,7 @@ class Listener:
         self._attempt = attempt()
         self._broken: Exception | None = None
         self._pauses = 0
+        self._period: Period | None = None
 
     @property
     def events(self) -> list[Any]:
@@ -63,6 +70,8 @@ class Listener:
         self._entered = True
         self.since = self._sim.telemetry.sequence
         self._pauses = self._sim.telemetry.pauses
+        if self.passes_on_absence and self._mark is None:
+            self._period = Period(self._sim)
         self._attach()
         if self._mark is not None:
             self._read_past_events(self._mark)
@@ -130,6 +139,11 @@ class Listener:
     async def _leave_async(self) -> None:
         """Finish at the end of the block of a coroutine."""
         self._leave()
+
+    def _warn_if_vacuous(self, idle: str | None) -> None:
+        """Warn if no event could have matched; `idle` is why nothing was observed, if so."""
+        __tracebackhide__ = True
+        warn_if_vacuous(self, Subject(self._sim), self._wanted, idle)
 
     # -- private -------------------------------------------------------------------------------
 

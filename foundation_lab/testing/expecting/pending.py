@@ -26,6 +26,11 @@ def collecting_monitors(sim: Simulation) -> Iterator[list[Monitor]]:
         del _KEPT[sim]
 
 
+def is_kept(sim: Simulation) -> bool:
+    """Return whether the monitors of a simulation are collected, and so concluded at the end."""
+    return sim in _KEPT
+
+
 def keep(sim: Simulation, monitor: Monitor) -> None:
     """Add a monitor to the collection of its simulation, if there is one."""
     if sim in _KEPT:

@@ -84,6 +84,7 @@ def advance(sim: Simulation, done: Callable[[], object], within: float) -> Endin
     deadline = sim.now + within
     watch, guard = Watch(current().wall), _Guard(sim)
     before = sim.running
+    sim._runs += 1
     try:
         with watch:
             if done():

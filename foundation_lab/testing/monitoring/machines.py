@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from inspect import isfunction
 from typing import Any
 
 import msgspec
@@ -11,6 +12,7 @@ import msgspec
 from foundation_lab.instants import passed
 from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.expecting.expected_event import Wanted
+from foundation_lab.testing.guarding.vacuous import warn
 
 #
 # When a run ends, a missing event violates the property if it has no time limit or the limit has
@@ -38,6 +40,12 @@ class Verdict(msgspec.Struct, frozen=True):
     counterexample: tuple[Record, ...] = ()
     must_be_hit: bool = False
 
+    def __bool__(self) -> bool:
+        """Return true; warn if that hides a violation, as in ``all(verdicts)``."""
+        if not self.holds:
+            warn(f"the verdict on '{self.name}' is true although it is violated; read its 'holds'")
+        return True
+
 
 class Property(msgspec.Struct, frozen=True):
     """A property; made by the functions of this module.
@@ -58,6 +66,11 @@ class Property(msgspec.Struct, frozen=True):
 
     def __str__(self) -> str:
         return self.name
+
+    def __bool__(self) -> bool:
+        """Return true, with a warning: ``assert never(...)`` checks nothing."""
+        warn(f"'{self}' only states a property, and is always true; give it to monitor or judge")
+        return True
 
 
 class Machine:
@@ -90,6 +103,17 @@ class Machine:
             why, counterexample, left_open = self._at_the_end(end)
         return Verdict(self._property.name, not why, self._hits, left_open, why, counterexample)
 
+    def __str__(self) -> str:
+        return self._property.name
+
+    def absent(self) -> tuple[Wanted, ...]:
+        """Return the events whose absence may be all that lets the property hold."""
+        return () if self.why or self._hits else self._property.wanted
+
+    def why_too_short(self, end: float) -> str | None:  # noqa: ARG002
+        """Return that a run until `end` is too short for a violation, if that is so."""
+        return None
+
     # -- for subclasses ------------------------------------------------------------------------
 
     def _take(self, record: Record) -> None:
@@ -106,6 +130,14 @@ class Machine:
 
 class Always(Machine):
     """Every event has the expected fields."""
+
+    def absent(self) -> tuple[Wanted, ...]:
+        """Return the event with its predicates only; a wrong value would be a violation."""
+        (wanted,) = self._property.wanted
+        predicates = {name: each for name, each in wanted.fields.items() if isfunction(each)}
+        if self.why or (self._hits and not predicates and wanted.where is None):
+            return ()
+        return (msgspec.structs.replace(wanted, fields=predicates),)
 
     def _take(self, record: Record) -> None:
         (wanted,) = self._property.wanted
@@ -133,6 +165,10 @@ class Eventually(Machine):
         super().__init__(property_, start)
         self._end = start + within
 
+    def absent(self) -> tuple[Wanted, ...]:
+        """Return nothing: the absence of the event is a violation."""
+        return ()
+
     def _take(self, record: Record) -> None:
         if self._hits or not self._property.wanted[0].matches(record):
             return
@@ -154,6 +190,10 @@ class NeverAfter(Machine):
     def __init__(self, property_: Property, start: float) -> None:
         super().__init__(property_, start)
         self._before: list[tuple[dict[str, Any], Record]] = []
+
+    def absent(self) -> tuple[Wanted, ...]:
+        """Return the forbidden event, and the one before it if that never came."""
+        return () if self.why else self._property.wanted[bool(self._hits) :]
 
     def _take(self, record: Record) -> None:
         first, then = self._property.wanted
@@ -196,6 +236,20 @@ class LeadsTo(Machine):
         super().__init__(property_, start)
         self._within = within
         self._waiting: list[tuple[dict[str, Any], Record]] = []
+
+    def absent(self) -> tuple[Wanted, ...]:
+        """Return both events if the first never came, and the second if it never followed."""
+        return self._property.wanted[1:] if self._is_all_open else super().absent()
+
+    def why_too_short(self, end: float) -> str | None:
+        """Return that no answer came, and that the whole run is shorter than the time limit."""
+        if not self._is_all_open or passed(self._start + self._within, end):
+            return None
+        return f"nothing followed, but it watched for only {end - self._start:.9g} s"
+
+    @property
+    def _is_all_open(self) -> bool:
+        return 0 < self._hits == len(self._waiting) and not self.why
 
     def _take(self, record: Record) -> None:
         first, then = self._property.wanted

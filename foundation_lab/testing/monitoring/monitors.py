@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
+import sys
 import warnings
-from typing import TYPE_CHECKING, Self
+from typing import TYPE_CHECKING, Any, Self
 
 from foundation_lab.quantities import seconds as length_of_time
 from foundation_lab.recording.replay import records
 from foundation_lab.testing.expecting.failure_message import compose, describe_simulation
 from foundation_lab.testing.expecting.listener import free_id, from_the_test
-from foundation_lab.testing.expecting.pending import attempt, gather, keep
+from foundation_lab.testing.expecting.pending import attempt, gather, is_kept, keep
 from foundation_lab.testing.formatting import record_lines
+from foundation_lab.testing.guarding.activity import Period, why_too_early
+from foundation_lab.testing.guarding.guard import warn_if_vacuous
+from foundation_lab.testing.guarding.subject import Subject
+from foundation_lab.testing.guarding.vacuous import warn
 from foundation_lab.testing.monitoring.message_history import message_history
 from foundation_lab.testing.monitoring.properties import as_property
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.simulation.engine import Simulation
@@ -23,8 +28,10 @@ if TYPE_CHECKING:
     from foundation_lab.testing.monitoring.machines import Machine, Property, Verdict
 
 
-class Judgement(list["Verdict"]):
+class Judgement(list["Verdict"]):  # noqa: PLW1641  (a list has no hash)
     """The verdicts on one run, in the order of the properties."""
+
+    _is_unread = False
 
     def __init__(
         self,
@@ -37,6 +44,35 @@ class Judgement(list["Verdict"]):
         self.seed = seed
         self._recording = recording
         self._describe_simulation = describe_simulation
+        self._attempt = attempt()
+
+    def __iter__(self) -> Iterator[Verdict]:
+        self._is_unread = False
+        return super().__iter__()
+
+    def __getitem__(self, index: Any) -> Any:
+        self._is_unread = False
+        return super().__getitem__(index)
+
+    def __eq__(self, other: object) -> bool:
+        for each in (self, other):
+            if isinstance(each, Judgement):
+                each._is_unread = False
+        return super().__eq__(other)
+
+    def __repr__(self) -> str:
+        return repr(list(self))
+
+    def __del__(self) -> None:
+        """Warn if the verdicts of `judge` have a violation that nobody has read."""
+        if self._is_unread and self.violated and not self._attempt.cut_short:
+            warn(f"judge found '{self.violated[0].name}' violated, but nothing called its check()")
+
+    def __bool__(self) -> bool:
+        """Return whether there are verdicts; warn if that hides a violation."""
+        if self.violated:
+            warn("verdicts are a list, which is true although a property is violated; call check()")
+        return len(self) > 0
 
     @property
     def violated(self) -> list[Verdict]:
@@ -80,6 +116,8 @@ class Monitor:
         self._read: list[Verdict] | None = None  # the verdicts that the test has read
         self._last: list[Verdict] | None = None  # the verdicts at the time of `detach`
         self._gathered = False
+        self._is_in_block = False
+        self._period: Period | None = None
 
     def attach(self) -> Self:
         """Start to receive events.
@@ -91,6 +129,7 @@ class Monitor:
             message = "this monitor has been attached before; make a new one for each run"
             raise RuntimeError(message)
         self._machines = [one.begin(float(self._sim.now)) for one in self._properties]
+        self._period = Period(self._sim)
         telemetry = self._sim.telemetry
         self._id = free_id(telemetry, "monitor")
         names = [wanted.spelt for one in self._properties for wanted in one.wanted]
@@ -107,6 +146,9 @@ class Monitor:
             unread = _unread(verdicts, self._read)
             self._gathered = gather(one for one in verdicts if one.holds or one in unread)
             self._sim.telemetry.detach(self._id)
+            was_cut_short = sys.exception() is not None or self._broken is not None
+            if self._period is not None and self._last is not None and not was_cut_short:
+                self._guard(self._period.why_idle())
 
     def verdicts(self) -> Judgement:
         """Return the verdicts as if the run ended now, or those at the time of `detach`.
@@ -137,6 +179,8 @@ class Monitor:
         """
         __tracebackhide__ = True
         self.verdicts().check()
+        if self._is_attached and not is_kept(self._sim) and not self._is_in_block:
+            _guard(self._machines, self._sim, None)  # it may go on, and may never be detached
 
     def conclude(self) -> None:
         """Detach at the end of a test, and check the verdicts that the test has not read.
@@ -164,7 +208,17 @@ class Monitor:
         finally:
             self.detach()
 
+    def warn_of_unseen(self) -> None:
+        """Warn of a `sometimes` whose event did not come, in a test that has no other run."""
+        for verdict in self._last or ():
+            if verdict.must_be_hit and not verdict.hits:
+                warn(
+                    f"'{verdict.name}' did not happen, and this test has only one run; give it "
+                    "several seeds, or write eventually(...)"
+                )
+
     def __enter__(self) -> Self:
+        self._is_in_block = True
         return self.attach()
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
@@ -201,6 +255,15 @@ class Monitor:
     def _receives_events(self) -> bool:
         return self._is_attached and self._sim.telemetry.enabled
 
+    def _guard(self, idle: str | None) -> None:
+        """Warn at the end of the properties that hold, but could not have been violated."""
+        __tracebackhide__ = True
+        subject, end = Subject(self._sim), float(self._sim.now)
+        for machine in self._machines:
+            if machine.verdict(end).holds:
+                short = machine.why_too_short(end)
+                warn_if_vacuous(f"'{machine}'", subject, machine.absent(), idle, short)
+
     def _verdicts(self) -> list[Verdict]:
         end = float(self._sim.now)
         return [machine.verdict(end) for machine in self._machines]
@@ -225,6 +288,14 @@ class Monitor:
                 return
             if self._stop and machine.why:
                 self._sim.stop()
+
+
+def _guard(machines: list[Machine], run: Simulation | Recording, idle: str | None) -> None:
+    """Warn of the properties that hold, but could not have been violated."""
+    __tracebackhide__ = True
+    subject = Subject(run)
+    for machine in machines:
+        warn_if_vacuous(f"'{machine}'", subject, machine.absent(), idle)
 
 
 def _unread(verdicts: list[Verdict], read: list[Verdict] | None) -> list[Verdict]:
@@ -301,8 +372,12 @@ def judge(recording: Recording, *properties: Property | Invariant, start: float 
     facts = recording.facts
     about = [f"seed {facts.seed}, {facts.name!r}, recorded until t={facts.until:.9g}"]
     verdicts = [machine.verdict(facts.until) for machine in machines]
-    gather(verdicts)
-    return Judgement(verdicts, facts.seed, lambda: about, lambda: recording)
+    is_gathered = gather(verdicts)
+    holding = [one for one, verdict in zip(machines, verdicts, strict=True) if verdict.holds]
+    _guard(holding, recording, why_too_early(recording))
+    judgement = Judgement(verdicts, facts.seed, lambda: about, lambda: recording)
+    judgement._is_unread = not is_gathered
+    return judgement
 
 
 def explained(verdict: Verdict) -> list[str]:

@@ -202,6 +202,7 @@ def sometimes(
         >>> from foundation_lab import Simulation
         >>> from foundation_lab.testing import judge, sometimes
         >>> sim = Simulation()
+        >>> _ = sim.telemetry.emit("shop.paid")
         >>> (verdict,) = judge(sim.recording, sometimes("shop.late"))
         >>> verdict.holds, verdict.hits
         (True, 0)

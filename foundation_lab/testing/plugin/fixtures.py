@@ -25,6 +25,7 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
     from foundation_lab.simulation.asyncio_loop.blocking import refuse_blocking_clients  # noqa: PLC0415  (as the others)
     from foundation_lab.telemetry.application import receiving  # noqa: PLC0415  (as the others)
     from foundation_lab.testing.expecting.pending import collecting_monitors  # noqa: PLC0415  (as the others)
+    from foundation_lab.testing.guarding.calls import CallLedger  # noqa: PLC0415  (as the others)
 
     bench = bench_of(request.node)
     order = None if bench.run is None else bench.run.order
@@ -32,6 +33,7 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
     simulation = bench.trial.simulation(order=order, name=name, failures=failures)
     bench.use(simulation)
     simulation.remembers = True
+    calls = simulation._calls = CallLedger(simulation)
     bench.sims.append(simulation)
     watch(request.config, simulation)
     with (
@@ -44,6 +46,8 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
         if bench.passed:
             for monitor in monitors:
                 monitor.conclude()
+                if not bench.is_a_round and request.config.getoption("--lab-replay") is None:
+                    monitor.warn_of_unseen()
             simulation.check_invariants()
             poller = simulation._coroutines.poller
             if poller is not None and poller.network is not None:
@@ -53,6 +57,7 @@ def sim(request: pytest.FixtureRequest) -> Generator[Simulation, None, None]:
 
                 check_leaks(simulation, bench.plan.leaks)
             _warn_of_pending_expectations(simulation)
+            calls.warn_of_unstarted(getattr(request.node, "originalname", ""))
     finally:
         simulation.telemetry.seal()
 

@@ -157,7 +157,7 @@ def _explain(
     for sim in bench.sims:
         has_command = "again: pytest " in report.longreprtext or len(plan_of(item).trials) > 1
         test = "" if has_command or bench.run is not None else item.nodeid
-        report.sections.append(("virtual time", _virtual_time(sim, test)))
+        report.sections.append(("virtual time", _virtual_time(sim, test, report.longreprtext)))
     report.sections.extend(bench.notes)
     folder = item.config.getoption("--lab-artifacts")
     if folder is not None and uses_simulation(item):
@@ -211,8 +211,11 @@ def _limits(
     )
 
 
-def _virtual_time(sim: Simulation, test: str) -> str:
-    """Return the report section on the simulation, with the command to repeat `test` if given."""
+def _virtual_time(sim: Simulation, test: str, failure: str) -> str:
+    """Return the report section on the simulation, with the command to repeat `test` if given.
+
+    The waiting processes and the last events are left out if the text of the `failure` has them.
+    """
     from foundation_lab.testing.expecting.failure_message import excerpt, waiting_processes  # noqa: PLC0415
     from foundation_lab.testing.formatting import seconds  # noqa: PLC0415
     from foundation_lab.testing.trial import command, trial_of  # noqa: PLC0415
@@ -222,7 +225,8 @@ def _virtual_time(sim: Simulation, test: str) -> str:
     lines += [f"again: {command(test, trial)}"] if test else []
     try:
         lines += _schedule(sim, trial) if trial.explores else []
-        lines += [*waiting_processes(sim), *excerpt(sim, LAST_EVENTS)]
+        if not all(line.strip() in failure for line in excerpt(sim)):
+            lines += [*waiting_processes(sim), *excerpt(sim, LAST_EVENTS)]
     except Exception as error:  # noqa: BLE001  (a broken recording must not break the report)
         lines.append(f"no more details: {type(error).__name__}: {error}")
     return "\n".join(lines)

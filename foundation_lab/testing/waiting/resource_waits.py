@@ -7,9 +7,11 @@ from typing import TYPE_CHECKING, Any, Literal, Protocol
 from foundation_lab.errors import nearest
 from foundation_lab.services.connection_pool.connection_manager import ConnectionManager
 from foundation_lab.services.resource_manager import ResourceManager
+from foundation_lab.services.service import Service
 from foundation_lab.telemetry import events
 from foundation_lab.testing.expecting.history import past_records
 from foundation_lab.testing.formatting import describe_record, describe_wanted
+from foundation_lab.testing.guarding.activity import services_in, unstarted_users
 from foundation_lab.testing.waiting.service_waits import metrics_of, of_class, what_is_there
 from foundation_lab.testing.waiting.waits import MatchingEvents, Wait, until
 
@@ -63,7 +65,12 @@ def wait_for_resource_cleanup(
         lines = [f"{name} still has {used:g} tokens in use" for name, used in out().items()]
         return lines or [f"no resource manager has {resource!r}"]
 
-    wait = Wait(cleaned_up, within, f"all tokens of {resource!r} to be returned", seen)
+    def holders() -> list[str]:
+        managers = of_class(sim, ResourceManager)
+        return unstarted_users(sim, (each for each in managers if each.name in out()))
+
+    what = f"all tokens of {resource!r} to be returned"
+    wait = Wait(cleaned_up, within, what, seen, unstarted=holders)
     return until(sim, "wait_for_resource_cleanup", wait, since=since, block=block)
 
 
@@ -99,8 +106,13 @@ def wait_for_connection_pool_ready(
         # pool.active does not count a connection that was granted at this instant; pool.free does.
         return pool if pool.free > 0 else None
 
+    def borrowers() -> list[str]:
+        pool = ready()
+        users = [] if pool is None else unstarted_users(sim, [pool])
+        return users if pool is not None and len(users) >= pool.free else []
+
     seen = what_is_there(sim, pool_id, ConnectionManager.kind)
-    wait = Wait(ready, within, f"pool {pool_id!r} to be ready", seen)
+    wait = Wait(ready, within, f"pool {pool_id!r} to be ready", seen, unstarted=borrowers)
     return until(sim, "wait_for_connection_pool_ready", wait, since=since, block=block)
 
 
@@ -151,9 +163,17 @@ def wait_for_metric_threshold(
         hint = ", ".join(nearest(str(metric), known) or sorted(known)[:5]) or "none at all"
         return [f"no service has this metric, <service>.<metric>; there are {hint}"]
 
+    def callers() -> list[str]:
+        if comparison == ">=":  # a threshold that was reached stays reached, as an event does
+            return []
+        if not isinstance(metric, str):
+            return unstarted_users(sim, services_in(metric))
+        services = of_class(sim, Service)
+        return unstarted_users(sim, (s for s in services if metric.startswith(f"{s.name}.")))
+
     name = metric if isinstance(metric, str) else describe_wanted(metric)
     what = f"{name} {comparison} {threshold:g}"
-    wait = Wait(reached, within, what, seen, give=lambda found: found[0])
+    wait = Wait(reached, within, what, seen, give=lambda found: found[0], unstarted=callers)
     return until(sim, "wait_for_metric_threshold", wait, since=since, block=block)
 
 

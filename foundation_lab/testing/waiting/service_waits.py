@@ -11,6 +11,7 @@ from foundation_lab.services.service import Health, Service
 from foundation_lab.telemetry import events
 from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.expecting.history import Mark, Seen, past_records, sequence_at
+from foundation_lab.testing.guarding.activity import unstarted_users
 from foundation_lab.testing.waiting.waits import MatchingEvents, Wait, nothing_since, until
 
 if TYPE_CHECKING:
@@ -199,7 +200,13 @@ def _state(
         service = find_service(sim, name, kind)
         return service if service is not None and good(service.up, service.health()) else None
 
-    wait = Wait(found, within, f"service {name!r} to be {what}", what_is_there(sim, name, kind))
+    def killers() -> list[str]:
+        service = found()
+        running = [service] if service is not None and service.up else []
+        return unstarted_users(sim, running, calling=("kill", "stop"))
+
+    seen = what_is_there(sim, name, kind)
+    wait = Wait(found, within, f"service {name!r} to be {what}", seen, unstarted=killers)
     if since is None:
         return wait
     sequence_at(sim, since)  # refuses the mark of another simulation

@@ -9,7 +9,8 @@ value.
 
 A wait is vacuous if its condition held before the action under test. It warns of that if it runs
 the action itself, with ``block=``, or gets a mark taken before the action, with ``since=``. Waits
-for events ignore those before the mark instead.
+for events ignore those before the mark instead. A wait also warns if it ends at once, although a
+process that uses the same service has been started and has not yet taken a step.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from foundation_lab.testing.expecting.history import Mark, past_records, sequenc
 from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.expecting.run_until import is_running, require_no_driven_loop
 from foundation_lab.testing.formatting import describe_wanted
+from foundation_lab.testing.guarding.activity import services_in, unstarted_users
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -71,7 +73,7 @@ def wait_for(
         (['ready'], 1.5)
     """
     __tracebackhide__ = True
-    wait = Wait(_called(predicate), within, what or describe_wanted(predicate))
+    wait = _wait_for(sim, predicate, within, what)
     return until(sim, "wait_for", wait, since=since, block=block)
 
 
@@ -105,16 +107,23 @@ def assert_condition(
         ['ready']
     """
     __tracebackhide__ = True
-    wait = Wait(_called(predicate), within, what or describe_wanted(predicate))
+    wait = _wait_for(sim, predicate, within, what)
     return ConditionExpectation(sim, "assert_condition", wait, block=block).called()
 
 
-def _called(predicate: Callable[[], object]) -> Callable[[], object]:
-    """Return the predicate; refuse a value, which was computed once and would never change."""
+def _wait_for(
+    sim: Simulation, predicate: Callable[[], object], within: float, what: str | None
+) -> Wait:
+    """Return the wait for a predicate; refuse a value, which would never change."""
     if not callable(predicate):
         message = f"{predicate!r} is not callable; give a function, such as 'lambda: db.up'"
         raise TypeError(message)
-    return predicate
+    return Wait(
+        predicate,
+        within,
+        what or describe_wanted(predicate),
+        unstarted=lambda: unstarted_users(sim, services_in(predicate)),
+    )
 
 
 # -- Base of all waits -----------------------------------------------------------------------------
@@ -133,6 +142,7 @@ class Wait(msgspec.Struct, frozen=True):
         held_before: Returns whether the condition held before the action; the default is
             `predicate`.
         during: A context manager that is open during the wait.
+        unstarted: Returns the processes that may end the condition, but have taken no step yet.
     """
 
     predicate: Callable[[], Any]
@@ -143,6 +153,7 @@ class Wait(msgspec.Struct, frozen=True):
     give: Callable[[Any], Any] = lambda value: value
     held_before: Callable[[], bool] | None = None
     during: Any = None
+    unstarted: Callable[[], list[str]] = list
 
 
 def until(

@@ -108,7 +108,11 @@ def test_refute_event_includes_the_whole_last_instant(sim: Simulation) -> None:
 
 def test_events_of_another_simulation_do_not_count(sim: Simulation) -> None:
     other = Simulation(seed=15)
-    with refute_event(sim, Ping, within=3.0), assert_event(other, Ping) as heard:
+    with (
+        pytest.warns(VacuousWait, match="the test used another one"),
+        refute_event(sim, Ping, within=3.0),
+        assert_event(other, Ping) as heard,
+    ):
         other.process(says(other, (1.0, "a")))
     assert (heard.time, other.now, sim.now) == (1.0, 1.0, 0.0)
     with pytest.raises(AssertionError, match="no event happened in this time"):  # noqa: SIM117

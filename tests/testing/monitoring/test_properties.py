@@ -196,6 +196,7 @@ ALL = (
 )
 
 
+@pytest.mark.filterwarnings("ignore::foundation_lab.testing.VacuousWait")
 @given(
     st.lists(st.tuples(st.sampled_from([0.0, 1.0, 2.5]), st.sampled_from("abcde")), max_size=8),
     st.sampled_from([None, 3.0, 7.0]),

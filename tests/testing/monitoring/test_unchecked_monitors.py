@@ -50,7 +50,7 @@ def test_a_violated_unchecked_property_is_a_teardown_error(pytester: Pytester, e
     "body",
     [
         "monitor(never('shop.lost')).attach()",
-        "monitor(leads_to('shop.a', 'shop.b', within=5)).attach(); happens(sim, 'shop.a')",
+        "monitor(leads_to('a.x', 'a.y', within=5)).attach(); sim.run(9); happens(sim, 'a.x')",
         "monitor(eventually('shop.a')).attach(); happens(sim, 'shop.a')",
         "m = monitor(never('shop.lost')).attach(); m.check(); m.detach(); happens(sim)",
     ],

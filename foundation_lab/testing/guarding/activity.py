@@ -1,0 +1,137 @@
+"""Finds out that a check ended before the simulation did what the test had started."""
+
+from __future__ import annotations
+
+import gc
+import inspect
+import math
+from functools import partial
+from types import CellType, FunctionType, GeneratorType, MethodType, ModuleType
+from typing import TYPE_CHECKING, Any, Final
+
+from foundation_lab.services import Service
+from foundation_lab.simulation.engine import Simulation
+from foundation_lab.simulation.kernel.process import STARTING
+from foundation_lab.simulation.kernel.run_loop import LAST_USED
+from foundation_lab.testing.guarding.subject import INTRODUCTIONS, is_of_this_package
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from foundation_lab.recording.recording import Recording
+
+DEPTH: Final = 5
+"""References from a process to its service: frame, function, closure, cell and bound method."""
+
+
+class Period:
+    """The time during which a check listens to a simulation; it begins at the construction."""
+
+    def __init__(self, sim: Simulation) -> None:
+        self._sim = sim
+        self._began = (sim._runs, sim.now)
+        self._sequence = sim.telemetry.sequence
+        self._unstarted = set(map(id, unstarted(sim)))
+
+    def why_elsewhere(self) -> str | None:
+        """Return that the simulation was never used, while another one was."""
+        sim = self._sim
+        if sim._runs or self._has_events or sim.peek() < math.inf or LAST_USED[0]() is sim:
+            return None
+        return (
+            f"it watched the simulation {sim.name!r}, which had nothing to run, while the test "
+            "used another one. Build the model on the watched simulation (in pytest, the fixture "
+            "'sim'), or give the other one to the function from foundation_lab.testing"
+        )
+
+    def why_idle(self, *, only_new_work: bool = False) -> str | None:
+        """Return that the simulation did not run, for a check that does not run it itself.
+
+        With `only_new_work`, work that was scheduled before the period does not count.
+        """
+        sim = self._sim
+        if (sim._runs, sim.now) != self._began or sim.running or sim.active_process is not None:
+            return None
+        has_new_work = any(id(each) not in self._unstarted for each in unstarted(sim))
+        has_old_work = sim.peek() < math.inf and not (self._has_events or only_new_work)
+        if has_new_work or has_old_work:
+            return (
+                "the simulation has work to do, but took no step meanwhile. Run it inside the "
+                "block, with sim.run(until=...)"
+            )
+        return self.why_elsewhere()
+
+    @property
+    def _has_events(self) -> bool:
+        return self._sim.telemetry.sequence != self._sequence
+
+
+def why_too_early(recording: Recording) -> str | None:
+    """Return that a recording was taken before its simulation ran."""
+    if recording.facts.until != 0 or not INTRODUCTIONS.issuperset(recording.counts):
+        return None
+    return "the recording ends before anything happened. Take it after the simulation has run"
+
+
+def unstarted(sim: Simulation) -> list[Any]:
+    """Return the generators of processes and the coroutines of tasks that have taken no step."""
+    found: list[Any] = [each._generator for each in sim._living if each._target is STARTING]
+    found = [each for each in found if is_unstarted(each)]
+    loop = sim._coroutines.loop
+    coroutines = [task.get_coro() for task in loop.pending_tasks()] if loop is not None else []
+    return found + [each for each in coroutines if is_unstarted(each)]
+
+
+def is_unstarted(work: object) -> bool:
+    """Return whether something is a generator or a coroutine that has taken no step."""
+    if isinstance(work, GeneratorType):
+        return inspect.getgeneratorstate(work) == inspect.GEN_CREATED
+    return inspect.iscoroutine(work) and inspect.getcoroutinestate(work) == inspect.CORO_CREATED
+
+
+def unstarted_users(
+    sim: Simulation, services: Iterable[Service], *, calling: tuple[str, ...] = ()
+) -> list[str]:
+    """Return the names of the test's processes that will use some services, but took no step.
+
+    Workloads and the processes of the services themselves are part of the model, not actions.
+    With `calling`, only the processes whose own code names one of these methods count.
+    """
+    wanted = set(services)
+    daemons = {id(each._generator) for each in sim._living if each.daemon}
+    names = []
+    for work in unstarted(sim) if wanted else ():
+        frame = getattr(work, "gi_frame", None) or work.cr_frame
+        is_ours = frame.f_globals["__name__"].startswith("foundation_lab.")
+        is_call = is_ours and not work.__name__.startswith("_")
+        if calling and set(calling).isdisjoint(frame.f_code.co_names):
+            continue
+        if id(work) not in daemons and (is_call or not is_ours):
+            used = services_in(*frame.f_locals.values())
+            names += [work.__qualname__.rpartition("<locals>.")[2]] * bool(wanted & used)
+    return names
+
+
+def services_in(*things: object) -> set[Service]:
+    """Return the services that some objects are, or refer to without a detour through others."""
+    found: set[Service] = set()
+    level = list(things)
+    for _ in range(DEPTH):
+        found.update(each for each in level if isinstance(each, Service))
+        level = [inner for each in level for inner in _references(each)]
+    return found
+
+
+def _references(thing: object) -> list[object]:
+    if isinstance(thing, FunctionType):
+        return [*(thing.__closure__ or ()), *(thing.__defaults__ or ())]
+    if isinstance(thing, MethodType):
+        return [thing.__self__]
+    if isinstance(thing, CellType):
+        return gc.get_referents(thing)
+    if isinstance(thing, partial):
+        return [thing.func, *thing.args]
+    is_opaque = isinstance(thing, Service | Simulation | type | ModuleType)
+    if is_opaque or is_of_this_package(type(thing)):
+        return []
+    return list(getattr(thing, "__dict__", {}).values())

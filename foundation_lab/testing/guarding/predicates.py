@@ -1,0 +1,51 @@
+"""What the code of a test's predicate shows without being run."""
+
+from __future__ import annotations
+
+import dis
+from itertools import takewhile
+from types import FunctionType
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+_READS: Final = frozenset({"LOAD_ATTR", "LOAD_METHOD", "LOAD_CONST"})
+_BETWEEN: Final = frozenset({"BINARY_SUBSCR", "BINARY_OP", "PRECALL", "CALL"})
+"""The instructions of ``[...]`` and of a call, in the supported versions of Python."""
+
+_WAYS_TO_A_FIELD: Final = frozenset({"event", "fields", "get"})
+
+
+def uses_only_its_argument(function: object) -> bool:
+    """Return whether a function can be called again without an effect on the test."""
+    if not isinstance(function, FunctionType) or function.__closure__ or function.__defaults__:
+        return False
+    return all(each.opname != "LOAD_GLOBAL" for each in dis.get_instructions(function))
+
+
+def compared_texts(function: object, field: str | None = None) -> Iterator[tuple[str, str]]:
+    """Yield each field that a predicate compares with a fixed text, and that text.
+
+    The predicate takes a record, or else the value of `field`.
+
+    >>> list(compared_texts(lambda record: record["to"] == "open" or record.event.to != "shut"))
+    [('to', 'open'), ('to', 'shut')]
+    >>> list(compared_texts(lambda state: state != "open", "to"))
+    [('to', 'open')]
+    """
+    if not isinstance(function, FunctionType) or not function.__code__.co_argcount:
+        return
+    argument = function.__code__.co_varnames[0]
+    steps = list(dis.get_instructions(function))
+    for start, step in enumerate(steps, 1):
+        if not (step.opname.startswith("LOAD_FAST") and step.argval == argument):
+            continue
+        chain = list(takewhile(lambda each: each.opname in _READS | _BETWEEN, steps[start:]))
+        after = steps[start + len(chain)]
+        if after.opname != "COMPARE_OP" or after.argval not in {"==", "!="} or not chain:
+            continue
+        *path, text = [each.argval for each in chain if each.opname in _READS] or [None]
+        names = [field, *path] if field else [each for each in path if each not in _WAYS_TO_A_FIELD]
+        if len(names) == 1 and chain[-1].opname == "LOAD_CONST" and isinstance(text, str):
+            yield names[0], text

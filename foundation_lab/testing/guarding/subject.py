@@ -1,0 +1,159 @@
+"""What the guard knows of a run: its components and its events."""
+
+from __future__ import annotations
+
+from functools import cache, cached_property
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+
+from foundation_lab.services import Backend, Service
+from foundation_lab.simulation.engine import Simulation
+from foundation_lab.telemetry import events
+from foundation_lab.telemetry.event import NAMESPACE, Event, catalogue
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    import polars as pl
+
+    from foundation_lab.recording.recording import Recording
+
+T = TypeVar("T")
+
+INTRODUCTIONS: Final = frozenset(
+    cls.event_name
+    for cls in (
+        events.service.Started,
+        events.agent.Registered,
+        events.connection.PoolCreated,
+        events.coordination.Started,
+    )
+)
+"""The events of a component's construction. To refute one is to say that there is none."""
+
+_FAMILIES_BY_KIND: Final = {
+    Backend.kind: {"load_shed"},  # of its queue discipline
+    "workload": {"request", "workload"},
+    "network": {"agent", "coordination"},
+    "agent_registry": {"agent", "coordination"},
+    "coordinator": {"agent", "coordination"},
+}
+"""The families of events that components emit without having their classes as attributes."""
+
+
+class Part(NamedTuple):
+    """A component of a run.
+
+    Attributes:
+        name: Its name.
+        kind: Its kind.
+        families: The families of events that it emits; ``None`` for a class of the user.
+    """
+
+    name: str
+    kind: str
+    families: frozenset[str] | None
+
+    def can_emit(self, family: str) -> bool:
+        """Return whether the component may emit events of a family."""
+        return self.families is None or family in self.families
+
+
+class Subject:
+    """The simulation or recording that a check is about; events are read only when needed."""
+
+    def __init__(self, run: Simulation | Recording) -> None:
+        self._run = run
+
+    @cached_property
+    def recording(self) -> Recording | None:
+        """The events so far, if they are kept."""
+        if not isinstance(self._run, Simulation):
+            return self._run
+        return self._run.recording if self._run.keep == "events" else None
+
+    @cached_property
+    def event_names(self) -> list[str]:
+        """The names of the events so far."""
+        if self.recording is None and isinstance(self._run, Simulation):
+            return list(self._run.aggregates.counts)
+        return list(self.recording.counts) if self.recording is not None else []
+
+    @cached_property
+    def is_imported(self) -> bool:
+        """Whether the events come from a real system, whose values this package does not choose."""
+        return not isinstance(self._run, Simulation) and bool(self._run.facts.files)
+
+    @cached_property
+    def parts(self) -> list[Part]:
+        """The components; a recording knows only of services."""
+        if isinstance(self._run, Simulation):
+            named = self._run.components.items()
+            return [Part(name, kind, _families(type(each), kind)) for (kind, name), each in named]
+        if events.service.Started.event_name not in self.event_names:
+            return []
+        classes = {cls.kind: cls for cls in _service_classes()}
+        started = self._run.frame(events.service.Started).select("service", "kind").rows()
+        return [Part(name, kind, _families(classes.get(kind), kind)) for name, kind in started]
+
+    @cached_property
+    def addresses(self) -> list[str]:
+        """The agents and mailboxes on the networks of a simulation."""
+        components = self._run.components.values() if isinstance(self._run, Simulation) else ()
+        return [name for each in components for name in getattr(each, "_endpoints", ())]
+
+    def frames(self, names: list[str]) -> list[pl.DataFrame]:
+        """Return the recorded events of each name."""
+        if self.recording is None:
+            return []
+        return [self.recording.frame(name) for name in names]
+
+    def values(self, names: list[str], field: str) -> list[Any]:
+        """Return the distinct values that a field had in the events with these names."""
+        columns = [frame[field] for frame in self.frames(names) if field in frame.columns]
+        return [value for each in columns for value in each.unique(maintain_order=True).to_list()]
+
+
+def family_of(event_name: str) -> str | None:
+    """Return the family of an event of this package, such as ``retry``; else ``None``."""
+    cls = catalogue.get(event_name) if event_name.startswith(f"{NAMESPACE}.") else None
+    if cls is None or not cls.__module__.startswith(events.__name__):
+        return None
+    return cls.__module__.rpartition(".")[2]
+
+
+@cache
+def families_of_components() -> frozenset[str]:
+    """Return the families of events that only the components of certain kinds emit."""
+    of_services = [_families(cls, cls.kind) or () for cls in _service_classes()]
+    families = frozenset().union(*of_services, *_FAMILIES_BY_KIND.values())
+    return families - {"service"}
+
+
+def subclasses(cls: type[T]) -> Iterator[type[T]]:
+    """Yield a class and all classes that are derived from it."""
+    yield cls
+    for derived in type.__subclasses__(cls):
+        yield from subclasses(derived)
+
+
+def is_of_this_package(thing: object) -> bool:
+    """Return whether this package defines a class or a function."""
+    return str(getattr(thing, "__module__", "")).startswith("foundation_lab.")
+
+
+def _service_classes() -> list[type[Service]]:
+    return [cls for cls in subclasses(Service) if is_of_this_package(cls)]
+
+
+def _families(cls: type | None, kind: str) -> frozenset[str] | None:
+    if cls is None or not is_of_this_package(cls):
+        return None
+    return _offered(cls) | _FAMILIES_BY_KIND.get(kind, set())
+
+
+@cache
+def _offered(cls: type) -> frozenset[str]:
+    """Return the families of the event classes that a class has as attributes."""
+    attributes = [value for base in cls.__mro__ for value in vars(base).values()]
+    offered = [each for each in attributes if isinstance(each, type) and issubclass(each, Event)]
+    return frozenset(filter(None, (family_of(each.event_name) for each in offered)))

@@ -1,0 +1,38 @@
+"""The warning of the guard. pytest imports it at its start if a filter names it."""
+
+from __future__ import annotations
+
+import sys
+import warnings
+
+_OURS = "foundation_lab.testing"
+
+
+class VacuousWait(UserWarning):
+    """A check passed, but it could not have failed; the message says why.
+
+    Refutations, upper counts, empty captures, monitors and `judge` warn if their event cannot
+    occur, or if they watched a simulation that did not run. A wait warns if its condition held
+    before the action. The fixture `sim` warns of calls of services that never started.
+
+    To make the warning an error in pytest, set ``filterwarnings =
+    ["error::foundation_lab.testing.VacuousWait"]``.
+
+    Examples:
+        >>> import pytest
+        >>> from foundation_lab import Backend, Simulation
+        >>> from foundation_lab.testing import VacuousWait, wait_for_service_ready
+        >>> sim = Simulation()
+        >>> db = Backend(sim, "db", service_time=2.0)
+        >>> with pytest.warns(VacuousWait):
+        ...     ready = wait_for_service_ready(sim, "db", block=lambda: None)  # it was ready before
+    """
+
+
+def warn(message: str) -> None:
+    """Issue a `VacuousWait` for the line of the test that made the check."""
+    __tracebackhide__ = True
+    frame, level = sys._getframe(), 1
+    while frame.f_back is not None and str(frame.f_globals.get("__package__")).startswith(_OURS):
+        frame, level = frame.f_back, level + 1
+    warnings.warn(message, VacuousWait, stacklevel=level)
