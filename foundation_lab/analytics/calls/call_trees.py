@@ -9,6 +9,7 @@ span of its client, and is not longer, counts as if it were inside.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
@@ -196,14 +197,8 @@ def request_calls(calls: pl.DataFrame, correlation_id: str | None) -> pl.DataFra
         ~is_outermost if request is None else pl.col("correlation_id") == request,
         pl.col("sequence") != root["sequence"][0],
     )
-    levels = [pl.concat([root, left.filter(is_outermost)]).with_columns(skew=0)]
-    while len(levels[-1]):
-        callers = levels[-1].select(**_AS_CALLER, skew="skew")
-        inner = left.join(callers, on="parent", maintain_order="left")
-        levels.append(inner.select(*calls.columns, skew=pl.col("skew") + _skew()))
-        left = left.join(callers, on="parent", how="anti", maintain_order="left")
-    found = pl.concat(levels, how="vertical_relaxed")
-    return found.with_columns(pl.col("start", "time") - pl.col("skew")).drop("skew")
+    outermost = pl.concat([root, left.filter(is_outermost)])
+    return _without_skew(outermost, left.filter(~is_outermost))
 
 
 def incoming(calls: Frame) -> Frame:
@@ -353,6 +348,31 @@ def _skew() -> pl.Expr:
     return pl.when(must_fit, late <= early, skew.abs() <= _MOST_SKEW).then(skew).otherwise(0)
 
 
+def _without_skew(outermost: pl.DataFrame, inner: pl.DataFrame) -> pl.DataFrame:
+    """Return the outermost calls and those within them, level by level, on their callers' clock."""
+    rows = pl.concat([outermost, inner])
+    callers = rows.select(**_AS_CALLER).unique("parent", keep="first")
+    paired = rows.join(callers, on="parent", how="left", maintain_order="left")
+    own_skews = paired.select(_skew()).to_series()
+
+    called: dict[int, list[int]] = defaultdict(list)
+    for row, parent in enumerate(inner["parent"], len(outermost)):
+        called[parent].append(row)
+
+    sequences, own = rows["sequence"].to_list(), own_skews.to_list()
+    level = dict.fromkeys(range(len(outermost)), 0)  # the skew of each row
+    skews: dict[int, Any] = {}
+    while level:
+        skews |= dict(sorted(level.items()))
+        level = {
+            row: skew + own[row]
+            for caller, skew in level.items()
+            for row in called.pop(sequences[caller], ())
+        }
+    shifts = pl.Series(list(skews.values()), dtype=own_skews.dtype)
+    return rows[list(skews)].with_columns(pl.col("start", "time") - shifts)
+
+
 _STEP = ("start", "time", "duration", "kind", "service", "outcome", "sequence", "operation")
 
 
@@ -365,9 +385,24 @@ def by_parent(calls: pl.DataFrame) -> dict[int | None, list[dict[str, Any]]]:
 
 
 def path_steps(
-    call: dict[str, Any], inside: dict[int | None, list[dict[str, Any]]], until: float | None = None
+    call: dict[str, Any], inside: dict[int | None, list[dict[str, Any]]]
 ) -> Iterator[dict[str, Any]]:
     """Yield the critical path of a call, the last step first; `inside` has the calls by parent."""
+    unfinished = [_steps_and_calls(call, inside)]  # a trace may be deeper than Python's stack
+    while unfinished:
+        found = next(unfinished[-1], None)
+        if found is None:
+            unfinished.pop()
+        elif isinstance(found, dict):
+            yield found
+        else:
+            unfinished.append(found)
+
+
+def _steps_and_calls(
+    call: dict[str, Any], inside: dict[int | None, list[dict[str, Any]]], until: float | None = None
+) -> Iterator[Any]:
+    """Yield the call's own steps, and for each call that it waited for, such an iterator."""
     now = call["time"] if until is None else until
     for inner in sorted(inside.get(call["sequence"], ()), key=_end, reverse=True):
         end = min(inner["time"], now)
@@ -383,7 +418,7 @@ def path_steps(
             continue  # it ran in the background, or in a parallel branch that ended earlier
         if end < now:
             yield {**call, "start": end, "time": now}
-        yield from path_steps({**inner, "start": start}, inside, end)
+        yield _steps_and_calls({**inner, "start": start}, inside, end)
         now = start
     if call["start"] < now:
         yield {**call, "time": now}

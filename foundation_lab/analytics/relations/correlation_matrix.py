@@ -39,6 +39,9 @@ if TYPE_CHECKING:
 SIGNIFICANT = 0.05
 """The p-value below which two series are said to move together."""
 
+MOST_GROUPS = 500
+"""The number of groups that are compared. They form 124,750 pairs, which take some seconds."""
+
 _LAGS = 60
 _MIN_VALUES = 10  # pairs: a few points correlate by chance
 _IMPRECISE = 1e-5  # share of all squares below which a difference of sums has lost too many digits
@@ -82,7 +85,8 @@ def correlations(
         column: With `by`, the numeric column to average. If it is omitted, rows are counted in the
             given `window`; without one, `value` or `duration` is averaged. Without `by`, the
             columns to compare; if omitted, all with numbers or durations, except identifiers.
-        by: Column whose values name the series.
+        by: Column whose values name the series. Of more than 500, those with the most rows are
+            compared, with a warning.
         window: Length of a window and step between lags, in seconds or as text: ``"5m"``. The
             default is that of `tumbling`, or for columns the usual distance between two rows.
         max_lag: Largest lag, likewise; by default 60 windows, and at most a quarter of the series.
@@ -179,10 +183,11 @@ def _of_groups(
         usual = [name for name in ("value", "duration") if name in timed.rows.columns]
         timed = Timed.of(frame, time, usual[0]) if usual else timed
     require_columns(timed.rows, "by", [by])
-    length = round_window(timed.rows, by) if window is None else seconds(window, "window")
+    rows = _keep_largest_groups(timed.rows, by)
+    length = round_window(rows, by) if window is None else seconds(window, "window")
     needed = dict.fromkeys(filter(None, ["time", by, timed.column]))
-    windows = align(timed.rows.select(*needed), length, timed.column or None, by)
-    numbers, _ = numbered(timed.rows.drop_nulls(by)["time"].cast(pl.Float64), length)
+    windows = align(rows.select(*needed), length, timed.column or None, by)
+    numbers, _ = numbered(rows.drop_nulls(by)["time"].cast(pl.Float64), length)
     series = windows.filter(pl.int_range(pl.len()) >= pl.lit(numbers).min()).drop("time")
     if not timed.column and isinstance(frame, Recording):
         warn(
@@ -191,6 +196,18 @@ def _of_groups(
         )
     title = "Correlations of mean {}" if timed.column else "Correlations of counts"
     return timed.used_by("correlations", title, [by], window=length), series, length
+
+
+def _keep_largest_groups(rows: pl.DataFrame, by: str) -> pl.DataFrame:
+    sizes = rows.select(group=by).drop_nulls().group_by("group", maintain_order=True).len()
+    if len(sizes) <= MOST_GROUPS:
+        return rows
+    warn(
+        f"by={by!r} has {len(sizes):,} values, too many to compare in pairs; these are the "
+        f"correlations of the {MOST_GROUPS} with the most rows. To choose others, filter the rows"
+    )
+    largest = sizes.sort("len", descending=True, maintain_order=True).head(MOST_GROUPS)
+    return rows.filter(pl.col(by).is_in(largest["group"].implode()))
 
 
 def _of_one_service(

@@ -320,16 +320,29 @@ def align(
     windows = tumbled(known, length, column, by, start=start, end=end, given=frame)
     if (windows[by].cast(pl.String) == "time").any():
         raise ValueError(f"by={by!r} holds a series called 'time'; rename that series first")
-    series = windows.select(
+    values = windows.select(
         pl.col(by),
         pl.col("start").alias("time"),
         pl.col("count" if column is None else "mean").alias("value"),
-    ).pivot(on=by, index="time", values="value")
+    )
+    series = _pivot(values, by)
     title = "Mean of {}" if column else "Count"
     timed = timed.used_by("align", title, [by], window=length)
     return timed.converted(
         series, "time", seconds=series.columns[1:] if timed.about.is_seconds else ()
     )
+
+
+_PIVOTED: Final = 200
+"""The series that are pivoted together: polars reads all rows once for each new column."""
+
+
+def _pivot(values: pl.DataFrame, by: str) -> pl.DataFrame:
+    """Return a column for each series; all have the same windows, and follow each other."""
+    rows = max(values["time"].n_unique(), 1) * _PIVOTED
+    parts = list(values.iter_slices(rows)) or [values]
+    first, *others = (part.pivot(on=by, index="time", values="value") for part in parts)
+    return first.hstack([series for part in others for series in part.drop("time")])
 
 
 # -- Rate, errors and durations of calls -----------------------------------------------------------

@@ -114,7 +114,8 @@ def explore(recording: Calls, requests: int = EXAMPLES) -> View:
     view holds only some of them.
 
     The view takes less than 400 kB with the default number of requests. If their calls do not all
-    fit, the least important ones are left out, and the request says so.
+    fit, the least important ones are left out, and the request says so. Calls are followed to a
+    depth of 100.
 
     Args:
         recording: A recording, simulated or imported, or a frame of calls as for
