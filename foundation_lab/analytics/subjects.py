@@ -146,9 +146,9 @@ def rows_text(rows: pl.DataFrame, groups: Sequence[str] = ()) -> str:
     >>> rows_text(pl.DataFrame(calls)), rows_text(pl.DataFrame({"queue": [4]}))
     ('2 nested calls, 1 failed', '1 row')
     """
-    names = rows.columns
+    names, whose = rows.columns, ""
     if are_sessions(rows):
-        noun = noun_for(rows["protocol"].unique())
+        noun, whose = noun_for(rows["protocol"].unique()), " of agents"
     elif not {"sequence", "parent", "outcome"} <= set(names):
         is_model = {"resource", "change", "waiting"} <= set(names)
         return count_text(len(rows), "row") + (" (1 s is a unit of model time)" if is_model else "")
@@ -161,7 +161,7 @@ def rows_text(rows: pl.DataFrame, groups: Sequence[str] = ()) -> str:
     inner = _inner_spans(rows) if "service" in groups and not _LEVELS & set(groups) else 0
     counts = {"inner or outgoing": inner, "failed": failed}
     details = [f"{count:,} {name}" for name, count in counts.items() if count]
-    return ", ".join([count_text(len(rows), noun), *details])
+    return ", ".join([count_text(len(rows), noun) + whose, *details])
 
 
 def failures(rows: pl.DataFrame) -> int:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 import polars as pl
 
@@ -318,12 +318,12 @@ def _has_only_sessions(calls: object) -> bool:
     return isinstance(calls, Recording) and rows_of(calls) is not calls.calls
 
 
-def _without_sessions(calls: Any) -> Any:
+def _without_sessions(calls: Frame) -> Frame:
     """Return the empty calls of a recording that stands for its sessions, which have no tree."""
     if not _has_only_sessions(calls):
         return calls
     warn(_ONLY_SESSIONS)
-    return calls.calls
+    return cast("Frame", cast("Recording", calls).calls)
 
 
 _ONLY_SESSIONS: Final = (

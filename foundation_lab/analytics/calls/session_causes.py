@@ -105,12 +105,11 @@ def events_behind(recording: Recording, found: Explanation) -> pl.DataFrame:
 
 def explain(recording: Recording, session: Row) -> Explanation:
     """Return the explanation of a row of `Sessions.ended`."""
-    messages = sessions_of(recording).messages.filter(number=session["number"])
+    every = sessions_of(recording)
+    messages = every.messages.filter(number=session["number"])
     leader = session["service"]
     invited = [agent for agent in session["agents"] or () if agent != leader]
-    in_time = messages.filter(
-        pl.col("to").is_in([leader]), pl.col("arrived") <= session["time"], pl.col("late") == 0
-    )
+    in_time = every.answers(every.ended.filter(number=session["number"]))
     answered = set(in_time["from"]) & set(invited)
 
     failures = _lost_and_late(recording, session, messages)

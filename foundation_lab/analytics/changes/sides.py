@@ -92,7 +92,7 @@ def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
     failed = (rows["outcome"] != "ok").fill_null(value=False).to_numpy() if has_outcomes else None
     duration = rows["duration"].fill_null(np.nan).to_numpy()
     names = _usual_labels(rows) if by is None else group_columns(rows, by)
-    strata = [name for name in ("service", "route") if name in rows.columns]
+    strata: list[str] = [name for name in ("service", "route") if name in rows.columns]
     if are_sessions(first) != are_sessions(second):
         raise ValueError("one side has requests, the other sessions of agents; give two of a kind")
     strata += ["protocol"] * are_sessions(rows)

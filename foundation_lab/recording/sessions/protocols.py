@@ -89,6 +89,9 @@ _GOSSIP: Final = Shape(
     others=(),
 )
 
+RIVAL_CANDIDACY: Final = _ELECTION.opening
+"""The only message that reaches the leader of a session and does not answer it."""
+
 
 def shapes_in(recording: Recording) -> list[Shape]:
     """Return the protocols that have had a result in a recording."""

@@ -93,6 +93,20 @@ class Sessions(NamedTuple):
         """The rows of `all` that have an outcome, in the order in which they ended."""
         return self.all.drop_nulls("outcome").sort("sequence")
 
+    def answers(self, sessions: pl.DataFrame) -> pl.DataFrame:
+        """Return the messages that reached the leaders of some rows of `ended` in time.
+
+        The column `wait` has the seconds from the start of the session to the arrival.
+        """
+        leaders = sessions.select("number", "start", end="time", to="service")
+        in_time = self.messages.join(leaders, on=["number", "to"]).filter(
+            pl.col("arrived") <= pl.col("end"),
+            pl.col("late") == 0,
+            pl.col("from") != pl.col("to"),
+            pl.col("type") != protocols.RIVAL_CANDIDACY,
+        )
+        return in_time.with_columns(wait=pl.col("arrived") - pl.col("start"))
+
 
 _FOUND: Final[WeakKeyDictionary[Recording, Sessions]] = WeakKeyDictionary()
 

@@ -58,13 +58,14 @@ def _verdict(result: Changes) -> str:
     figures = "; ".join(map(_figures, differing))
     return (
         f"Nothing changed clearly: {figures}. "
-        "The requests vary as much over time, so this may be chance."
+        f"The {result.noun}s vary as much over time, so this may be chance."
     )
 
 
 def _finding(change: Change) -> str:
-    subject = f"Requests with {change.slice}" if change.conditions else change.slice.capitalize()
-    subject = subject.replace("All requests", "Requests")
+    subject = change.slice.removeprefix("all ").capitalize()
+    if change.conditions:
+        subject = f"{change.noun.capitalize()}s with {change.slice}"
     return f"{subject} {_VERBS[change.measure][change.ratio > 1]}: {_figures(change)}."
 
 

@@ -5,7 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+import msgspec
+
 from foundation_lab.recording.sessions.table import NO_RESULT, noun_for
+from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.reporting.figures.reading import from_plotly
 from foundation_lab.reporting.of_agents.findings import telling_session
 from foundation_lab.reporting.picture.page import picture
@@ -80,6 +83,7 @@ def _rows(recording: Recording, found: Explanation) -> list[Row]:
     troubled = [each.agent for each in found.obstacles]
     agents = list(dict.fromkeys([session["service"], *troubled, *places_of(rows)]))[:_MOST_AGENTS]
     rows = [row for row in rows if places_of([row]).keys() <= set(agents)][:_MOST_ROWS]
+    rows = [msgspec.structs.replace(row, text=without_secrets(row.text)) for row in rows]
     if session["error"] == NO_RESULT:
         return rows
     ending = f"result: {session['result']}" if session["error"] is None else session["error"]

@@ -11,7 +11,7 @@ import polars as pl
 from foundation_lab.analytics.calls.session_causes import absences, ending_text, explain
 from foundation_lab.analytics.investigation import Investigation, investigate
 from foundation_lab.recording.sessions.table import noun_for, sessions_of
-from foundation_lab.reporting.units import count_text, duration_text, share_text
+from foundation_lab.reporting.units import duration_text, share_text
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.calls.session_causes import Explanation
@@ -41,7 +41,7 @@ def key_figures(recording: Recording, summary: Summary) -> list[KeyFigure]:
         detail = f"{failed:,} failed" + (f", {running:,} still running" if running else "")
         value = f"{len(completed):,} of {len(sessions):,}"
         figures.append(KeyFigure(f"{noun.capitalize()}s completed", value, detail, failed > 0))
-        if len(completed):
+        if len(completed) and not summary.requests.started:  # else a row has too many cards
             p50, p99 = (duration_text(completed.quantile(q, "linear")) for q in (0.5, 0.99))
             figures.append(KeyFigure("Median time to a result", p50, f"p99 {p99}"))
     if sent := sum(each.sent for each in summary.protocols):
@@ -125,11 +125,10 @@ def _failures(recording: Recording) -> str:
         ("lacked_agents", "An agent was down"),
     ):
         if count := int(failed[column].sum()):
-            others = f", and in {completed[column].sum():,} of the {len(completed):,} completed"
-            all_failed = count_text(len(failed), "failure")
-            sentences.append(
-                f"{text} in {count:,} of the {all_failed}{others * bool(len(completed))}"
-            )
+            sentence = f"{text} in {count:,} of the {len(failed):,} that failed"
+            if len(completed):
+                sentence += f", and in {completed[column].sum():,} of the {len(completed):,} others"
+            sentences.append(sentence)
     return " ".join(f"{each}." for each in sentences)
 
 

@@ -77,7 +77,7 @@ def _agents(recording: Recording) -> list[Table]:
         messages.group_by(agent="to").agg(pl.sum("lost").alias("lost on the way to it")),
         ended.group_by(agent="service").len("sessions led"),
         _invitations(ended),
-        _answers(ended, messages),
+        _answers(found.answers(ended)),
         _time_down(recording),
     ]
     rows = pl.concat(part.select("agent") for part in parts).drop_nulls().unique().sort("agent")
@@ -104,15 +104,9 @@ def _invitations(ended: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def _answers(ended: pl.DataFrame, messages: pl.DataFrame) -> pl.DataFrame:
-    """Return how often each agent reached the leader in time, and how long after the start."""
-    sessions = ended.select("number", "start", end="time", to="service")
-    in_time = messages.join(sessions, on=["number", "to"]).filter(
-        pl.col("arrived") <= pl.col("end"), pl.col("late") == 0, pl.col("from") != pl.col("to")
-    )
-    waits = in_time.group_by("number", agent="from").agg(
-        wait=(pl.col("arrived") - pl.col("start")).min()
-    )
+def _answers(answers: pl.DataFrame) -> pl.DataFrame:
+    """Return in how many sessions each agent answered in time, and how long after the start."""
+    waits = answers.group_by("number", agent="from").agg(pl.min("wait"))
     return waits.group_by("agent").agg(
         pl.len().alias("answered in time"), pl.median("wait").alias("p50 until its answer")
     )

@@ -423,7 +423,7 @@ def _with_uncoordinated(
         return of
     found = sessions_of(recording)
     own = found.all.filter(~pl.col("has_coordinator"))
-    sessions = {
+    sessions: dict[type[Event], pl.DataFrame] = {
         _C.Started: own,
         _C.Completed: own.filter(outcome="ok"),
         _C.Failed: own.filter(pl.col("outcome") != "ok"),

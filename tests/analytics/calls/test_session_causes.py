@@ -19,7 +19,7 @@ def test_a_recording_of_agents_stands_for_its_sessions(lossy):
     result = analytics.percentiles(sim.recording)
     assert result["p90"][0] == pytest.approx(np.quantile([each.duration for each in sessions], 0.9))
     failed = sum(each.error is not None for each in sessions)
-    assert about_of(result).rows == f"60 votes, {failed} failed"
+    assert about_of(result).rows == f"60 votes of agents, {failed} failed"
     assert analytics.trend(sim.recording).count == 60
     assert analytics.percentiles(sim.recording.to_pandas("sessions"))["p90"][0] == result["p90"][0]
 

@@ -6,7 +6,7 @@ from html import unescape
 import pytest
 
 from foundation_lab import Crash, inject
-from foundation_lab.agents import Coordinator
+from foundation_lab.agents import Coordinator, MajorityVote
 from foundation_lab.reporting import charts, summarise, tables
 from foundation_lab.reporting.of_agents.tables import for_agents
 from foundation_lab.reporting.report import render
@@ -36,7 +36,7 @@ def test_the_report_opens_with_the_failed_votes_their_period_and_their_cause(out
         r"20 of 120 sessions of agents failed; from (\S+) s to (\S+) s", text
     ).groups()
     assert (float(start), float(end)) == pytest.approx((300, 400), abs=15)
-    assert "20 found no majority. An agent was down in 20 of the 20 failures, and in 0 of" in text
+    assert "20 found no majority. An agent was down in 20 of the 20 that failed, and in 0" in text
     assert "Down: chen (crashed at 299 s), dora" in text
     assert "Votes completed 100 of 120" in text
     headings = re.findall(r"<h2>(.*?)</h2>", page)
@@ -75,6 +75,16 @@ def test_beside_requests_the_report_counts_lost_messages_and_draws_a_failed_vote
     diagram = words(re.search(r'(?s)<section id="one-session">.*?</section>', page)[0])
     session = re.search(r"Messages of a failed vote The vote '(.*?)' timed out", diagram)[1]
     assert diagram.count("(loss)") == sim.recording.sessions.filter(session_id=session)["lost"][0]
+
+
+def test_the_diagram_has_no_password_of_a_message():
+    sim, registry, _ = teams.team()
+    vote = MajorityVote("use https://ada:hunter2@shop/?", ["yes"])
+    Coordinator(sim, registry).coordinate(teams.NAMES, vote, timeout=2)
+    sim.run()
+    page = render(sim.recording)
+    assert "vote_request: use https://" in page
+    assert "hunter2" not in page
 
 
 @pytest.mark.parametrize("recorded", [teams.auctions, teams.rumours])
