@@ -18,6 +18,7 @@ from foundation_lab.reporting.units import count_text, duration_text, share_text
 
 if TYPE_CHECKING:
     from foundation_lab.analytics import Investigation
+    from foundation_lab.analytics.series.drift import Drift
     from foundation_lab.clock import Clock
     from foundation_lab.reporting.evidence import Evidence
     from foundation_lab.reporting.summary.summary import Summary
@@ -46,13 +47,18 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     if _is_about_a_model(summary):
         finding, is_trouble = bottleneck.finding(summary)
         other = _other_trouble(evidence, summary)
+        if summary.requests.started:  # the model also calls services
+            other = [*_trouble_of_requests(evidence), *other]
         sentence = "; ".join([*other, finding])
         return Answer(f"{sentence[0].upper()}{sentence[1:]}.", is_trouble or bool(other))
     found = evidence.found
     if found.start is not None:
-        return Answer(_change(evidence), is_trouble=True)
-    facts = [] if evidence.requests.is_empty() else [_steady(evidence)]
-    is_trouble = found.during.errors > USUAL_FAILURES
+        further = [*_beside_the_change(evidence), *_other_trouble(evidence, summary)]
+        also = f" Also: {'; '.join(further)}." if further else ""
+        return Answer(_change(evidence) + also, is_trouble=True)
+    rise = _rise(evidence)
+    facts = [] if evidence.requests.is_empty() else [*rise, _steady(evidence)]
+    is_trouble = found.during.errors > USUAL_FAILURES or bool(rise)
     other = _other_trouble(evidence, summary)
     if is_trouble or other:
         sentence = "; ".join([*facts, *other] if is_trouble else [*other, *facts])
@@ -78,7 +84,7 @@ def reasons(evidence: Evidence, summary: Summary) -> list[tuple[str, str]]:
     """Return the evidence for the answer, as headings and sentences."""
     if _is_about_a_model(summary):
         return bottleneck.evidence(summary)
-    clock, lines = evidence.recording.clock, [*_causes(evidence.found), *clues(evidence.found)]
+    clock, lines = evidence.recording.clock, [*_causes(evidence), *clues(evidence.found)]
     if evidence.examples:
         lines += [*_course(evidence), *_slowest(evidence)]
     if full := [each.finding for each in summary.servers if each.all_busy and each.finding]:
@@ -103,6 +109,18 @@ def clues(found: Investigation) -> list[tuple[str, str]]:
     return [(heading, text) for heading, text in named.items() if text]
 
 
+def drift_text(drift: Drift) -> str:
+    """Return what the latency did, such as "rose steadily from about 40 ms to 60 ms"."""
+    verb = ("rose" if drift.rises else "fell") + " steadily" * drift.is_steady
+    return f"{verb} from about {duration_text(drift.first)} to {duration_text(drift.last)}"
+
+
+def listed(texts: list[str], separator: str = "; ") -> str:
+    """Return the first texts, and the number of the others."""
+    more = f" and {len(texts) - _LISTED:,} more" if texts[_LISTED:] else ""
+    return separator.join(texts[:_LISTED]) + more
+
+
 def _is_about_a_model(summary: Summary) -> bool:
     """Return whether the answer is about a SimPy model, because no service has requests."""
     has_only_resources = bool(summary.model_resources) and not summary.requests.started
@@ -113,6 +131,8 @@ def _change(evidence: Evidence) -> str:
     """Return what changed, for which requests, and why."""
     found = evidence.found
     parts = [found.sentences[0].removesuffix("."), *_affected(found)]
+    if _is_only_a_rise(evidence):
+        parts[0] = _rise(evidence)[0].capitalize()
     if found.before.errors > USUAL_FAILURES and (route := _failing_route(evidence)):
         parts.append(f"in the whole recording, {route}")
     is_strong = found.evidence == "strong"
@@ -129,6 +149,40 @@ def _change(evidence: Evidence) -> str:
     elif not found.affected:  # the only service of a log is often named after its file
         parts.append(f"the cause is in {found.service} or behind it")
     return f"{'; '.join(parts)}."
+
+
+def _is_only_a_rise(evidence: Evidence) -> bool:
+    """Return whether the worst period is merely the end of a steady rise."""
+    return len(evidence.found.periods) > 0 and evidence.found.start not in evidence.periods["start"]
+
+
+def _rise(evidence: Evidence) -> list[str]:
+    drift = evidence.drift
+    return [f"latency {drift_text(drift)}"] if drift is not None and drift.rises else []
+
+
+def _beside_the_change(evidence: Evidence) -> list[str]:
+    """Return what was wrong with requests outside the worst period."""
+    found = evidence.found
+    has_passed = (found.start, found.end) in evidence.passing_periods if evidence.drift else False
+    is_steady = evidence.drift is not None and evidence.drift.is_steady
+    is_separate = has_passed or is_steady  # or else the rise is the period itself
+    texts = _rise(evidence) if is_separate and not _is_only_a_rise(evidence) else []
+    if others := evidence.periods.filter(pl.col("start") != found.start).height:
+        texts.append(f"{count_text(others, 'other period')} stood out")
+    states_failures = "failed instead of" in found.sentences[0] and not _is_only_a_rise(evidence)
+    if found.before.errors > USUAL_FAILURES and not states_failures:
+        texts.append(f"{share_text(found.before.errors)} of the requests failed at normal times")
+    return texts
+
+
+def _trouble_of_requests(evidence: Evidence) -> list[str]:
+    """Return all that was wrong with requests, as clauses."""
+    if evidence.found.start is not None:
+        change = _change(evidence).removesuffix(".")
+        return [change[0].lower() + change[1:], *_beside_the_change(evidence)]
+    has_failures = evidence.found.during.errors > USUAL_FAILURES
+    return [*_rise(evidence), *([_steady(evidence)] if has_failures else [])]
 
 
 def _has_alternatives(found: Investigation) -> bool:
@@ -182,7 +236,7 @@ def _steady(evidence: Evidence) -> str:
 
 
 def _other_trouble(evidence: Evidence, summary: Summary) -> list[str]:
-    """Return what forbids the answer that nothing is unusual, although no request shows it."""
+    """Return the trouble that neither the latency nor the failures of requests show."""
     found, requests, run = [], summary.requests, summary.run
     if run.error is not None:
         found.append("the run ended with an error")
@@ -196,15 +250,22 @@ def _other_trouble(evidence: Evidence, summary: Summary) -> list[str]:
         found.append(f"{requests.in_flight:,} of {requests.started:,} requests never ended")
     struck = {each.service for each in summary.faults}  # others may have been scaled in
     if down := [s.name for s in summary.services if s.status == "down" and s.name in struck]:
-        found.append(f"down at the end: {_listed(down, ', ')}")
+        found.append(f"down at the end: {listed(down, ', ')}")
+    if still_open := [each.name for each in summary.breakers if each.state == "open"]:
+        found.append(f"open at the end: {listed(still_open, ', ')}")
+    if lost := sum(each.dead_lettered + each.dropped - each.redriven for each in summary.queues):
+        found.append(f"queues gave up on {count_text(lost, 'message')}")
     if missed := [each.objective for each in summary.objectives if each.verdict == "missed"]:
-        found.append(f"objective missed: {_listed(missed, ', ')}")
+        found.append(f"objective missed: {listed(missed, ', ')}")
     if summary.alerts:
         found.append(f"{count_text(len(summary.alerts), 'alert')} fired")
+    if undelivered := sum(each.undelivered for each in summary.notifiers):
+        found.append(f"{count_text(undelivered, 'notification')} did not arrive")
     return found
 
 
-def _causes(found: Investigation) -> list[tuple[str, str]]:
+def _causes(evidence: Evidence) -> list[tuple[str, str]]:
+    found = evidence.found
     if found.start is None:
         return []
     lines = [("Evidence", "No service stands out enough to be named.")]
@@ -219,10 +280,11 @@ def _causes(found: Investigation) -> list[tuple[str, str]]:
         if found.runner_up is not None:
             lines.append(("Next clue", f"{found.reason_for(found.runner_up)}."))
     others = [
-        found.clock.period(start, end) + (f" (probably {service})" if evidence == "strong" else "")
-        for start, end, service, evidence in found.periods[1:].iter_rows()
+        found.clock.period(start, end) + (f" (probably {service})" if strength == "strong" else "")
+        for start, end, service, strength in evidence.periods.iter_rows()
+        if start != found.start
     ]
-    return [*lines, ("Other periods", f"{_listed(others)}.")] if others else lines
+    return [*lines, ("Other periods", f"{listed(others)}.")] if others else lines
 
 
 def _course(evidence: Evidence) -> list[tuple[str, str]]:
@@ -237,7 +299,7 @@ def _course(evidence: Evidence) -> list[tuple[str, str]]:
     if found.during.errors > USUAL_FAILURES and len(errors):
         errors = shown_errors(errors, evidence.recording.facts)
         counts = sorted(errors.value_counts().rows(), key=lambda row: (-row[1], row[0]))
-        lines.append(("Errors", f"{_listed([f'{name} ({n:,})' for name, n in counts], ', ')}."))
+        lines.append(("Errors", f"{listed([f'{name} ({n:,})' for name, n in counts], ', ')}."))
     if (rows["time"] > found.end).sum() <= evidence.weight * _STRAGGLERS:
         lines.append(("Recovery", "None before the end of the recording."))
     return lines
@@ -275,9 +337,4 @@ def _incidents(summary: Summary, clock: Clock) -> list[tuple[str, str]]:
     ]
     alerts = [f"{each.rule} at {clock.text(each.start)}" for each in summary.alerts]
     named = {"Injected faults": faults, "Alerts": alerts}
-    return [(heading, f"{_listed(texts)}.") for heading, texts in named.items() if texts]
-
-
-def _listed(texts: list[str], separator: str = "; ") -> str:
-    more = f" and {len(texts) - _LISTED:,} more" if texts[_LISTED:] else ""
-    return separator.join(texts[:_LISTED]) + more
+    return [(heading, f"{listed(texts)}.") for heading, texts in named.items() if texts]

@@ -16,6 +16,7 @@ from foundation_lab import analytics
 from foundation_lab.analytics.investigation.investigation import investigate_sample
 from foundation_lab.analytics.investigation.result import Requests
 from foundation_lab.analytics.investigation.survey import is_large
+from foundation_lab.analytics.series.drift import Drift, drift_of
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.excerpt import between, excerpt, is_in_sample
 from foundation_lab.reporting.views.examples import chosen, examples
@@ -31,6 +32,13 @@ MOST_EVENTS = 500_000
 SAMPLED_EVENTS = 250_000
 LEAST_SAMPLE = 2_000
 """The smallest number of requests in a sample."""
+
+_MORE_FAILURES, _SLOWER = 0.01, 1.5
+"""A period is more than the end of a rise if its share of failures is higher by the first. So it is
+if its median is the second times what the rise has reached, or its tail so much longer."""
+
+_MARGIN = 0.03
+"""The share of a recording, at either end, that is too short to show normal times."""
 
 _COLUMNS = ("sequence", "time", "outcome", "error", "duration", "correlation_id")
 
@@ -83,6 +91,35 @@ class Evidence:
         return replace(found, before=Requests.of(usual), during=Requests.of(during))
 
     @cached_property
+    def drift(self) -> Drift | None:
+        """The drift of latency, without the periods that came and went."""
+        if self.requests.is_empty():
+            return None
+        rows = self.requests.select("time", "outcome", "duration")
+        for start, end in self.passing_periods:
+            rows = rows.filter(~pl.col("time").is_between(start, end))
+        return drift_of(rows)
+
+    @cached_property
+    def passing_periods(self) -> list[tuple[float, float]]:
+        """The periods of `found` that have normal times on both sides."""
+        first, last = self.requests.select(pl.min("time"), last=pl.max("time")).row(0)
+        margin = _MARGIN * (last - first)
+        spans = self.found.periods.select("start", "end").rows()
+        return [
+            (start, end) for start, end in spans if first + margin < start and end < last - margin
+        ]
+
+    @cached_property
+    def periods(self) -> pl.DataFrame:
+        """The periods of `found`, without those that are only the end of a steady rise."""
+        periods, drift = self.found.periods, self.drift
+        if periods.is_empty() or drift is None or not (drift.is_steady and drift.rises):
+            return periods
+        spans = periods.select("start", "end").rows()
+        return periods.filter([not self._is_part_of(drift, *each) for each in spans])
+
+    @cached_property
     def examples(self) -> list[Example]:
         """Slow and failed requests with their calls, the slowest first."""
         if self.requests.is_empty():
@@ -101,3 +138,17 @@ class Evidence:
         during = time.is_between(found.start, found.end)
         normal = pl.any_horizontal(time.is_between(*each, closed="left") for each in found.normal)
         return rows.filter(normal & ~during), rows.filter(during)
+
+    def _is_part_of(self, rise: Drift, start: float, end: float) -> bool:
+        """Return whether a steady rise explains why a period is worse than the time before it."""
+        rows, is_inside = (
+            self.requests.select("time", "outcome", "duration"),
+            pl.col("time").is_between(start, end),
+        )
+        during, others = Requests.of(rows.filter(is_inside)), Requests.of(rows.filter(~is_inside))
+        if not (during.p50 and during.p99 and others.p50 and others.p99):
+            return False
+        has_more_failures = during.errors > others.errors + _MORE_FAILURES
+        has_longer_tail = during.p99 / during.p50 > _SLOWER * others.p99 / others.p50
+        is_on_the_line = others.p50 < during.p50 <= _SLOWER * rise.at(end)
+        return is_on_the_line and not (has_more_failures or has_longer_tail)

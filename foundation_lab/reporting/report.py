@@ -94,9 +94,11 @@ def write_report(
     unusual". It says "No period stands out" instead if faults were injected, and "Too few requests"
     if there were too few to detect a change.
 
-    Next come key figures, objectives, latency and throughput over time, routes, `views.playback`,
-    `views.explore`, the distribution of latencies, further charts and tables. The page is readable
-    without JavaScript. To see a chart's values, hover over it or use the arrow keys. To zoom, drag
+    Next come key figures, your own sections, objectives, latency and throughput over time; the
+    trend, correlations between services and unusual periods; routes, `views.playback`,
+    `views.explore`, further charts and tables, and a folded appendix on the components. The page
+    is readable without JavaScript.
+    To see a chart's values, hover over it or use the arrow keys. To zoom, drag
     or press ``+`` and ``-``; all time axes follow, and so does the period of `views.explore`.
 
     Imported metrics get one chart each, at most 24; counters show their increase per second.
@@ -231,6 +233,7 @@ def render(
         own="" if sections is None else sections.html(),
         views=_resources(recording, summary) + _views(evidence),
         agents=_example_of_agents(recording),
+        patterns=_patterns(evidence, clock),
         key_figures=[each for each in figures if each.id in _KEY_FIGURES],
         figures=[each for each in figures if each.id not in _KEY_FIGURES],
         chart_colours=theme_rules(),
@@ -262,6 +265,8 @@ def _workbook(
     evidence: Evidence | None,
 ) -> bytes:
     """Return the report for Excel: the answer, the user's own tables, and those of the summary."""
+    from foundation_lab.reporting.documents.patterns import patterns
+
     summary, evidence = _basis(recording, summary, evidence)
     recording, found = evidence.recording, answer(evidence, summary)
     facts, (texts, own_tables) = recording.facts, sections.for_workbook()
@@ -273,6 +278,7 @@ def _workbook(
         *(("Caution", text) for text in cautions),
         *reasons(evidence, summary),
         *((each.name, f"{each.value} ({each.detail})") for each in _cards(evidence, summary)),
+        *(each[:2] for each in patterns(evidence, recording.clock)),
         *texts,
         ("Report", f"{facts.name if title is None else title}, {_period(recording)}"),
     ]
@@ -443,6 +449,22 @@ def _figures(
         else:
             missing.append(chart.title)
     return figures, missing
+
+
+def _patterns(evidence: Evidence, clock: Clock) -> list[Section]:
+    from foundation_lab.reporting.documents.patterns import patterns
+    from foundation_lab.reporting.picture.inline import inline
+    from foundation_lab.reporting.picture.page import picture
+
+    sections = []
+    for heading, sentence, chart in patterns(evidence, clock):
+        html = ""
+        if chart is not None and chart.panels[0].x.is_timeline:
+            html = inline(chart, evidence.recording.horizon, clock).fragment()
+        elif chart is not None:
+            html = f'<div class="part">{picture(chart)}</div>'
+        sections.append(Section(heading.lower().replace(" ", "-"), heading, html, sentence))
+    return sections
 
 
 def _scenario_text(scenario: bytes) -> str:

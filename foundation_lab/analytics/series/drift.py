@@ -1,0 +1,134 @@
+"""Whether the latency of requests drifts over a whole recording, and whether it does so steadily.
+
+A monotonic trend test alone also fires on a single step, and on a change of one percent in a
+million requests. A drift is a trend that is large, too, and it is steady if no step explains it.
+"""
+
+from __future__ import annotations
+
+from itertools import combinations
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.series.trends import Trend, trend
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.floats import Numbers
+
+LEAST_CHANGE: Final = 1.15
+"""The factor between beginning and end from which a trend is worth a reader's time."""
+
+_CONFIDENCE: Final = 0.999
+"""Every report makes this test, and one in a thousand may be wrong."""
+
+_GROUPS, _FEWEST_GROUPS, _FEWEST_IN_GROUP = 48, 12, 5
+_ENDS: Final = 6
+"""The beginning and the end are each this part, a sixth, of the groups."""
+
+_MOST_REQUESTS: Final = 200_000
+"""So many, evenly spread, give each group's latency to about 2 %."""
+
+_STEP, _BEND = 8, 15
+"""By how many variances a step, or a bent line, must fit better than a straight line. A step has
+two more parameters, each of which costs ln(48) by Schwarz's criterion. A bent line still rises
+steadily in part, so it must be beyond chance at 0.01 among the 96 that are tried."""
+
+_NEIGHBOURS, _SPIKE = 13, 2
+"""A group is left out as a spike if it is so many times as slow as the median of its neighbours."""
+
+
+class Drift(NamedTuple):
+    """The course of the typical latency, which is the mean of the middle half of the durations.
+
+    Attributes:
+        series: `time` and `duration` of successive groups of successful requests.
+        first: The typical latency at the beginning, in seconds.
+        last: The same at the end.
+        trend: The trend of `series`; ``None`` unless it is both significant and large.
+        is_steady: Whether there is such a trend, and it spreads over the whole time.
+    """
+
+    series: pl.DataFrame
+    first: float
+    last: float
+    trend: Trend | None = None
+    is_steady: bool = False
+
+    @property
+    def rises(self) -> bool:
+        """Whether there is a trend towards slower requests."""
+        return self.trend is not None and self.last > self.first
+
+    def at(self, time: float) -> float:
+        """Return the latency at a time, on a straight line from the first to the last."""
+        times = self.series["time"]
+        return float(np.interp(time, (times[0], times[-1]), (self.first, self.last)))
+
+
+def drift_of(requests: pl.DataFrame) -> Drift | None:
+    """Return the drift of rows with `time`, `outcome` and `duration`; ``None`` for too few."""
+    series = _typical_latencies(requests)
+    if series is None:
+        return None
+    times, values = series["time"].to_numpy(), series["duration"].to_numpy()
+    count = max(len(values) // _ENDS, 1)
+    first, last = float(values[:count].mean()), float(values[-count:].mean())
+    if max(first, last) <= LEAST_CHANGE * min(first, last):
+        return Drift(series, first, last)
+    tested = trend(series, "duration", _CONFIDENCE)
+    if tested.direction != ("increasing" if last > first else "decreasing"):
+        return Drift(series, first, last)
+    return Drift(series, first, last, tested, _is_steady(times, values))
+
+
+def _typical_latencies(requests: pl.DataFrame) -> pl.DataFrame | None:
+    duration = pl.col("duration")
+    rows = (
+        requests.select("time", "outcome", "duration")
+        .gather_every(len(requests) // _MOST_REQUESTS + 1)
+        .filter(pl.col("outcome") == "ok", duration.is_finite())
+        .sort("time", maintain_order=True)
+    )
+    groups = min(len(rows) // _FEWEST_IN_GROUP, _GROUPS)
+    if groups < _FEWEST_GROUPS or rows["time"][0] == rows["time"][-1]:
+        return None
+    times, durations = (
+        np.array_split(rows[name].to_numpy(), groups) for name in ("time", "duration")
+    )
+    middles = [np.sort(each)[len(each) // 4 : len(each) - len(each) // 4] for each in durations]
+    series = pl.DataFrame(
+        {"time": [each.mean() for each in times], "duration": [each.mean() for each in middles]}
+    )
+    usual = duration.rolling_median(_NEIGHBOURS, center=True).fill_null(duration)
+    return series.filter(duration <= _SPIKE * usual)
+
+
+def _is_steady(times: Numbers, values: Numbers) -> bool:
+    """Return whether linear or exponential growth fits better than a step or a late beginning."""
+    scales = [values, np.log(values)] if values.min() > 0 else [values]
+    return any(_is_line(times, each) for each in scales)
+
+
+def _is_line(times: Numbers, values: Numbers) -> bool:
+    places = np.arange(len(values))
+    periods = [
+        (start <= places) & (places < end) for start, end in combinations(range(len(values) + 1), 2)
+    ]
+    bends = [clipped(times, bend) for bend in times for clipped in (np.maximum, np.minimum)]
+    by_line = _least_squares(np.array([times]), values)
+    by_step = _least_squares(np.array(periods, dtype=float), values)
+    by_bend = _least_squares(np.array(bends), values)
+    noise = min(by_step, by_bend) / len(values)
+    rounding = 1e-9 * by_step
+    return by_line <= min(by_step + _STEP * noise, by_bend + _BEND * noise) + rounding
+
+
+def _least_squares(shapes: Numbers, values: Numbers) -> float:
+    """Return the sum of squared residuals for the row of `shapes` that fits the values best."""
+    centred = shapes - shapes.mean(axis=1, keepdims=True)
+    deviations = values - values.mean()
+    spreads = (centred**2).sum(axis=1)
+    explained = (centred @ deviations)[spreads > 0] ** 2 / spreads[spreads > 0]
+    return max(float(deviations @ deviations - explained.max(initial=0)), 0.0)

@@ -1,0 +1,159 @@
+"""Trend, correlations and unusual periods of a recording: a sentence each, and a chart if any.
+
+The trend and the periods come from the same `Evidence` as the answer, so that they agree with it.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import polars as pl
+
+from foundation_lab import analytics
+from foundation_lab.analytics.series.drift import LEAST_CHANGE
+from foundation_lab.recording.call_roles import kinds_with_role
+from foundation_lab.recording.calls import incoming_among
+from foundation_lab.reporting.answer import drift_text, listed
+from foundation_lab.reporting.drawing.canvas import Canvas
+from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.marks import Line, period
+from foundation_lab.reporting.drawing.timeline import TimeColumn, Timeline
+from foundation_lab.reporting.of_results.plots import plot
+from foundation_lab.reporting.palette import BLACK, BLUE, RED, translucent
+from foundation_lab.reporting.units import duration_text, share_text, unit_of
+
+if TYPE_CHECKING:
+    from foundation_lab.clock import Clock
+    from foundation_lab.reporting.drawing.chart import Chart
+    from foundation_lab.reporting.evidence import Evidence
+
+_MOST_SERVICES: Final = 8
+"""The services with the most calls that are compared; their matrix is still readable."""
+
+_STRONG: Final = 0.5
+"""The correlation that is conventionally called large (Cohen, 1988)."""
+
+_CHANCE: Final = 0.01
+"""The p-value, corrected for the number of pairs, below which a correlation is named."""
+
+_NAMED: Final = 3
+
+
+class Pattern(NamedTuple):
+    """The finding of one analysis; it has a chart unless nothing was found."""
+
+    heading: str
+    sentence: str
+    chart: Chart | None = None
+
+
+def patterns(evidence: Evidence, clock: Clock) -> list[Pattern]:
+    """Return the three findings; none for a recording without requests."""
+    if evidence.requests.is_empty():
+        return []
+    return [
+        Pattern("Trend", *_trend(evidence)),
+        Pattern("Correlations", *_correlations(evidence)),
+        Pattern("Unusual periods", *_periods(evidence, clock)),
+    ]
+
+
+def _trend(evidence: Evidence) -> tuple[str, Chart | None]:
+    drift = evidence.drift
+    if drift is None:
+        return "Too few successful requests have a duration to look for a trend.", None
+    start = "Apart from passing periods, latency" if evidence.passing_periods else "Latency"
+    if drift.trend is None:
+        if max(drift.first, drift.last) <= LEAST_CHANGE * min(drift.first, drift.last):
+            return f"{start} has no trend of more than {share_text(LEAST_CHANGE - 1)}.", None
+        levels = f"about {duration_text(drift.first)} at first and {duration_text(drift.last)} in the end"
+        return f"{start} has no clear steady trend, although it was {levels}.", None
+    chart = plot(drift.trend)
+    ends = TimeColumn(drift.series["time"]).at(
+        pl.Series(evidence.recording.horizon, dtype=pl.Float64)
+    )
+    (panel,) = chart.panels
+    x = Axis(range=(ends[0], ends[1]), is_timeline=True)
+    y = replace(
+        panel.y, title=panel.y.title.replace("duration", "mean of the middle half of latencies")
+    )
+    marks = [
+        replace(each, in_legend=False) if each.name == "duration" else each for each in chart.marks
+    ]
+    chart = replace(chart, panels=[replace(panel, x=x, y=y)], marks=marks)
+    manner = "" if drift.is_steady else ", but not evenly"
+    return f"{start} {drift_text(drift)}{manner}.", chart
+
+
+def _correlations(evidence: Evidence) -> tuple[str, Chart | None]:
+    """Compare the services that do work; a client or a wrapper only repeats what it calls."""
+    recording = evidence.sample
+    every = recording.calls.select("sequence", "parent", "time", "service", "kind", "duration")
+    calls = incoming_among(every).drop_nulls(["service", "duration"])
+    if not recording.facts.files:
+        calls = calls.filter(~pl.col("kind").is_in(kinds_with_role(recording, "client", "wrapper")))
+    counts = calls.group_by("service").len().sort("len", "service", descending=[True, False])
+    if len(counts) <= 1:
+        return "There are no two services to compare, apart from clients and wrappers.", None
+    busiest = counts["service"].head(_MOST_SERVICES).implode()
+    rows = calls.filter(pl.col("service").is_in(busiest)).select("time", "service", "duration")
+    pairs = analytics.correlations(rows, "duration", by="service", max_lag=0)
+    if not pairs["correlation"].count():
+        return "The services have too few calls, or too even durations, to compare them.", None
+    strength = pl.col("correlation").abs()
+    strong = pairs.filter(strength >= _STRONG, pl.col("p_value") < _CHANCE)
+    scope = f", among the {_MOST_SERVICES} busiest of {len(counts):,}" * (
+        len(counts) > _MOST_SERVICES
+    )
+    if strong.is_empty():
+        return f"No two services clearly become slow and fast together{scope}.", None
+    strongest = strong.sort(strength, descending=True, maintain_order=True)
+    texts = [_pair_text(*row) for row in strongest.select("first", "second", "correlation").rows()]
+    return f"The mean durations of services are correlated{scope}: {listed(texts)}.", plot(pairs)
+
+
+def _pair_text(first: str, second: str, correlation: float) -> str:
+    return f"{first} {'with' if correlation > 0 else 'against'} {second} ({correlation:.2f})"
+
+
+def _periods(evidence: Evidence, clock: Clock) -> tuple[str, Chart | None]:
+    found, periods = evidence.found, evidence.periods
+    if found.status == "too few":
+        return "There are too few requests to find one.", None
+    if periods.is_empty():
+        return f"No period stands out{' from the trend' * (found.start is not None)}.", None
+    texts = [
+        clock.period(start, end)
+        + (f" (probably {service})" * (strength == "strong") * (len(found.services) > 1))
+        for start, end, service, strength in periods.iter_rows()
+    ]
+    count = (
+        "One period stands out"
+        if len(texts) == 1
+        else f"{len(texts)} periods stand out, the worst first"
+    )
+    return f"{count}: {listed(texts)}.", _chart_of_periods(evidence)
+
+
+def _chart_of_periods(evidence: Evidence) -> Chart | None:
+    """Return the latency, and the failures if there are any, with the periods in red."""
+    windows = evidence.found.requests
+    if windows.is_empty():
+        return None
+    timeline = Timeline(evidence.recording, wall_clock=False)
+    times = timeline.at(windows["time"])
+    unit = unit_of(max(windows["p99"].drop_nulls(), default=0.0))
+    has_failures = bool(windows["error_ratio"].sum())
+    headings = [""] * (1 + has_failures)
+    y = Axis(f"latency ({unit.symbol})", from_zero=True)
+    canvas = Canvas("Unusual periods", timeline.axis, y, headings=headings)
+    for name, colour in (("p50", BLUE), ("p99", BLACK)):
+        canvas.add(Line(name, times, windows[name].to_numpy() / unit.seconds, colour))
+    if has_failures:
+        canvas.set_axes(1, y=Axis("failed (%)", from_zero=True))
+        canvas.add(Line("failed", times, 100 * windows["error_ratio"].to_numpy(), RED, panel=1))
+    for start, end in evidence.periods.select("start", "end").iter_rows():
+        for panel in range(len(headings)):
+            canvas.annotate(period(*timeline.at([start, end]), translucent(RED, 0.15), panel=panel))
+    return canvas.finish()

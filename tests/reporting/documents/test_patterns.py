@@ -1,0 +1,129 @@
+"""The trend, the correlations and the periods of a report, and the answer beside them. Seed 1."""
+
+import numpy as np
+import polars as pl
+import pytest
+from bs4 import BeautifulSoup
+
+from foundation_lab import (
+    Backend,
+    CircuitBreaker,
+    ErrorRate,
+    Simulation,
+    Window,
+    Workload,
+    formats,
+    inject,
+    poisson,
+)
+from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from foundation_lab.analytics.series.drift import drift_of
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.answer import answer
+from foundation_lab.reporting.documents.patterns import patterns
+from foundation_lab.reporting.evidence import Evidence
+from foundation_lab.reporting.report import render
+
+
+def requests(shape, seed=1, service="api", count=4000):
+    """Return requests of 600 s whose mean duration is 50 ms times `shape` of the elapsed share."""
+    dice = np.random.default_rng(seed)
+    shares = np.sort(dice.random(count))
+    durations = dice.exponential(0.05, count) * shape(shares)
+    columns = {"time": 600 * shares, "duration": durations, "outcome": "ok", "service": service}
+    return pl.DataFrame(columns)
+
+
+def findings(recording):
+    evidence = Evidence(recording)
+    found = answer(evidence, summarise(recording))
+    return found, *patterns(evidence, recording.clock)
+
+
+def of_rows(*frames):
+    return findings(formats.read_calls(pl.concat(frames), unit="s"))
+
+
+def test_healthy_services_have_three_sentences_and_no_chart():
+    found, *others = of_rows(requests(np.ones_like), requests(np.ones_like, 2, "db"))
+    assert found.sentence.startswith("Nothing unusual")
+    assert [each[1:] for each in others] == [
+        ("Latency has no trend of more than 15 %.", None),
+        ("No two services clearly become slow and fast together.", None),
+        ("No period stands out.", None),
+    ]
+
+
+def test_noise_is_no_drift():
+    assert not any(drift_of(requests(np.ones_like, seed, count=300)).trend for seed in range(100))
+
+
+@pytest.mark.parametrize(
+    "shape",
+    [lambda t: 1 + t / 2, lambda t: 1 + t, lambda t: 8**t],
+    ids=["half", "double", "exponential"],
+)
+def test_steady_rise_is_the_answer_and_no_period(shape):
+    found, trend, _, periods = of_rows(requests(shape))
+    assert found.is_trouble
+    assert found.sentence.startswith("Latency rose steadily from about")
+    assert found.sentence.startswith(trend.sentence.removesuffix("."))
+    assert periods.sentence.startswith("No period stands out")
+    line = next(each for each in trend.chart.marks if each.name == "trend")
+    assert line.y[-1] > 1.3 * line.y[0]
+
+
+@pytest.mark.parametrize(
+    "shape", [lambda t: 1 + (t > 0.6), lambda t: 1 + 8 * (t - 0.6).clip(0)], ids=["step", "late"]
+)
+def test_step_or_late_rise_is_a_period(shape):
+    found, trend, _, periods = of_rows(requests(shape))
+    assert found.sentence.startswith("From ")
+    assert "rose" not in found.sentence
+    assert "steadily" not in trend.sentence
+    assert " ms " in trend.sentence
+    assert periods.chart is not None
+
+
+def test_rise_and_passing_incident_are_both_in_the_answer():
+    found, _, _, periods = of_rows(requests(lambda t: (1 + t) * (1 + 9 * (abs(t - 0.35) < 0.05))))
+    assert "rose steadily" in found.sentence
+    assert periods.sentence.startswith("One period stands out: 1")
+    assert len(periods.chart.guides) == 1
+
+
+def test_only_services_that_share_their_course_are_named():
+    def wave(shares):
+        return np.random.default_rng(5).uniform(1, 4, 60)[(60 * shares).astype(int)]
+
+    frames = requests(wave), requests(wave, 2, "db"), requests(np.ones_like, 3, "cache")
+    _, _, correlations, _ = of_rows(*frames)
+    assert "api with db (0." in correlations.sentence.replace("db with api", "api with db")
+    assert "cache" not in correlations.sentence
+    assert correlations.chart is not None
+
+
+def test_few_requests_give_no_claim():
+    _, *others = of_rows(requests(np.ones_like, count=8), requests(np.ones_like, 2, "db", count=8))
+    assert all("too few" in each.sentence.lower() for each in others)
+
+
+def test_incident_does_not_hide_failed_votes_or_an_open_breaker():
+    sim = Simulation(seed=1)
+    db, breaker = (
+        Backend(sim, "db", concurrency=8, service_time=0.01),
+        CircuitBreaker(sim, "guard", reset_timeout=99),
+    )
+    Workload(sim, "users", poisson(10), lambda: breaker.call(db.request))
+    inject(sim, db, ErrorRate(rate=1), when=Window(start=40, duration=30))
+    agents = AgentRegistry(sim, network=Network(sim, latency=0.02, loss=0.6))
+    team = [agents.register(name).name for name in "abc"]
+    Coordinator(sim, agents).repeat(team, MajorityVote("buy?", ["yes"]), interval=5, timeout=2)
+    sim.run(until=60)
+    page = BeautifulSoup(render(sim.recording), "html.parser")
+    first, also = page.select_one("#answer p").text.split(" Also: ")
+    assert "of the requests failed" in first
+    assert "of agents failed" in also
+    assert "open at the end: guard" in also
+    assert "apart from clients and wrappers" in page.select_one("#correlations").text
+    assert page.select_one("#unusual-periods svg") is not None
