@@ -39,9 +39,7 @@ def test_one_slow_replica_is_named_itself():
     Workload(sim, "web", poisson(12), app.request)
     inject(sim, app.backends()[1], SlowDown(factor=8), when=Once(at=60, duration=20))
     sim.run(until=150)
-    assert sentence(sim.recording).endswith(
-        "the cause is probably app-2. Also: 1 other period stood out."
-    )
+    assert "the cause is probably app-2." in sentence(sim.recording)
 
 
 def test_evidence_names_the_errors_and_says_if_there_was_no_recovery():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.reporting.answer import listed
 from foundation_lab.reporting.units import count_text
 
 if TYPE_CHECKING:
@@ -21,6 +22,7 @@ _DIRECTIONS: Final = ({"better"}, {"worse"}, {"higher", "lower"})
 
 def conclusion(results: Results, columns: list[Judged], headings: list[str]) -> tuple[str, bool]:
     """Return how the settings differ from the first, and whether that is bad news."""
+    headings = [each.replace(" of successes", " latency") for each in headings]
     baseline, *others = results.labels
     kinds = {place: _kind(columns, place) for place in range(1, len(results.runs))}
     sentences = []
@@ -32,9 +34,8 @@ def conclusion(results: Results, columns: list[Judged], headings: list[str]) -> 
                 f"{results.labels[first]} is {kind} {relation} {baseline}: "
                 f"{_differences(columns, headings, first)}."
             )
-            if len(places) > 1:
-                more = count_text(len(places) - 1, "other setting")
-                sentences.append(f"So {'is' if len(places) == 2 else 'are'} {more}.")
+            if alike := [results.labels[place] for place in places if place != first]:
+                sentences.append(f"So {'are' if alike[1:] else 'is'} {listed(alike, ', ')}.")
 
     seeds = max((len(runs.outcomes) for runs in results.runs), default=0)
     if not others:

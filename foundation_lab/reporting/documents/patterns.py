@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import polars as pl
 
 from foundation_lab import analytics
+from foundation_lab.analytics.display import About
 from foundation_lab.analytics.series.drift import LEAST_CHANGE
 from foundation_lab.recording.call_roles import kinds_with_role
 from foundation_lab.recording.calls import incoming_among
@@ -19,6 +20,7 @@ from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, period
 from foundation_lab.reporting.drawing.timeline import TimeColumn, Timeline
+from foundation_lab.reporting.of_results import series_plots
 from foundation_lab.reporting.of_results.plots import plot
 from foundation_lab.reporting.palette import BLACK, BLUE, RED, translucent
 from foundation_lab.reporting.units import duration_text, share_text, unit_of
@@ -63,13 +65,17 @@ def _trend(evidence: Evidence) -> tuple[str, Chart | None]:
     drift = evidence.drift
     if drift is None:
         return "Too few successful requests have a duration to look for a trend.", None
-    start = "Apart from passing periods, latency" if evidence.passing_periods else "Latency"
+    start = "Apart from the unusual periods, latency" if evidence.passing_periods else "Latency"
     if drift.trend is None:
         if max(drift.first, drift.last) <= LEAST_CHANGE * min(drift.first, drift.last):
             return f"{start} has no trend of more than {share_text(LEAST_CHANGE - 1)}.", None
-        levels = f"about {duration_text(drift.first)} at first and {duration_text(drift.last)} in the end"
-        return f"{start} has no clear steady trend, although it was {levels}.", None
-    chart = plot(drift.trend)
+        first, last = duration_text(drift.first), duration_text(drift.last)
+        return (
+            f"{start} has no clear trend, although it began at {first} and ended at {last}.",
+            None,
+        )
+    about = About(column="duration", is_seconds=True)
+    chart = series_plots.trend(drift.trend, drift.series, about)
     ends = TimeColumn(drift.series["time"]).at(
         pl.Series(evidence.recording.horizon, dtype=pl.Float64)
     )
@@ -110,7 +116,10 @@ def _correlations(evidence: Evidence) -> tuple[str, Chart | None]:
         return f"No two services clearly become slow and fast together{scope}.", None
     strongest = strong.sort(strength, descending=True, maintain_order=True)
     texts = [_pair_text(*row) for row in strongest.select("first", "second", "correlation").rows()]
-    return f"The mean durations of services are correlated{scope}: {listed(texts)}.", plot(pairs)
+    sentence = f"The mean durations of services are correlated{scope}: {listed(texts)}."
+    if calls["parent"].count():
+        sentence += " A caller's duration includes those of its callees."
+    return sentence, plot(pairs)
 
 
 def _pair_text(first: str, second: str, correlation: float) -> str:

@@ -67,8 +67,8 @@ def commands(monkeypatch):
 
 def test_sweep_opens_with_the_best_and_the_worst_setting(sweep, tmp_path):
     text, page = verdict(sweep, tmp_path, sections="## Advice\nBuy.", title="Disks")
-    assert text.startswith("mean=0.02 is better than mean=0.1: mean of successes is 19.6 ms")
-    assert "So is 1 other setting. mean=0.5 is worse than mean=0.1: " in text
+    assert text.startswith("mean=0.02 is better than mean=0.1: mean latency is 19.6 ms")
+    assert "So is mean=0.05. mean=0.5 is worse than mean=0.1: " in text
     assert [each["id"] for each in page.select("section")] == ["answer", "own-1", "view"]
     assert page.h1.text == "Disks"
     assert text in sweep.view().svg()
