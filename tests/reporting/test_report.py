@@ -92,6 +92,7 @@ def test_page_shows_the_run_and_its_key_figures(shop: Recording, page: Page) -> 
 
 def test_page_shows_the_answer_latency_and_throughput_before_the_views(page: Page) -> None:
     sections = [a["id"] for tag, a in page.elements if tag == "section"]
+    assert sections.pop(sections.index("playback") - 1) == "patterns"
     without_data = ("replicas", "queue_depth", "hit_ratio")
     charts = [f"chart-{name.replace('_', '-')}" for name in CHARTS if name not in without_data]
     views = ["playback", "explore", "distribution"]
