@@ -10,6 +10,7 @@ import polars as pl
 
 from foundation_lab.analytics.calls.session_causes import absences, ending_text, explain
 from foundation_lab.analytics.investigation import Investigation, investigate
+from foundation_lab.analytics.series.drift import drift_of
 from foundation_lab.recording.sessions.table import noun_for, sessions_of
 from foundation_lab.reporting.units import duration_text, share_text
 
@@ -52,21 +53,27 @@ def key_figures(recording: Recording, summary: Summary) -> list[KeyFigure]:
     return figures
 
 
-def worse_period(recording: Recording) -> str | None:
-    """Describe the period in which sessions failed more often or took longer, if one stands out."""
+def changes_for_the_worse(recording: Recording) -> list[str]:
+    """Describe a steady rise of the sessions' durations, and the period that stands out."""
     found = _investigation(recording)
-    if found is None or found.start is None or found.end is None:
-        return None
-    noun = noun_for(recording.sessions["protocol"].unique())
-    during, usual, changes = found.during, found.before, []
-    if during.errors > usual.errors:
-        shares = share_text(during.errors), share_text(usual.errors)
-        changes.append(f"{shares[0]} of the {noun}s failed instead of {shares[1]}")
-    if during.p50 is not None and usual.p50 is not None and during.p50 > usual.p50:
+    if found is None:
+        return []
+    noun, drift = noun_for(recording.sessions["protocol"].unique()), drift_of(recording.sessions)
+    clauses, changes = [], []
+    during, usual = found.during, found.before
+    if drift is not None and drift.rises and drift.is_steady:
+        first, last = duration_text(drift.first), duration_text(drift.last)
+        clauses.append(f"the duration of {noun}s rose steadily from about {first} to {last}")
+    elif during.p50 is not None and usual.p50 is not None and during.p50 > usual.p50:
         times = duration_text(during.p50), duration_text(usual.p50)
         changes.append(f"the median {noun} took {times[0]} instead of {times[1]}")
-    period = recording.clock.period(found.start, found.end)
-    return f"from {period}, {' and '.join(changes)}" if changes else None
+    if during.errors > usual.errors:
+        shares = share_text(during.errors), share_text(usual.errors)
+        changes.insert(0, f"{shares[0]} of the {noun}s failed instead of {shares[1]}")
+    if changes and found.start is not None and found.end is not None:
+        period = recording.clock.period(found.start, found.end)
+        clauses.append(f"from {period}, {' and '.join(changes)}")
+    return clauses
 
 
 def reasons(recording: Recording, summary: Summary) -> list[tuple[str, str]]:

@@ -5,9 +5,11 @@ from html import unescape
 
 import pytest
 
-from foundation_lab import Crash, inject
+from foundation_lab import Crash, constant, inject
 from foundation_lab.agents import Coordinator, MajorityVote
 from foundation_lab.reporting import charts, summarise, tables
+from foundation_lab.reporting.answer import answer
+from foundation_lab.reporting.evidence import Evidence
 from foundation_lab.reporting.of_agents.tables import for_agents
 from foundation_lab.reporting.report import render
 from tests.recording.sessions import teams
@@ -43,6 +45,20 @@ def test_the_report_opens_with_the_failed_votes_their_period_and_their_cause(out
     assert len(set(headings)) == len(headings)
     assert headings.index("Coordination of agents") < headings.index("Sessions by protocol")
     assert "Events by family" not in headings
+
+
+def test_votes_that_take_steadily_longer_are_not_called_usual():
+    sim, registry, _ = teams.team()
+
+    def ballot(_agent):
+        registry.network.latency = constant(0.02 * (1 + sim.now / 600))
+        return "yes"
+
+    vote = MajorityVote("buy?", ["yes"], ballot=ballot)
+    Coordinator(sim, registry).repeat(teams.NAMES, vote, interval=5, timeout=2)
+    sim.run(until=599)
+    found = answer(Evidence(sim.recording), summarise(sim.recording))
+    assert found.sentence.startswith("The duration of votes rose steadily from about 43")
 
 
 def test_each_agent_has_its_part(outage):
