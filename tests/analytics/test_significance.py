@@ -125,7 +125,9 @@ def test_step_is_found_as_often_as_by_plain_least_squares(kind):
 
 
 def test_smooth_rise_and_fall_is_not_taken_for_autocorrelation():
-    assert len(changes(np.random.default_rng(1).normal(40 * np.sin(ROWS / 64)))) >= 2
+    assert changes(np.random.default_rng(1).normal(40 * np.sin(ROWS / 64))) == [
+        pytest.approx(100, abs=10)
+    ]
 
 
 def move_together(first, second):

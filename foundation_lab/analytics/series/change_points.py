@@ -13,6 +13,7 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.floats import magnitude
 from foundation_lab.analytics.frames import Frame, Timed
+from foundation_lab.analytics.series.drifts import replace_stairs
 from foundation_lab.analytics.series.segmentation import (
     explained,
     noise,
@@ -38,7 +39,7 @@ def change_points(
     strictness: float = 3.0,
     time: str = "time",
 ) -> Frame:
-    """Return when the mean of a series changed.
+    """Return when the mean of a series changed, or the course of a series that drifts.
 
     The series is split into the segments that minimise a cost: the sum of squared deviations from
     each segment's mean, plus a penalty for each change. The penalty is `strictness` * noise
@@ -56,7 +57,11 @@ def change_points(
     skewed values, rare events and slow fluctuations give few false changes. A series may be too
     short relative to its autocorrelation (see `is_too_short` in the result of `steady_state`). Then
     only sudden steps and steady rises are reported, because other changes may be random, like the
-    fluctuations of a queue's length. Use `trend` to find a drift.
+    fluctuations of a queue's length.
+
+    Where the series drifts instead of stepping, it is split into straight lines, and the changes
+    are its jumps and bends: the start and the end of a ramp, or a peak. The interval of a bend is
+    only a rough guide. A smooth rise or fall has no change; `trend` finds it.
 
     Args:
         frame: A polars or pandas frame with rows in any order, such as the result of `tumbling`.
@@ -96,7 +101,12 @@ def change_points(
     changes, levels = [], values
     if len(values) >= 2 * least:
         levels = without_spikes(values, least)
-        changes = significant_changes(values, levels, least, strictness)
+        steps = significant_changes(values, levels, least, strictness)
+        changes = replace_stairs(levels, steps, least, strictness)
+        if changes != steps:
+            timed = timed.noting(
+                "the series drifts, so only its bends and jumps count; see analytics.trend"
+            )
     rows = []
     bounds = [0, *changes, len(values)]
     for begin, change, end in zip(bounds, changes, bounds[2:], strict=False):

@@ -20,6 +20,7 @@ from foundation_lab.analytics.series.excursions import (
 from foundation_lab.analytics.subjects import lack_of_calls, unmixed
 from foundation_lab.analytics.wording import count_text, duration_text, share_text
 from foundation_lab.clock import Clock
+from foundation_lab.recording.sessions.table import are_sessions
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -78,7 +79,8 @@ def find_unusual_periods(frame: Frame, by: str | Sequence[str], time: str) -> Fr
     groups = group_columns(timed.rows, by, reserved=list(_COLUMNS))
     timed = timed.in_time_order()
     calls = _drop_nested(timed.rows, groups)
-    timed = timed.of_rows(calls).used_by("anomalies", "Unusual periods", groups, keeps_series=True)
+    title = "Unusual periods of sessions" if are_sessions(calls) else "Unusual periods"
+    timed = timed.of_rows(calls).used_by("anomalies", title, groups, keeps_series=True)
 
     parts = calls.partition_by(groups, maintain_order=True) if groups else [calls]
     judged = [part for part in parts if len(part) >= FEWEST_VALUES]

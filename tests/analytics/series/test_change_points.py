@@ -60,6 +60,55 @@ def test_change_point_has_the_means_before_and_after():
     ]
 
 
+PASSED = np.linspace(0, 1, 300)
+GROWTHS = {
+    "straight": PASSED,
+    "square": PASSED**2,
+    "exponential": np.exp(4 * PASSED - 4),
+    "saturating": 1 - np.exp(-3 * PASSED),
+}
+
+
+def changes(values):
+    return (change_points(series(values))["time"] // 60).to_list()
+
+
+@pytest.mark.parametrize("noise", [0, 0.002, 0.02])
+@pytest.mark.parametrize("shape", GROWTHS)
+def test_smooth_growth_has_no_change(shape, noise):
+    assert changes(np.random.default_rng(1).normal(GROWTHS[shape], noise)) == []
+
+
+def test_growth_with_wandering_noise_has_no_change_and_the_caption_names_trend():
+    rows = np.arange(600)
+    wandering = np.random.default_rng(1).normal(0, 0.05, 600).cumsum()
+    found = change_points(series(1000 + 2 * rows + 0.001 * rows**2 + wandering))
+    assert found.is_empty()
+    assert "analytics.trend" in found._repr_html_()
+
+
+@pytest.mark.parametrize(
+    ("course", "expected"),
+    [
+        (PASSED + 0.2 * (PASSED > 0.6), [180]),
+        ((2 * PASSED - 1).clip(0), [150]),
+        ((4 * PASSED - 1).clip(0, 1), [75, 150]),
+        (-np.abs(2 * PASSED - 0.8), [120]),
+        ((4 * PASSED - 1).clip(0, 1) + 5 * (PASSED > 0.9), [75, 150, 270]),
+    ],
+    ids=["jump in growth", "start of a leak", "ramp", "peak", "ramp and step"],
+)
+def test_jumps_and_bends_of_a_drift_are_its_changes(course, expected):
+    values = np.random.default_rng(1).normal(course, 0.01)
+    assert changes(values) == pytest.approx(expected, abs=5)
+    assert changes(1e9 + 1e3 * values) == changes(values)
+
+
+def test_real_stairs_keep_their_steps():
+    values = np.random.default_rng(1).normal(4.0 * (np.arange(200) // 25))
+    assert changes(values) == pytest.approx(range(25, 200, 25), abs=1)
+
+
 def test_date_column_gives_dates():
     values = [1.0] * 20 + [5.0] * 20
     frame = series(values).select(
