@@ -5,7 +5,7 @@ import cProfile
 import polars as pl
 import pytest
 
-from foundation_lab import analytics
+from foundation_lab import analytics, lab
 from foundation_lab.analytics.calls.recordings import as_recording
 from foundation_lab.analytics.relations import correlation_matrix
 from foundation_lab.reporting import views
@@ -35,6 +35,10 @@ def deep(count):
     return spans(count, parent=NUMBER.shift(), time=(2 * count - NUMBER) / 100)
 
 
+def parallel(count):
+    return spans(count, time=pl.when(NUMBER > 0).then(count - NUMBER / 100).otherwise(count))
+
+
 def many_services(count):
     return spans(count, service=pl.format("s{}", NUMBER))
 
@@ -46,6 +50,7 @@ def many_services(count):
         (views.explore, many_services),
         (waterfall, spans),
         (waterfall, deep),
+        (lab.learn, parallel),
         pytest.param(render, spans, marks=pytest.mark.trials),
         pytest.param(render, many_services, marks=pytest.mark.trials),
     ],

@@ -13,6 +13,9 @@ Start with `model`, then read `system`. Requests pass through these steps:
 Step 1 works on columns, and the others on an object for each request of the sample.
 Times are whole nanoseconds until they are written to a scenario. No step changes the requests that
 it is given; see `copies`.
+
+A threshold is a convention unless its docstring gives a source, a calculation or a measurement.
+"Real recordings" are those of ``docs/evidence.md``, which says how much the thresholds matter.
 """
 
 from foundation_lab.learning.model import Model

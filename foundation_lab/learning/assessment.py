@@ -105,7 +105,8 @@ def _own_work(system: System) -> dict[str, int]:
 def _busy_workers(system: System, service: str) -> float:
     """Return the mean number of busy workers in the busiest period, with the traces not sampled."""
     requests = system.traffic.services[service]
-    begins, ends = requests["begin"].to_numpy() * NANO, requests["end"].to_numpy() * NANO
+    begins = requests["begin"].to_numpy() * NANO
+    ends = requests["end"].to_numpy() * NANO
     # The periods follow the clock of the service, which may be off.
     edges = begins.min() + np.linspace(0, system.horizon, _PERIODS + 1)
     busy_until = [(np.clip(edge, begins, ends) - begins).sum() for edge in edges]
@@ -124,12 +125,12 @@ def _simulate(scenario: Scenario, seed: int, until: float) -> pl.DataFrame:
     sim.run(until=until)
     sim.telemetry.seal()
     served = sim.recording.frame("server.finished")
-    of_replicas = {
+    replica_sets = {
         f"{name}-{number}": name
         for name, spec in scenario.services.items()
         for number in range(1, getattr(spec, "replicas", 0) + 1)
     }
-    service = pl.col("service_id").cast(pl.String).replace(of_replicas)
+    service = pl.col("service_id").cast(pl.String).replace(replica_sets)
     target = pl.format("{}.{}", service, "endpoint")
     return served.select("duration", "outcome", endpoint=target)
 

@@ -13,8 +13,10 @@ callee is not part of it. The model adds both again, for the load of the forecas
 
 from __future__ import annotations
 
+from bisect import bisect_right, insort
 from collections import Counter, defaultdict
 from itertools import combinations, cycle, islice
+from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -114,7 +116,7 @@ class Plan(msgspec.Struct, frozen=True, gc=False):
 
 def build_plans(requests: list[Request], policies: dict[str, Policy]) -> list[Plan]:
     """Return the plans of the requests to one endpoint, in the same order."""
-    calls = [_calls(request, policies) for request in requests]
+    calls = [_list_calls(request, policies) for request in requests]
     parallel = _find_parallel_pairs(calls)
     plans = []
     for request, own in zip(requests, calls, strict=True):
@@ -127,7 +129,7 @@ def list_targets(branch: list[Call]) -> tuple[str, ...]:
     return tuple(call.target for call in branch)
 
 
-def _calls(request: Request, policies: dict[str, Policy]) -> list[Call]:
+def _list_calls(request: Request, policies: dict[str, Policy]) -> list[Call]:
     if not request.calls:
         return []
     found = group_attempts(request, policies)
@@ -141,11 +143,11 @@ def _calls(request: Request, policies: dict[str, Policy]) -> list[Call]:
     calls = []
     for attempts, target, number in zip(found, targets, numbers, strict=True):
         label = (target, number, totals[target])
-        calls.append(_call(request, attempts, label, policies[target]))
+        calls.append(_make_call(request, attempts, label, policies[target]))
     return calls
 
 
-def _call(caller: Request, attempts: list[Request], label: Label, policy: Policy) -> Call:
+def _make_call(caller: Request, attempts: list[Request], label: Label, policy: Policy) -> Call:
     """Return a call whose times lie within the time for which its caller had a worker."""
     last = attempts[-1]
     sent = _clamp(attempts[0].sent, caller.begin, caller.end)
@@ -187,28 +189,63 @@ def _find_parallel_pairs(requests: list[list[Call]]) -> _Pairs:
     return parallel
 
 
+class _OpenStage:
+    """A growing stage, with its branches also in the order of their last answers."""
+
+    def __init__(self, parallel: _Pairs) -> None:
+        self.branches: Stage = []
+        self._parallel = parallel
+        # The last answer of each branch, and its negated place, so that ties go to the first.
+        self._ends: list[tuple[int, int]] = []
+
+    def add_branch(self, call: Call) -> None:
+        insort(self._ends, (call.received, -len(self.branches)))
+        self.branches.append([call])
+
+    def is_awaited_by(self, call: Call) -> bool:
+        """Return whether a call follows every branch."""
+        if self._count_ended(call) < len(self.branches):
+            return False
+        return not any(self._is_parallel(branch, call) for branch in self.branches)
+
+    def continue_branch(self, call: Call) -> bool:
+        """Add a call to the branch that ended last before it; return false if it follows none."""
+        for rank in reversed(range(self._count_ended(call))):
+            received, negated_place = self._ends[rank]
+            branch = self.branches[-negated_place]
+            if not self._is_parallel(branch, call):
+                branch.append(replace(call, work=max(call.sent - received, 0)))
+                del self._ends[rank]
+                insort(self._ends, (call.received, negated_place))
+                return True
+        return False
+
+    def _count_ended(self, call: Call) -> int:
+        return bisect_right(self._ends, call.sent + TOLERANCE, key=itemgetter(0))
+
+    def _is_parallel(self, branch: list[Call], call: Call) -> bool:
+        return (branch[-1].label, call.label) in self._parallel
+
+
 def _build_plan(request: Request, calls: list[Call], parallel: _Pairs) -> Plan:
     stages: list[Stage] = []
     works: list[int] = []
+    current = None
     stage_start = request.begin
     latest_answer = request.begin
     for call in calls:
-        stage = stages[-1] if stages else []
-        awaited = [branch for branch in stage if _follows(call, branch[-1], parallel)]
         # A call that starts at the very end of the last branch has waited for it in any case.
         stage_took_time = latest_answer > stage_start + TOLERANCE
         starts_at_its_end = stage_took_time and abs(call.sent - latest_answer) <= TOLERANCE
 
-        if len(awaited) == len(stage) or starts_at_its_end:  # a new stage
-            stages.append([[call]])
+        if current is None or starts_at_its_end or current.is_awaited_by(call):
+            current = _OpenStage(parallel)
+            current.add_branch(call)
+            stages.append(current.branches)
             works.append(max(call.sent - latest_answer, 0))
             stage_start = call.sent
-        elif awaited:  # the next call of the branch that ended last
-            branch = max(awaited, key=lambda each: each[-1].received)
-            work = max(call.sent - branch[-1].received, 0)
-            branch.append(replace(call, work=work))
-        else:  # a new branch
-            stage.append([replace(call, work=call.sent - stage_start)])
+        elif not current.continue_branch(call):
+            current.add_branch(replace(call, work=call.sent - stage_start))
         latest_answer = max(latest_answer, call.received)
     works.append(max(request.end - latest_answer, 0))
 
@@ -217,11 +254,6 @@ def _build_plan(request: Request, calls: list[Call], parallel: _Pairs) -> Plan:
         if len(stage) > 1:
             stage.sort(key=list_targets)
     return Plan(request, stages, works, _fails_by_itself(request, calls))
-
-
-def _follows(call: Call, earlier: Call, parallel: _Pairs) -> bool:
-    has_ended = earlier.received <= call.sent + TOLERANCE
-    return has_ended and (earlier.label, call.label) not in parallel
 
 
 def _fails_by_itself(request: Request, calls: list[Call]) -> bool:

@@ -25,7 +25,8 @@ _TIMER_ERROR: Final = 0.02
 """The share by which attempts that end at the same time limit may differ, as timers are late."""
 
 _GROWING_BACKOFF: Final = 1.3
-"""The growth of the pause from which a backoff is exponential. Jitter explains a smaller one."""
+"""The growth of the pause from which a backoff is exponential. Jitter explains a smaller one.
+It must be above 1: at 0.65, the fixed pauses of a real recording count as exponential."""
 
 _STANDARD_ERRORS: Final = 3
 """How much longer than the mean the late calls must be, so that chance does not explain it."""

@@ -31,7 +31,8 @@ _FEWEST_REQUESTS: Final = 200
 
 _STANDARD_ERRORS: Final = 4
 """How clearly own times must rise with the requests at work. Successive requests are not
-independent, so the usual 3 would be reached by chance too often."""
+independent, so the usual 3 would be reached by chance too often. At 8, the interpreter's lock
+is missed in one of two real recordings."""
 
 _STANDARD_ERRORS_OF_ARRIVALS: Final = 2
 """The same for the recent arrivals, which only confirm the cause."""
@@ -41,8 +42,9 @@ _LEAST_OF_DURATION: Final = 0.01
 
 _LEAST_OF_OWN_TIME: Final = 0.1
 _BEYOND_DOUBT: Final = 8
-"""It must also explain this share of the own time, or show with so many standard errors. On a busy
-host, even requests that sleep delay each other a little."""
+"""It must also explain this share of the own time, or show with this many standard errors. On a busy
+host, even requests that sleep delay each other a little. At a share of 0.2, the interpreter's lock
+is missed in one of two real recordings."""
 
 _SHORTEST: Final = 100_000
 """Nanoseconds that are added to own times, so that the noise in tiny ones does not dominate."""

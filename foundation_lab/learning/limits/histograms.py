@@ -94,10 +94,11 @@ def _log_normal(times: Numbers, edges: Numbers, width: float) -> Numbers:
     """Return the logarithms of the shares under a log-normal distribution that is like `times`."""
     log_times = np.log(np.maximum(times, edges[1]))
     centres = np.log(edges[1:]) - width / 2
-    scores = (centres - log_times.mean()) / max(log_times.std(), width)
+    spread = max(log_times.std(), width)
+    scores = (centres - log_times.mean()) / spread
     logs = -(scores**2) / 2
-    normalised: Numbers = logs - np.log(np.exp(logs).sum())
-    return normalised
+    total = np.exp(logs).sum()
+    return np.asarray(logs - np.log(total))
 
 
 def _objective(logs: Numbers, densities: Numbers, penalty: Numbers) -> float:
@@ -113,7 +114,8 @@ def _newton_step(logs: Numbers, densities: Numbers, penalty: Numbers) -> Numbers
     """Return the step of Newton's method, with a curvature that is kept positive."""
     shares = np.exp(logs)
     joint = densities * shares
-    membership = joint / (joint.sum(axis=1, keepdims=True) + _TINY)  # of each row in each bin
+    totals = joint.sum(axis=1, keepdims=True) + _TINY
+    membership = joint / totals  # of each row in each bin
     slope = membership.sum(axis=0) - len(densities) * shares
     diagonal = np.maximum(-slope, 0) + _DAMPING
     curvature = membership.T @ membership + np.diag(diagonal) + penalty

@@ -50,7 +50,8 @@ _CHECKOUT: Final = re.compile(r"(?i)(^|[_-])(connect|acquire|checkout|get_?conne
 
 _MORE_WAITS: Final = 1.2
 """A caller's pool must explain this many times the waits that its callees' workers do. With one
-caller and one callee both explain the same waits, and workers are the more common limit."""
+caller and one callee both explain the same waits, and workers are the more common limit.
+At 0.6, four of the nine real recordings get a pool in the place of their workers."""
 
 _LEAST_HANDOVER: Final = 0.01
 """A handover below this share of the time for which a connection is held changes no forecast."""
@@ -452,14 +453,30 @@ def _add_holds(held: Held, found: list[tuple[str, _Found]], word: str) -> Held:
         name = valid_name(f"{service}_{word}", taken)
         size = ceiling.number if ceiling else None
         pools[name] = Pool(service, size, is_lock=word == "lock", handover=handover)
-        waits = ceiling.waits.tolist() if ceiling else [0] * len(uses)
-        after_end = _time_after_end(uses, ceiling)
-        for use, wait in zip(uses, waits, strict=True):
-            calls = [copies[call] for call in use.calls]
-            own = use._replace(caller=copies[use.caller], calls=calls)
-            holds.append(_insert_hold(own, name, wait, after_end))
+        holds += _insert_holds(name, uses, ceiling, copies)
     requests = sorted([*copies.values(), *holds], key=lambda each: each.start)
     return Held(requests, pools)
+
+
+def _insert_holds(
+    name: str,
+    uses: list[_Use],
+    ceiling: Ceiling | None,
+    copies: dict[Request, Request],
+) -> list[Request]:
+    """Put a hold in the place of the calls of each use, in the copies; return the holds."""
+    waits = ceiling.waits.tolist() if ceiling else [0] * len(uses)
+    after_end = _time_after_end(uses, ceiling)
+    holds = {}  # by the first call of each
+    inside: set[Request] = set()
+    for use, wait in zip(uses, waits, strict=True):
+        calls = [copies[call] for call in use.calls]
+        copied = use._replace(caller=copies[use.caller], calls=calls)
+        holds[copied.first] = _make_hold(copied, name, wait, after_end)
+        inside.update(calls[1:])
+    for caller in {copies[use.caller] for use in uses}:
+        caller.calls = [holds.get(call, call) for call in caller.calls if call not in inside]
+    return list(holds.values())
 
 
 def _time_after_end(uses: list[_Use], ceiling: Ceiling | None) -> int:
@@ -475,8 +492,8 @@ def _time_after_end(uses: list[_Use], ceiling: Ceiling | None) -> int:
     return max(ceiling.turnaround - needed, 0)
 
 
-def _insert_hold(use: _Use, name: str, wait: int, after_end: int) -> Request:
-    """Put a hold in the place of the calls of a use, which are copies; return the hold."""
+def _make_hold(use: _Use, name: str, wait: int, after_end: int) -> Request:
+    """Return the hold of a use, and take the wait out of its first call, which is a copy."""
     caller, calls = use.caller, use.calls
     first, last = calls[0], calls[-1]
     if use.waits_in_a_call:
@@ -491,7 +508,7 @@ def _insert_hold(use: _Use, name: str, wait: int, after_end: int) -> Request:
     has_failed = last.answer != "ok" and caller.outcome != "ok"
     # Holds around single calls are kept apart, so that the readable form sees what they call.
     around = f" {first.target}" if first.has_span else ""
-    hold = replace(
+    return replace(
         caller,
         endpoint=f"{caller.endpoint} {name}{around}",
         holds=name,
@@ -507,6 +524,3 @@ def _insert_hold(use: _Use, name: str, wait: int, after_end: int) -> Request:
         is_detached=False,
         is_timed_by_caller=True,
     )
-    inside = set(calls[1:])
-    caller.calls = [hold if call is first else call for call in caller.calls if call not in inside]
-    return hold

@@ -180,8 +180,8 @@ class _Times(NamedTuple):
 
     def sum_others(self, values: Numbers) -> Numbers:
         """Return for each time the sum of `values` over the other times of its trace."""
-        others: Numbers = np.bincount(self.trace, values)[self.trace] - values
-        return others
+        totals = np.bincount(self.trace, values)
+        return np.asarray(totals[self.trace] - values)
 
 
 def _spread(times: Numbers) -> float:
@@ -197,8 +197,8 @@ def _normal_scores(times: Numbers) -> Numbers:
     ordered = np.sort(times)
     below = np.searchsorted(ordered, times, "left")
     up_to = np.searchsorted(ordered, times, "right")
-    scores: Numbers = ndtri((below + up_to) / 2 / len(times))
-    return scores
+    middle_ranks = (below + up_to) / 2
+    return np.asarray(ndtri(middle_ranks / len(times)))
 
 
 def _show_a_factor(times: _Times) -> bool:
@@ -218,7 +218,8 @@ def _fit_correlations(times: _Times, steps: int) -> list[float]:
     found = np.full(steps, _FIRST_GUESS)
     for _ in range(_FIT_ROUNDS):
         own = found[times.step]
-        products = times.score * times.sum_others(times.weight * own * times.score)
+        weighted_scores = times.weight * own * times.score
+        products = times.score * times.sum_others(weighted_scores)
         norms = times.sum_others(times.weight * own**2)
         numerators = np.bincount(times.step, products)
         denominators = np.maximum(np.bincount(times.step, norms), _LEAST_NORM)
@@ -260,7 +261,8 @@ def _adjust_correlations(
             costs = []
             for value in _candidates(found[place], change):
                 distance = (value - fitted[place]) ** 2 / _ANCHOR
-                costs.append((misfit(rest + draw(value)) + distance, value))
+                cost = misfit(rest + draw(value)) + distance
+                costs.append((cost, value))
             _, found[place] = min(costs)
             total = rest + draw(found[place])
     return found
@@ -292,7 +294,8 @@ def _make_samplers(steps: list[Own], traces: Numbers) -> list[Callable[[float], 
 
     def sampler(own: Own) -> Callable[[float], Numbers]:
         table = _tabulate(own)
-        drawn = drawn_traces[:, np.searchsorted(traces, own.traces)].ravel()
+        places = np.searchsorted(traces, own.traces)
+        drawn = drawn_traces[:, places].ravel()
         shared = factor[drawn]
         noise = random.standard_normal(len(drawn))
 

@@ -111,8 +111,9 @@ def describe_plans(plans: list[Plan], calls: dict[str, Any], kinds: int) -> Read
     stages = np.array([len(plan.stages) for plan in plans])
     if not _differs(works, failed) and not _differs(stages, failed):
         steps, own = describe(plans)
-        errors = [{"error_rate": float(failed.mean())}] if failed.any() else []
-        return Readable([*steps, *errors], own)
+        if failed.any():
+            steps.append({"error_rate": float(failed.mean())})
+        return Readable(steps, own)
 
     # Failures are a kind of their own, as when they end early.
     successes = [plan for plan in plans if not plan.fails]
@@ -123,7 +124,7 @@ def describe_plans(plans: list[Plan], calls: dict[str, Any], kinds: int) -> Read
         _Way(len(successes), good.steps),
         _Way(len(failures), [*bad.steps, {"error_rate": 1}]),
     ]
-    return Readable(_choice(ways), good.own + bad.own)
+    return Readable(_describe_choice(ways), good.own + bad.own)
 
 
 class _Table:
@@ -160,7 +161,7 @@ class _Table:
         """Return the steps of the whole table."""
         height, width = self._has.shape
         lead = self._works[:, 0].copy()
-        steps = self._part(np.arange(height), np.arange(width), lead)
+        steps = self._read_part(np.arange(height), np.arange(width), lead)
         return Readable(steps, self._own)
 
     def _fill(self, row: int, plan: Plan, places: list[tuple[int, int]]) -> None:
@@ -169,29 +170,34 @@ class _Table:
         for column, times in places:
             end = first + times
             between = plan.works[first + 1 : end]
-            self._cells[column][row] = _Cell(plan.stages[first:end], between)
+            stages = plan.stages[first:end]
+            self._cells[column][row] = _Cell(stages, between)
             self._has[row, column] = True
             self._works[row, column + 1] = plan.works[end]
             first = end
 
-    def _part(self, rows: Numbers, columns: Numbers, lead: Numbers) -> list[Any]:
+    def _select(self, rows: Numbers, columns: Numbers) -> Numbers:
+        """Return which of the rows have which of the columns."""
+        return self._has[np.ix_(rows, columns)]
+
+    def _read_part(self, rows: Numbers, columns: Numbers, lead: Numbers) -> list[Any]:
         """Return the steps for a part of the table."""
-        is_used = self._has[np.ix_(rows, columns)].any(axis=0)
+        is_used = self._select(rows, columns).any(axis=0)
         columns = columns[is_used]
         steps: list[Any] = []
         while len(columns):
             first = columns[0]
             if self._has[rows, first].all():
-                steps += self._own_step("work", rows, lead)
-                steps += self._column(rows, first)
+                steps += self._describe_own_time("work", rows, lead)
+                steps += self._read_column(rows, first)
                 lead = self._works[rows, first + 1]
                 columns = columns[1:]
             else:
                 cut, before, after = self._divide(rows, columns, lead)
-                steps += self._alternatives(rows, columns[:cut], before)
+                steps += self._read_alternatives(rows, columns[:cut], before)
                 lead = after
                 columns = columns[cut:]
-        return steps + self._own_step("work", rows, lead)
+        return steps + self._describe_own_time("work", rows, lead)
 
     def _divide(
         self,
@@ -204,7 +210,7 @@ class _Table:
         The own time at the cut stays on the left if it depends on the columns there. Otherwise it
         is taken out of the table and leads the right side, so that alternatives need not repeat it.
         """
-        has = self._has[np.ix_(rows, columns)]
+        has = self._select(rows, columns)
         cut = _first_cut(has)
         # The place in `_works` after each row's last column on the left; 0 if it has none there.
         places = np.where(has, columns + 1, 0)
@@ -221,39 +227,40 @@ class _Table:
             cut = len(columns)
         return cut, lead, np.zeros_like(at_cut)
 
-    def _alternatives(self, rows: Numbers, columns: Numbers, lead: Numbers) -> list[Any]:
+    def _read_alternatives(self, rows: Numbers, columns: Numbers, lead: Numbers) -> list[Any]:
         """Return a choice among the rows, by the first column that each of them has."""
-        has = self._has[np.ix_(rows, columns)]
+        has = self._select(rows, columns)
         first_column = np.where(has.any(axis=1), has.argmax(axis=1), -1)
         kinds = [first_column == each for each in np.unique(first_column)]
 
         common = []
         if not any(_differs(lead, kind) for kind in kinds):
-            common = self._own_step("work", rows, lead)
+            common = self._describe_own_time("work", rows, lead)
             lead = np.zeros_like(lead)
 
         ways = []
         for kind in kinds:
-            steps = self._part(rows[kind], columns, lead[kind])
+            steps = self._read_part(rows[kind], columns, lead[kind])
             ways.append(_Way(int(kind.sum()), steps))
-        return common + _choice(ways)
+        return common + _describe_choice(ways)
 
-    def _column(self, rows: Numbers, column: int) -> list[Any]:
+    def _read_column(self, rows: Numbers, column: int) -> list[Any]:
         """Return the steps of a column that all rows have: a stage, or a loop over one."""
         cells = [self._cells[column][row] for row in rows.tolist()]
         times = len(cells[0].stages)
         stages = [stage for cell in cells for stage in cell.stages]
-        steps = self._stage(rows.repeat(times), stages)
+        steps = self._read_stage(rows.repeat(times), stages)
         if times == 1:
             return steps
 
         # The loop works after each of its calls, but the plans only between them.
         pauses = times - 1
         between = np.array([cell.between for cell in cells]).ravel()
-        steps += self._own_step("work", rows.repeat(pauses), between * pauses / times)
+        per_call = between * pauses / times
+        steps += self._describe_own_time("work", rows.repeat(pauses), per_call)
         return [_add_options(steps, repeat=times)]
 
-    def _stage(self, rows: Numbers, stages: list[Stage]) -> list[Any]:
+    def _read_stage(self, rows: Numbers, stages: list[Stage]) -> list[Any]:
         """Return the steps of stages of one shape. Equal branches become a fan-out."""
         parallel = []
         first = 0
@@ -261,25 +268,27 @@ class _Table:
             copies = len(list(equal))
             end = first + copies
             branches = [branch for stage in stages for branch in stage[first:end]]
-            steps = self._branch(rows.repeat(copies), branches)
-            parallel.append(steps if copies == 1 else [_add_options(steps, fan_out=copies)])
+            steps = self._read_branch(rows.repeat(copies), branches)
+            if copies > 1:
+                steps = [_add_options(steps, fan_out=copies)]
+            parallel.append(steps)
             first = end
         if len(parallel) == 1:
             return parallel[0]
         return [{"parallel": [_single(steps) for steps in parallel]}]
 
-    def _branch(self, rows: Numbers, branches: list[list[Call]]) -> list[Any]:
+    def _read_branch(self, rows: Numbers, branches: list[list[Call]]) -> list[Any]:
         """Return the steps of branches that call the same targets."""
         steps = []
         for calls in zip(*branches, strict=True):
             works = np.array([call.work for call in calls])
             delays = np.array([call.network for call in calls])
-            steps += self._own_step("work", rows, works)
-            steps += self._own_step("delay", rows, delays)
+            steps += self._describe_own_time("work", rows, works)
+            steps += self._describe_own_time("delay", rows, delays)
             steps.append(self._calls[calls[0].target])
         return steps
 
-    def _own_step(self, key: str, rows: Numbers, times: Numbers) -> list[Any]:
+    def _describe_own_time(self, key: str, rows: Numbers, times: Numbers) -> list[Any]:
         """Return a step of ``work`` or ``delay`` that takes `times`; no step if they are tiny."""
         if times.mean() < _NEGLIGIBLE:
             return []
@@ -312,7 +321,7 @@ def _single(steps: list[Any]) -> Any:
     return steps[0] if len(steps) == 1 else steps
 
 
-def _choice(ways: list[_Way]) -> list[Any]:
+def _describe_choice(ways: list[_Way]) -> list[Any]:
     """Return a choice, the most frequent way first; or a chance, if only one way has steps."""
     total = sum(way.requests for way in ways)
     with_steps = [way for way in ways if way.steps]
@@ -334,17 +343,17 @@ def _first_cut(has: Numbers) -> int:
     limit = np.clip(by_chance, _LEAST_DEPENDENCE, _CLEAR_DEPENDENCE)
 
     scores = _standardise(has)
-    of_pairs = np.abs(scores.T @ scores) / height
+    pair_correlations = np.abs(scores.T @ scores) / height
 
     # Many weak correlations add up, so the numbers of stages on both sides are compared, too.
     on_the_left = has.cumsum(axis=1)
     on_the_right = on_the_left[:, -1:] - on_the_left
     products = _standardise(on_the_left) * _standardise(on_the_right)
-    of_sides = np.abs(products.mean(axis=0))
+    side_correlations = np.abs(products.mean(axis=0))
 
     for cut in range(1, width):
-        strongest_pair = of_pairs[:cut, cut:].max()
-        if max(strongest_pair, of_sides[cut - 1]) < limit:
+        strongest_pair = pair_correlations[:cut, cut:].max()
+        if max(strongest_pair, side_correlations[cut - 1]) < limit:
             return cut
     return int(width)
 
@@ -357,7 +366,8 @@ def _differs(times: Numbers, chosen: Numbers) -> bool:
         return False
 
     def distance(values: Numbers) -> float:
-        return float(abs(values[chosen].mean() - values[~chosen].mean()))
+        difference = values[chosen].mean() - values[~chosen].mean()
+        return float(abs(difference))
 
     marked = times.mean() / _MARKED_PART
     # Logarithms keep a few slow requests from deciding; the offset does so for times near 0.
@@ -369,5 +379,5 @@ def _differs(times: Numbers, chosen: Numbers) -> bool:
 
 def _standardise(values: Numbers) -> Numbers:
     deviations = np.maximum(values.std(axis=0), _LEAST_DEVIATION)
-    scores: Numbers = (values - values.mean(axis=0)) / deviations
-    return scores
+    centred = values - values.mean(axis=0)
+    return np.asarray(centred / deviations)
