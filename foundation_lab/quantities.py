@@ -173,7 +173,7 @@ HOW_TO_WRITE_SECONDS: Final = "give seconds, or text such as '200ms', '30s', '5m
 _NANOSECONDS: Final = {
     "y|years?": 365 * 86_400 * 10**9,
     "w|weeks?": 7 * 86_400 * 10**9,
-    "d|days?": 86_400 * 10**9,
+    "d|D|days?": 86_400 * 10**9,
     "h|hrs?|hours?": 3600 * 10**9,
     "m|mins?|minutes?": 60 * 10**9,
     "s|secs?|seconds?": 10**9,

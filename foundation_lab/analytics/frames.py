@@ -47,6 +47,7 @@ _GIVEN = "__given_"
 
 _SUBSTITUTES = ("start", "timestamp")
 _MICROSECONDS = 1e6
+_HOUR = 3_600
 _WITH_OFFSET = r"(:\d\d(?:\.\d+)?) ?(?:Z|[-+]\d\d(?::?\d\d)?)$"
 
 _SMALLER_UNIT = re.compile(r"(?i)(^|[\W_])[mµun]s(ec)?\W?$|milli|micro|nano")
@@ -245,6 +246,19 @@ class Timed(Generic[Frame]):
     def origin(self) -> datetime | None:
         """The date of second 0, if the frame has dates."""
         return None if self._first is None else self._first.item()
+
+    def start_of_windows(self, length: float) -> float | None:
+        """Return where windows of whole hours or days begin in dated rows; else ``None``.
+
+        As in pandas, they are counted from the local midnight before second 0.
+        """
+        origin = self.origin or Clock.of(dataframes.start_of(self._given)).start
+        if origin is None or length % _HOUR:
+            return None
+        midnight = origin.replace(hour=0, minute=0, second=0, microsecond=0, fold=0)
+        if origin.tzinfo is not None:  # Python subtracts dates of one zone by their local clock
+            midnight = midnight.astimezone(UTC)
+        return -((origin - midnight).total_seconds() % length) or 0.0
 
     def with_numbers(self, frame: Frame, argument: str, *columns: str) -> Timed[Frame]:
         """Return the frame with further columns of numbers; durations become seconds."""

@@ -103,7 +103,8 @@ def lag_correlation(
     rows = timed.with_numbers(frame, "second", second).rows
     require_not_negative("max_lag", max_lag)
     min_pairs = require_count("min_pairs", min_pairs, least=3)
-    leader, follower = _means(rows, first, length), _means(rows, second, length)
+    start = timed.start_of_windows(length)
+    leader, follower = (_means(rows, name, length, start) for name in (first, second))
     steps = math.floor(max_lag / length + _ROUNDING)
     if steps >= len(leader):
         raise ValueError(
@@ -157,9 +158,12 @@ def best_lag(correlations: Any, method: Literal["pearson", "spearman"] = "pearso
     return BestLag(*strongest.select("lag", method, "pairs").row(0))
 
 
-def _means(frame: pl.DataFrame, column: str, width: float) -> NDArray[np.float64]:
+def _means(
+    frame: pl.DataFrame, column: str, width: float, start: float | None
+) -> NDArray[np.float64]:
     time = frame["time"].cast(pl.Float64)
-    start = 0.0 if time.is_empty() else float(time.to_numpy().min())
+    if start is None:
+        start = 0.0 if time.is_empty() else float(time.to_numpy().min())
     return tumbled(frame, width, column, (), start=start, end=None)["mean"].to_numpy()
 
 

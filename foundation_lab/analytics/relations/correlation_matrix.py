@@ -170,7 +170,7 @@ def _without_groups(
         if timed.rows["service"].n_unique() > 1:
             return _of_groups(unmixed(frame, "service"), "duration", "service", window, time)
         return _of_one_service(unmixed(frame), window, time)
-    series, length = _averaged(timed.with_numbers(frame, "column", *names).rows, names, window)
+    series, length = _averaged(timed.with_numbers(frame, "column", *names), names, window)
     return timed.used_by("correlations", "Correlations", window=length), series, length
 
 
@@ -185,6 +185,7 @@ def _of_groups(
     require_columns(timed.rows, "by", [by])
     rows = _keep_largest_groups(timed.rows, by)
     length = round_window(rows, by) if window is None else seconds(window, "window")
+    rows = rows.with_columns(pl.col("time") - (timed.start_of_windows(length) or 0))
     needed = dict.fromkeys(filter(None, ["time", by, timed.column]))
     windows = align(rows.select(*needed), length, timed.column or None, by)
     numbers, _ = numbered(rows.drop_nulls(by)["time"].cast(pl.Float64), length)
@@ -216,7 +217,8 @@ def _of_one_service(
     """Return what `_without_groups` returns, for the load, the errors and the durations."""
     timed = Timed.of(calls, time, "duration")
     length = round_window(timed.rows) if window is None else positive_seconds("window", window)
-    windows = red_metrics(timed.rows.select("time", "duration", "outcome"), window=length)
+    time_in_windows = pl.col("time") - (timed.start_of_windows(length) or 0)
+    windows = red_metrics(timed.rows.select(time_in_windows, "duration", "outcome"), window=length)
     # The calls may cover the first and the last window only in part.
     whole = windows.filter(pl.col("count").cum_sum() > 0)[1:-1]
     series = whole.select("rate", "error_ratio", duration="mean")
@@ -225,12 +227,14 @@ def _of_one_service(
 
 
 def _averaged(
-    rows: pl.DataFrame, names: Sequence[str], window: float | str | None
+    timed: Timed[Frame], names: Sequence[str], window: float | str | None
 ) -> tuple[pl.DataFrame, float]:
     """Return the mean of each column in each window, and the length of a window."""
+    rows = timed.rows
     times = rows["time"].cast(pl.Float64)
     length = usual_step(times) if window is None else positive_seconds("window", window)
-    windows, _ = numbered(times, length)
+    start = None if window is None else timed.start_of_windows(length)
+    windows, _ = numbered(times, length, start)
     means = (
         rows.select(windows, *(pl.col(name).cast(pl.Float64).fill_nan(None) for name in names))
         .group_by("window")

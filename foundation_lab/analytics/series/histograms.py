@@ -219,7 +219,7 @@ def heat_map(
     )
     timed = timed.used_by("heat_map", "Distribution of {} over time", groups, window=length)
     rows = finite_rows(timed.rows, column, groups)
-    windows, start = numbered(rows["time"], length)
+    windows, start = numbered(rows["time"], length, timed.start_of_windows(length))
     edges = bin_edges(rows["value"].to_numpy(), bins, scale)
     keys = [*groups, "window", "bin"]
     counted = with_bins(rows.with_columns(windows), edges).group_by(keys).agg(count=pl.len())

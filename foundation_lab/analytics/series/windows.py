@@ -22,7 +22,7 @@ from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.samples.percentiles import VALUE, measured, quantiles
 from foundation_lab.analytics.subjects import unmixed, warn_of_rows
-from foundation_lab.analytics.wording import duration_text
+from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.call_roles import has_role
@@ -61,7 +61,9 @@ def tumbling(
 
     Window k is [start + k window, start + (k + 1) window). An event that lies before a boundary
     only because of float rounding counts as being on it. Events before `start`, and at or after
-    `end`, are ignored. A window of ``"1d"`` has 24 hours, also on the day of a clock change.
+    `end`, are ignored. In a frame with dates, or a recording with a wall clock, windows of whole
+    days or hours begin at midnight or at the full hour, as in pandas. A window of ``"1d"`` has 24
+    hours, also on the day of a clock change.
 
     Args:
         frame: Rows in any order; a frame of polars or pandas.
@@ -71,10 +73,10 @@ def tumbling(
         column: Numeric column to summarise; by default, rows are only counted, but a series is
             summarised.
         by: Columns to group by; without any, the whole frame is one group.
-        start: Start of window 0, in seconds. The default is 0, or the earliest date if the times
-            are dates. If the first event lies more than 100 000 windows after 0, the default is the
-            start of that event's window. For dates, `start` and `end` can be clock times:
-            ``"12:05"``.
+        start: Start of window 0, in seconds. The default is 0; for dates and windows other than
+            whole hours, it is the earliest date. If the first event lies more than 100 000 windows
+            after 0, the default is the start of that event's window. For dates, `start` and `end`
+            can be clock times: ``"12:05"``.
         end: End of the last window, which may be shorter than the others; by default the end of the
             window that holds the last event.
         q: Quantiles of `column` between 0 and 1, interpolated as in `percentiles`.
@@ -107,14 +109,16 @@ def tumbling(
         unmixed(frame, by) if chooses else frame, time, _column_or_series(frame, column)
     )
     length = round_window(timed.rows, by) if chooses else window_length(window, width)
-    start, end = timed.seconds(start, "start"), timed.seconds(end, "end")
+    notes = _of_first_window(timed.start_of_windows(length), length) if start is None else []
+    start = timed.start_of_windows(length) if start is None else timed.seconds(start, "start")
+    end = timed.seconds(end, "end")
     windows = tumbled(
         timed.rows, length, timed.column or None, by, start=start, end=end, q=q, given=frame
     )
     windows = windows if fill else windows.filter(pl.col("count") > 0)
     title = "Rate and {} over time" if timed.column else "Rate over time"
     timed = timed.used_by("tumbling", title, group_columns(timed.rows, by), window=length)
-    notes = _of_last_window(timed.rows, windows, length) if end is None else []
+    notes += _of_last_window(timed.rows, windows, length) if end is None else []
     return timed.noting(*notes).summary(windows, "start", "end")
 
 
@@ -138,6 +142,14 @@ def round_window(rows: pl.DataFrame, by: str | Sequence[str] = ()) -> float:
     power = math.floor(math.log10(least / unit))
     lengths = (float(f"{step}e{power}") * unit for step in (1, 2, 5, 10, 20))
     return next(each for each in lengths if each >= least)
+
+
+def _of_first_window(start: float | None, length: float) -> list[str]:
+    """Return a note if the rows begin so late in the first window that its rate is too low."""
+    if start is None or length + start >= _NEARLY_WHOLE * length:
+        return []
+    covered = share_text(round((length + start) / length, 2))
+    return [f"the rows cover only {covered} of the first window, so its rate is too low"]
 
 
 def _of_last_window(rows: pl.DataFrame, windows: pl.DataFrame, length: float) -> list[str]:
@@ -224,10 +236,10 @@ def tumbled(
 _FIRST: Final = "__first"
 
 
-def numbered(time: pl.Series, length: float) -> tuple[pl.Series, float]:
+def numbered(time: pl.Series, length: float, start: float | None = None) -> tuple[pl.Series, float]:
     """Return the number of the window of each instant, and the start of window 0."""
     require_finite_times(time)
-    start = _first_window_start(time, length)
+    start = _first_window_start(time, length) if start is None else start
     return _windows(time, length, start), start
 
 
@@ -316,7 +328,8 @@ def align(
     known = timed.rows
     if known[by].null_count():
         known = known.filter(pl.col(by).is_not_null())
-    start, end = timed.seconds(start, "start"), timed.seconds(end, "end")
+    start = timed.start_of_windows(length) if start is None else timed.seconds(start, "start")
+    end = timed.seconds(end, "end")
     windows = tumbled(known, length, column, by, start=start, end=end, given=frame)
     if (windows[by].cast(pl.String) == "time").any():
         raise ValueError(f"by={by!r} holds a series called 'time'; rename that series first")
@@ -402,6 +415,7 @@ def red_metrics(
     column, outcome = timed.column, dataframes.column_name(outcome)
     require_columns(timed.rows, "outcome", [outcome])
     groups = group_columns(timed.rows, by, reserved=["time", "error_ratio"], given=frame)
+    start = timed.start_of_windows(length)
     calls = _without_pools(timed.rows)
     is_trace = {*TREE} <= {*calls.columns} and calls.schema["kind"] in _TEXT
     if is_trace and not {"kind", "operation"} & {*groups}:
@@ -411,12 +425,13 @@ def red_metrics(
     timed = timed.of_rows(calls).used_by(
         "red_metrics", "Rate, errors and {}", groups, window=length
     )
+    timed = timed.noting(*_of_first_window(start, length))
     rows = calls.select("time", *groups, pl.col(column).alias(_LENGTH)).with_columns(
         is_success.cast(pl.Float64).alias(_SUCCESS)
     )
-    ratios = tumbled(rows, length, _SUCCESS, groups, start=None, end=None, given=frame)
+    ratios = tumbled(rows, length, _SUCCESS, groups, start=start, end=None, given=frame)
     rows = rows.with_columns(pl.when(is_success).then(_LENGTH).alias(_LENGTH))
-    lengths = tumbled(rows, length, _LENGTH, groups, start=None, end=None, q=q, given=frame)
+    lengths = tumbled(rows, length, _LENGTH, groups, start=start, end=None, q=q, given=frame)
     summaries = lengths.columns[lengths.columns.index("mean") :]
     result = ratios.select(
         *groups,
