@@ -17,7 +17,7 @@ import numpy as np
 import program
 from hour import simulate
 from row import Row
-from timing import Candidate, compare_times, same, timed
+from timing import Candidate, Times, compare_times, same, timed
 
 from foundation_lab.alerting import AlertRule, backtest, backtest_series, watch
 from foundation_lab.telemetry.metrics.series import Series
@@ -100,7 +100,8 @@ def measure(rounds: int, size: int) -> list[Row]:
     candidates = {"without": Candidate(simulate), "with rules": Candidate(watched)}
     seconds = compare_times(candidates, rounds=rounds, size=size, agree=agree)
     assert recording is not None
-    took, _ = timed(lambda: backtest(recording, RULES[:1]))
+    backtests = [timed(lambda: backtest(recording, RULES[:1]))[0] for _ in range(rounds)]
+    seconds = Times({**seconds.rounds, "backtest": backtests})
     scale = size / 1200
     return [
         Row(
@@ -108,6 +109,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             unit="s",
             ours=seconds["with rules"],
             theirs=seconds["without"],
+            spread=seconds.spread("with rules", "without"),
             beside="the run alone",
             at_least=1 / LIVE_BAR,
             note=f"{events:,} events",
@@ -115,8 +117,9 @@ def measure(rounds: int, size: int) -> list[Row]:
         Row(
             what="backtest of an error ratio",
             unit="s",
-            ours=took,
+            ours=seconds["backtest"],
             theirs=seconds["without"],
+            spread=seconds.spread("backtest", "without"),
             beside="the run alone",
             at_least=1 / BACKTEST_BAR,
             note=f"{events:,} events",

@@ -89,6 +89,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             unit="s",
             ours=seconds[name],
             theirs=seconds["alone"],
+            spread=seconds.spread(name, "alone"),
             beside="the run alone",
             at_least=BAR if name in WITH_A_BAR else None,
             note=f"{size:,} events, {seconds[name] / seconds['alone'] - 1:+.1%}",

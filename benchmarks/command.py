@@ -21,6 +21,7 @@ from pathlib import Path
 import program
 from footprint import MEGABYTE
 from row import Row
+from timing import Times
 
 SCENARIO = Path(__file__).parent.parent / "scenarios" / "first_run.yaml"
 BAR = 3.0
@@ -62,6 +63,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             unit="s",
             ours=statistics.median(whole),
             theirs=statistics.median(bare),
+            spread=Times({"whole": whole, "bare": bare}).spread("whole", "bare"),
             beside="its simulation",
             at_least=1 / BAR,
             note=f"{size} virtual seconds of {SCENARIO.stem}",

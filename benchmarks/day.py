@@ -183,6 +183,7 @@ def _row(
         unit="µs",
         ours=each["ours"],
         theirs=each["by hand"],
+        spread=seconds.spread("ours", "by hand"),
         beside="thinning by hand",
         at_least=bar and 1 / bar,
         note=f"{numbers['ours']:,} arrivals, {len(CURVE)} rows",

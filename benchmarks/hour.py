@@ -123,6 +123,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             unit="s",
             ours=seconds["ours"],
             theirs=seconds["by hand"],
+            spread=seconds.spread("ours", "by hand"),
             beside="SimPy by hand",
             at_least=BAR,
             note=f"{counts['requests']:,} requests, {counts['events']:,} events",

@@ -11,13 +11,13 @@ from __future__ import annotations
 
 import resource
 import shutil
-import statistics
 import subprocess
 import sys
 from pathlib import Path
 
 import program
 from row import Row
+from timing import Times
 
 HEAVY = ("polars", "pandas", "plotly", "scipy", "pyarrow", "numpy")
 BARS = {
@@ -47,13 +47,14 @@ def measure(rounds: int, size: int) -> list[Row]:  # noqa: ARG001  (a start has 
     for _ in range(rounds):
         for name, command in commands.items():
             taken[name].append(_start(command))
-    cpu = {name: statistics.median(each) for name, each in taken.items()}
+    cpu = Times(taken)
     rows = [
         Row(
             what=name,
             unit="s",
             ours=cpu[name],
             theirs=cpu["import polars"],
+            spread=cpu.spread(name, "import polars"),
             beside="import polars",
             at_least=1 / bar,
         )

@@ -66,6 +66,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             unit="s",
             ours=seconds["with metrics"],
             theirs=seconds["without"],
+            spread=seconds.spread("with metrics", "without"),
             beside="the run alone",
             at_least=1 / COST_BAR,
             note=f"{events:,} events",

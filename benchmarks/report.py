@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from machine import machine
-from row import Row, as_lines, as_markdown
+from row import VERDICTS, Row, as_lines, as_markdown
 
 HERE = Path(__file__).parent
 PROGRAMS = (
@@ -44,7 +44,8 @@ method.
 
 Each benchmark runs this package (`ours`) and a baseline (`theirs`) alternately. Both must compute
 the same results. Times are median CPU times over several rounds. `ratio` is theirs / ours, so a
-ratio above 1 means that this package does better.
+ratio above 1 means that this package does better. `spread` is the range in which the rounds place
+that ratio, and a target counts as missed only outside it. What is measured once has no spread.
 """
 
 
@@ -96,8 +97,9 @@ def _run(name: str, rounds: int | None, scale: float) -> tuple[str, list[Row]] |
 
 
 def _summary(rows: list[Row]) -> str:
-    met, unknown = (sum(row.met is verdict for row in rows) for verdict in (True, None))
-    return f"{met} of {len(rows)} targets are met; {unknown} could not be measured."
+    verdicts = [row.verdict for row in rows]
+    counts = [f"{verdicts.count(each)} {each}" for each in VERDICTS if each in verdicts]
+    return f"{len(rows)} targets: {', '.join(counts)}."
 
 
 if __name__ == "__main__":

@@ -15,6 +15,8 @@ class Row:
         ours: The value here; ``None`` if it cannot be measured.
         theirs: The value of what it is compared with.
         beside: What that is.
+        spread: The factors by which the ratio may be lower and higher, from `Times.spread`;
+            ``None`` if it was measured once, or is a count.
         at_least: The bar for the ratio theirs / ours: how many times less it takes here.
         at_most: The bar for the value here.
         note: What else is to be known.
@@ -25,6 +27,7 @@ class Row:
     ours: float | None
     theirs: float | None = None
     beside: str = ""
+    spread: tuple[float, float] | None = None
     at_least: float | None = None
     at_most: float | None = None
     note: str = ""
@@ -37,18 +40,28 @@ class Row:
         return self.theirs / self.ours
 
     @property
+    def ratio_range(self) -> tuple[float, float] | None:
+        """The lowest and the highest ratio within the spread."""
+        if self.ratio is None or self.spread is None:
+            return None
+        return self.ratio * self.spread[0], self.ratio * self.spread[1]
+
+    @property
     def has_bar(self) -> bool:
         """Whether the measurement has a target."""
         return self.at_least is not None or self.at_most is not None
 
     @property
-    def met(self) -> bool | None:
-        """Whether the bar is met; ``None`` when there is no bar, or nothing to hold against it."""
-        if self.at_least is not None:
-            return None if self.ratio is None else self.ratio >= self.at_least
-        if self.at_most is None or self.ours is None:
-            return None
-        return self.ours <= self.at_most
+    def verdict(self) -> str:
+        """One of `VERDICTS`; empty without a bar. A bar is missed only outside the spread."""
+        if self.at_least is not None and self.ratio is not None:
+            low, high = self.ratio_range or (self.ratio, self.ratio)
+            if low < self.at_least <= high:
+                return "within the spread"
+            return "met" if low >= self.at_least else "not met"
+        if self.at_most is not None and self.ours is not None:
+            return "met" if self.ours <= self.at_most else "not met"
+        return "not measured" if self.has_bar else ""
 
     @property
     def cells(self) -> tuple[str, ...]:
@@ -64,17 +77,15 @@ class Row:
             quantity(self.ours, self.unit),
             f"{theirs} ({self.beside})" if theirs and self.beside else theirs,
             "" if self.ratio is None else f"{number(self.ratio)}×",
+            " to ".join(map(number, self.ratio_range or ())),
             bar,
-            self._verdict if bar else "",
+            self.verdict,
             self.note,
         )
 
-    @property
-    def _verdict(self) -> str:
-        return {True: "met", False: "not met", None: "not measured"}[self.met]
 
-
-HEADINGS = ("what", "ours", "theirs", "ratio", "bar", "met", "note")
+HEADINGS = ("what", "ours", "theirs", "ratio", "spread", "bar", "met", "note")
+VERDICTS = ("met", "within the spread", "not met", "not measured")
 
 
 def number(value: float) -> str:

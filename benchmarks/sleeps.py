@@ -90,6 +90,7 @@ def measure(rounds: int, size: int) -> list[Row]:
                 unit="µs",
                 ours=seconds["ours"] / size * 1e6,
                 theirs=seconds["theirs"] / size * 1e6,
+                spread=seconds.spread("ours", "theirs"),
                 beside="timer of asyncio",
                 at_least=BAR,
                 note=f"{size:,} sleeps",

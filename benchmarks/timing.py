@@ -1,12 +1,14 @@
 """Compares the CPU times of several ways to do the same job, run in turn in this process.
 
 Each round runs every candidate once, every other round in reverse order, so that a machine that
-slows down or a heap that grows does not favour one of them. What counts is the median.
+slows down or a heap that grows does not favour one of them. What counts is the median, and
+the ratios of the single rounds show how far it can be trusted.
 """
 
 from __future__ import annotations
 
 import gc
+import math
 import statistics
 import time
 from dataclasses import dataclass
@@ -31,13 +33,36 @@ class Candidate:
     facts: Callable[[Any], Any] = lambda result: result
 
 
+class Times(dict[str, float]):
+    """The median CPU seconds of each candidate, from those of its rounds."""
+
+    def __init__(self, rounds: Mapping[str, Sequence[float]]) -> None:
+        super().__init__({name: statistics.median(times) for name, times in rounds.items()})
+        self.rounds = rounds
+
+    def spread(self, ours: str, theirs: str) -> tuple[float, float] | None:
+        """Return the factors by which theirs / ours may be lower and higher; None for one round.
+
+        Their range holds the median ratio of a round with a confidence of about 95 % (sign test).
+        For up to seven rounds, it reaches from the lowest ratio to the highest; with three, its
+        confidence is 75 %.
+        """
+        pairs = list(zip(self.rounds[ours], self.rounds[theirs], strict=True))
+        if len(pairs) < 2 or min(map(min, pairs)) <= 0:
+            return None
+        ratio = self[theirs] / self[ours]
+        factors = sorted(other / own / ratio for own, other in pairs)
+        left_out = max(0, math.floor(len(pairs) / 2 - 0.98 * math.sqrt(len(pairs))))
+        return min(factors[left_out], 1.0), max(factors[-1 - left_out], 1.0)
+
+
 def compare_times(
     candidates: Mapping[str, Candidate],
     *,
     rounds: int,
     size: int,
     agree: Callable[[dict[str, Any]], None],
-) -> dict[str, float]:
+) -> Times:
     """Return the median CPU seconds of each candidate.
 
     Args:
@@ -59,7 +84,7 @@ def compare_times(
             facts[name] = candidate.facts(result)
             del result  # what one candidate leaves behind must not burden the next
         agree(facts)
-    return {name: statistics.median(times) for name, times in seconds.items()}
+    return Times(seconds)
 
 
 def timed(call: Callable[[], T]) -> tuple[float, T]:

@@ -113,6 +113,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             unit="s",
             ours=seconds[ours],
             theirs=seconds[theirs],
+            spread=seconds.spread(ours, theirs),
             beside="msgspec decodes all" if theirs == "decode" else "reading them",
             at_least=bar and 1 / bar,
             note=f"{traces * len(SERVICES):,} spans",

@@ -47,6 +47,29 @@ def test_report_shows_results_targets_and_the_python_version(tmp_path: Path) -> 
     assert "Python 3." in text
 
 
+def test_bar_is_missed_only_outside_the_spread() -> None:
+    program = """
+from row import Row
+from timing import Times
+
+times = Times({"ours": [1.0, 2.0, 1.0], "theirs": [3.0, 8.0, 3.5]})
+measured = {"ours": 1e3 * times["ours"], "theirs": 1e3 * times["theirs"]}
+for bar in (2.9, 3.2, 3.9, 4.1):
+    row = Row(what="", unit="ms", **measured, spread=times.spread("ours", "theirs"), at_least=bar)
+    print(row.cells[4], row.verdict)
+print(Row(what="", unit="ms", **measured, at_least=3.6).verdict)
+print(Times({"ours": [1.0] * 12, "theirs": [2.0] * 11 + [9.0]}).spread("ours", "theirs"))
+"""
+    assert run("-c", program).stdout.splitlines() == [
+        "3 to 4 met",
+        "3 to 4 within the spread",
+        "3 to 4 within the spread",
+        "3 to 4 not met",
+        "not met",
+        "(1.0, 1.0)",
+    ]
+
+
 def test_differing_models_end_the_program_with_the_first_difference() -> None:
     done = run("-c", "from timing import same; same('wait', [1.0, 2.0, 3.0], [1.0, 2.5, 4.0])")
     assert done.returncode == 1
