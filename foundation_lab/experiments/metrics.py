@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments import intervals
 from foundation_lab.experiments.outcome import LATENCY
-from foundation_lab.experiments.resources import is_further
+from foundation_lab.experiments.resources import is_further, too_few_granted
 from foundation_lab.instants import equal
 from foundation_lab.quantities import as_seconds
 from foundation_lab.reporting.summary.objectives import LATENCIES, LEAST_SUCCESS
@@ -281,8 +281,8 @@ def limits_of(at_most: Limits | None, at_least: Limits | None) -> list[Limit]:
 
 
 def too_few_succeeded(metric: Metric, outcome: Outcome) -> bool:
-    """Return whether a latency rests on so few requests that it meets no limit, as objectives."""
+    """Return whether a latency or a wait rests on so few requests that it meets no limit."""
     if not metric.is_latency:
-        return False
+        return too_few_granted(metric.name, outcome.figures)
     success = outcome.figures.get(metric.success_name)
     return not isinstance(success, float) or success < LEAST_SUCCESS

@@ -5,8 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.analytics.queues.resource_usage import resource_usage
+from foundation_lab.reporting.units import share_text
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
     from foundation_lab.recording.recording import Recording
 
 USUAL: Final = ("utilisation", "mean_wait", "p95_wait", "still_waiting")
@@ -14,12 +17,26 @@ USUAL: Final = ("utilisation", "mean_wait", "p95_wait", "still_waiting")
 
 FURTHER: Final = (
     "requests", "mean_level", "mean_queue", "max_queue", "max_wait", "mean_put_wait", "mean_hold",
-    "withdrawn", "preempted",
+    "withdrawn", "preempted", "granted_share",
 )  # fmt: skip
 
 MOST_RESOURCES: Final = 200
 """The resources of a run that get metrics; a model may create a store for each customer."""
 
+LEAST_GRANTED: Final = 0.5
+"""The granted share below which waits and queues meet no limit: they describe a minority."""
+
+MOST_GRANTED: Final = 0.9
+"""The granted share below which they get a caution, as latencies do below this success rate."""
+
+_FEW: Final = 10
+"""Fewer requests without a grant than this are normal: the last arrivals, or idle workers."""
+
+_FLATTERED: Final = ("mean_wait", "p95_wait", "max_wait", "mean_queue", "max_queue")
+"""The figures that improve if requests give up or are never served."""
+
+_SHARE: Final = ".granted_share"
+_MOST_LISTED: Final = 5
 _NOT_OF_SLOTS: Final = ("mean_put_wait",)
 _ONLY_OF_SLOTS: Final = ("utilisation", "mean_hold", "preempted")
 
@@ -40,6 +57,46 @@ def resource_figures(recording: Recording) -> dict[str, Any]:
             if name not in missing:
                 figures[f"{row['resource']}.{name}"] = row[name]
     return figures
+
+
+def too_few_granted(metric: str, figures: Mapping[str, Any]) -> bool:
+    """Return whether a metric is a wait or a queue at a resource that granted too few requests."""
+    resource, _, figure = metric.rpartition(".")
+    return figure in _FLATTERED and _granted_share(resource, [figures]) < LEAST_GRANTED
+
+
+def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> list[str]:
+    """Return a sentence on each resource that left many requests without a grant.
+
+    Args:
+        settings: The figures of the runs of each setting, by its label.
+    """
+    names = (name for runs in settings.values() for figures in runs for name in figures)
+    resources = [name.rpartition(".")[0] for name in dict.fromkeys(names) if name.endswith(_SHARE)]
+    cautions = []
+    for resource in resources:
+        shares = {label: _granted_share(resource, runs) for label, runs in settings.items()}
+        low = [
+            f"{share_text(share)} ({label})"
+            for label, share in shares.items()
+            if share < MOST_GRANTED
+        ]
+        if low:
+            listed = ", ".join(low[:_MOST_LISTED]) + (", ..." if low[_MOST_LISTED:] else "")
+            cautions.append(
+                f"Of the requests for {resource}, only {listed} were granted; the others gave up "
+                f"or still wait, and are missing from its waits. Limit {resource}{_SHARE}, too."
+            )
+    return cautions
+
+
+def _granted_share(resource: str, runs: Sequence[Mapping[str, Any]]) -> float:
+    """Return the granted share of some runs together; 1 if few requests of a run had no grant."""
+    pairs = [(run.get(f"{resource}.requests"), run.get(f"{resource}{_SHARE}")) for run in runs]
+    known = [(count, share) for count, share in pairs if count and share is not None]
+    requests = sum(count for count, _ in known)
+    others = sum(round(count * (1 - share)) for count, share in known)
+    return 1 - others / requests if known and others >= _FEW * len(known) else 1.0
 
 
 def is_further(name: str, names: set[str]) -> bool:

@@ -26,6 +26,7 @@ from foundation_lab.experiments.metrics import (
     usual_metrics,
 )
 from foundation_lab.experiments.outcome import LATENCY, RUN_COLUMNS, result_of
+from foundation_lab.experiments.resources import overload_cautions
 from foundation_lab.experiments.settings import column, labels, printable
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
@@ -186,8 +187,11 @@ class Results:
 
     @property
     def cautions(self) -> list[str]:
-        """The cautions of a learned model, each with the settings to which it applies."""
-        return caution_lines(self.trusts, self.labels) if self.trusts else []
+        """The cautions of a learned or overloaded model, each with the settings concerned."""
+        if self.trusts:
+            return caution_lines(self.trusts, self.labels)
+        figures = ([each.figures for each in runs.finished] for runs in self.runs)
+        return list(map(printable, overload_cautions(dict(zip(self.labels, figures, strict=True)))))
 
     def trust(self) -> pl.DataFrame:
         """Return how far to trust the forecasts of a learned model; no rows for any other.

@@ -23,6 +23,7 @@ from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.forecasts.ranges import FASTER, SLOWER, at_end
 from foundation_lab.experiments.forecasts.trust import caution_lines
 from foundation_lab.experiments.metrics import limits_of, too_few_succeeded
+from foundation_lab.experiments.resources import overload_cautions, too_few_granted
 from foundation_lab.experiments.settings import (
     SEEDS,
     as_text,
@@ -115,9 +116,13 @@ class Found:
 
     @property
     def remarks(self) -> list[str]:
-        """For a learned model: the range of the answer, and how far to trust it."""
+        """How far to trust the answer, and for a learned model its range."""
         remarks = [] if self.range is None else [_range_text(self.name, *self.range)]
         trust = self._trust()
+        if trust is None and self._judged is not None:
+            label = f"{self.name}={as_text(self._judged.setting[self.name])}"
+            figures = [each.figures for each in self._judged.finished]
+            remarks += map(printable, overload_cautions({label: figures}))
         if trust is None:
             return remarks
         subject = f"With {as_text(self.value)}" if self else "With the best value that was tried"
@@ -149,12 +154,20 @@ class Found:
             parts.append(f"some runs failed ({error.splitlines()[0]})")
         if NO_VALUE in self.steps["verdict"]:
             parts.append("some runs gave no value, which counts as a miss")
+        if self._has_overload:
+            parts.append("a value counts as a miss if most requests of a run were not granted")
         if results.interrupted:
             parts.append("interrupted")
         return printable("; ".join([*parts, *results.notes]))
 
     def _repr_html_(self) -> str:
         return tables.of_search(self).html()
+
+    @property
+    def _has_overload(self) -> bool:
+        outcomes = (each for runs in self.results.runs for each in runs.finished)
+        limited = [limit.metric for limit in self.results.limits]
+        return any(too_few_granted(name, each.figures) for each in outcomes for name in limited)
 
     def _trust(self) -> Trust | None:
         """Return the trust in the answer, or else in the best value that was judged."""
@@ -192,7 +205,8 @@ def find(
     The search assumes that no later value is worse: give pool sizes in ascending order to find the
     smallest pool, and rates in descending order to find the highest load. Limits apply to the
     estimates of `Results.summary`, not to each run. A value is rejected if one of its runs fails or
-    gives no value for a limited metric.
+    gives no value for a limited metric, or if most requests never got the resource of a SimPy model
+    whose waits are limited.
 
     Args:
         model: A scenario or a function, as for `sweep`.

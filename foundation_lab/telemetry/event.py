@@ -76,10 +76,11 @@ NAMESPACE = "foundation"
 TEST_NAMESPACE = "foundation.test"
 """Tests may use any name below this one; other names in the namespace must be in the catalogue."""
 
-REVISION = 2
+REVISION = 3
 """Counts the releases in which a run emits further events or fields; a recording stores it.
 
-1 added the events from which the parents of calls follow, and 2 the calls of further services.
+1 added the events from which the parents of calls follow, 2 the calls of further services, and 3
+the priorities and plain waits of SimPy models.
 """
 
 

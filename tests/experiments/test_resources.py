@@ -2,8 +2,10 @@
 
 # ruff: noqa: NPY002  (models use the global generator of numpy)
 import random
+import re
 import tempfile
 import warnings
+from functools import partial
 
 import numpy as np
 import pytest
@@ -126,3 +128,54 @@ def test_different_runs_and_equal_counts_give_no_warning(model):
     with warnings.catch_warnings():
         warnings.simplefilter("error")
         assert sweep(model).frame["error"].null_count() == 3
+
+
+def centre(seed, agents):
+    """Callers hang up after 2 minutes on average; the calls need five agents."""
+
+    def caller():
+        with agent.request() as turn:
+            if turn in (yield turn | env.timeout(random.expovariate(1 / 2))):
+                yield env.timeout(random.expovariate(1 / 10))
+
+    def line():
+        while True:
+            yield env.timeout(random.expovariate(1 / 2))
+            env.process(caller())
+
+    with lab.record() as runs:
+        agent = simpy.Resource(env := simpy.Environment(), agents)
+        env.process(line())
+        env.run(until=200)
+    return runs[0]
+
+
+def test_search_does_not_take_callers_who_hang_up_for_short_waits():
+    found = lab.find(centre, "agents", [1, 4], "agent.mean_wait", at_most=4, workers=0)
+    assert found.value == 4
+    assert "a miss if most requests of a run were not granted" in found.headline
+    assert re.search(r"only 6\d.* % \(agents=4\) were granted; the others gave up", str(found))
+    assert "were granted; the others gave up" in found._repr_html_()
+
+
+def test_gate_fails_on_waits_of_a_minority():
+    def gate(agents):
+        model = partial(centre, agents=agents)
+        return lab.gate(model, seeds=2, at_most={"agent.mean_wait": 9}, workers=0)
+
+    overloaded, staffed = gate(1), gate(10)
+    assert (bool(overloaded), bool(staffed)) == (False, True)
+    assert "too few requests were granted" in str(overloaded)
+    assert "granted" not in str(staffed)
+
+
+def test_sweep_names_the_settings_in_which_many_were_not_served():
+    limits = {"agent.p95_wait": 99}
+    results = lab.sweep(centre, {"agents": [1, 10]}, seeds=2, at_most=limits, workers=0)
+    assert results.frame["met"].to_list() == [False, False, True, True]
+    (caution,) = results.cautions
+    assert re.fullmatch(r"Of the requests for agent, only [\d.]+ % \(agents=1\) were .*", caution)
+    assert caution in str(results)
+    assert "the others gave up" in results._repr_html_()
+    low, high = results.summary("agent.granted_share")["estimate"]
+    assert (low, high) == pytest.approx((0.2, 1), abs=0.1)

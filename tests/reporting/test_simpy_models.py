@@ -10,6 +10,7 @@ from foundation_lab.reporting import summarise, tables
 from foundation_lab.reporting.answer import answer, reasons
 from foundation_lab.reporting.evidence import Evidence
 from foundation_lab.reporting.report import render
+from foundation_lab.reporting.summary.bottleneck import finding
 from foundation_lab.reporting.views.resources import resources_of
 
 
@@ -109,3 +110,62 @@ def test_page_opens_with_the_bottleneck_and_names_no_seconds(shown):
     assert "The bottleneck is nurse" in text
     assert "Resources over time" in html
     assert not re.search(r"second|\d\s(m?s|min)\b|No request ended", f"{text} {recording!r}")
+
+
+def ward(wait_for_a_bed, **options):
+    """Return a model in which three patients wait 3 in all at a desk, and then for a bed."""
+
+    def patient():
+        with desk.request() as turn:
+            yield turn
+            yield env.timeout(1)
+        yield from wait_for_a_bed(env, bed)
+
+    def porter():
+        yield env.timeout(12)
+        bed.succeed()
+
+    with lab.record(**options) as runs:
+        env = simpy.Environment()
+        bed, desk = env.event(), simpy.Resource(env)
+        for start in (patient, patient, patient, porter):
+            env.process(start())
+        env.run(until=20)
+    return summarise(runs[0])
+
+
+@pytest.mark.parametrize(
+    "wait",
+    [
+        lambda env, bed: [bed],
+        lambda env, bed: [bed | env.timeout(50)],
+        lambda env, bed: [bed & bed],
+    ],
+    ids=["alone", "with_patience", "twice"],
+)
+def test_bottleneck_has_a_reservation_if_processes_wait_longer_for_plain_events(wait):
+    summary = ward(lambda env, bed: (each for each in wait(env, bed)))
+    text, _ = finding(summary)
+    assert text.startswith("among SimPy's resources, the bottleneck is desk")
+    assert "wait longer for plain events (patient: 10 time units on average)" in text
+    assert summary.model_processes[0].mean_event_queue == (11 + 10 + 9) / 20
+
+
+@pytest.mark.parametrize(
+    "wait",
+    [
+        lambda env, bed: [env.timeout(5) | bed],  # work that a signal may cut short
+        lambda env, bed: [env.event()],  # the end of its life
+        lambda env, bed: [env.timeout(11.5 - env.now), bed],
+    ],
+    ids=["working", "endless", "short"],
+)
+def test_bottleneck_has_no_reservation_for_short_or_endless_waits(wait):
+    text, _ = finding(ward(lambda env, bed: (each for each in wait(env, bed))))
+    assert text.startswith("the bottleneck is desk")
+    assert "plain events" not in text
+
+
+def test_waits_for_plain_events_count_from_the_warm_up():
+    summary = ward(lambda env, bed: (each for each in [bed]), warm_up=10)
+    assert summary.model_processes[0].mean_event_queue == 3 * 2 / 10

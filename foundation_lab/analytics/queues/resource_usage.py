@@ -20,22 +20,41 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 EVENT: Final = "foundation.simpy.resource"
+_PRIORITIES: Final = "foundation.simpy.priority"
 
 _COLUMNS: Final = (
     "time", "resource", "change", "action", "request", "duration", "level", "waiting", "capacity",
 )  # fmt: skip
 
+_GROUPS: Final = ("owner", "priority")
 
-def resource_usage(recording: Any, *, start: float | None = None, end: float | None = None) -> Any:
+_UNDO_A_GRANT: Final = ("declined", "merged")
+
+_TO_THE_QUEUE: Final = {"requested": 1, "returned": 1, "granted": -1, "withdrawn": -1}
+_TO_THE_SLOTS: Final = {"granted": 1, "released": -1, "preempted": -1, "declined": -1}
+"""What each change adds to the waiting requests and to the slots in use."""
+
+
+def resource_usage(
+    recording: Any,
+    *,
+    by: str | Sequence[str] = (),
+    start: float | None = None,
+    end: float | None = None,
+) -> Any:
     """Return utilisation, queue length and waits of each resource, store and container.
 
     All times are in the model's own unit. Levels and queues are averages over time, from the
     creation of a resource on. Counts, waits and holds are those of the requests made in the period.
-    Waits are those of granted requests, so they flatter a resource with many `still_waiting`.
+    Waits are those of granted requests, so they flatter a resource with a low `granted_share`. A
+    process that withdraws its request and asks again in the same instant continues its wait.
 
     Args:
         recording: A recording of `lab.record` or of a script; or its frame ``simpy.resource``, of
             polars or pandas.
+        by: ``owner``, ``priority`` or both, for a row for each kind of process or for each priority
+            with which requests were first made. The utilisations of a resource's rows add up to its
+            whole utilisation. Stores and containers have no level by group.
         start: The end of the warm-up; by default the `warm_up` of the recording, if any.
         end: By default the end of the recording, or the last row of a frame.
 
@@ -54,12 +73,14 @@ def resource_usage(recording: Any, *, start: float | None = None, end: float | N
         - `mean_hold`: from a grant to its release or preemption
         - `withdrawn`, `preempted`: requests that gave up waiting, or lost their slot
         - `still_waiting`: the queue at the end, also with requests from before `start`
+        - `granted_share`: the share of the requests that were granted, on which the waits rest
 
         Figures are null if the model hid the changes that they rest on, as by replacing a queue
         during the run; the `notes` of the recording's facts give the reason.
 
     Raises:
-        ValueError: The period is empty, a frame lacks a column, or the events are a part of a run.
+        ValueError: The period is empty, a frame lacks a column, the events are a part of a run, or
+            `by` is unknown.
         TypeError: The argument is neither a recording nor a frame.
 
     Examples:
@@ -73,14 +94,23 @@ def resource_usage(recording: Any, *, start: float | None = None, end: float | N
         >>> usage.select("utilisation", "mean_wait", "still_waiting").row(0)
         (1.0, 0.0, 2)
     """
-    changes, back = _changes(recording)
+    groups = _groups(by)
+    changes, back = _changes(recording, groups)
     if not has_first_states(changes):
         raise ValueError(
             "the events lack the creation of a resource, as those of a part of a run do; give the "
             "whole recording, and choose the period with start and end"
         )
     first, last = _period(recording, changes, start, end)
-    rows = _steps(changes, first, last)
+    usage = _figures(_steps(changes, first, last, ["resource"]), ["resource"])
+    if groups:
+        usage = _split(usage, changes, groups, first, last)
+    usage = _without_lost(usage.drop("mean_slots"), changes)
+    return described(back(usage), _about(usage, groups, first, last))
+
+
+def _figures(rows: pl.DataFrame, keys: list[str]) -> pl.DataFrame:
+    """Return the figures of `resource_usage` from the result of `_steps`, and `mean_slots`."""
     change, action, lasts = pl.col("change"), pl.col("action"), pl.col("lasts")
 
     def mean(value: pl.Expr) -> pl.Expr:
@@ -89,15 +119,20 @@ def resource_usage(recording: Any, *, start: float | None = None, end: float | N
     def having(*names: str) -> pl.Expr:
         return change.is_in(names) & pl.col("is_counted") & (action != "put")
 
+    def count(*names: str) -> pl.Expr:
+        return having(*names).sum().cast(pl.Int64)
+
     kind = action.filter(change == "created").first()
-    slots = pl.max_horizontal("capacity", "level")
-    wait = pl.col("duration").filter(having("granted"))
+    slots = mean(pl.max_horizontal("capacity", "level"))
+    requests = count("requested") - count("merged")
+    is_granted = having("granted") & ~pl.col("is_undone")
+    wait = pl.col("duration").filter(is_granted)
     granted_puts = (change == "granted") & pl.col("is_counted") & (action == "put")
-    usage = rows.group_by("resource", maintain_order=True).agg(
+    usage = rows.group_by(keys, maintain_order=True).agg(
         kind=kind,
         capacity=pl.col("capacity").last(),
-        requests=having("requested").sum().cast(pl.Int64),
-        utilisation=pl.when(kind == "resource").then(mean(pl.col("level")) / mean(slots)),
+        requests=requests,
+        utilisation=pl.when(kind == "resource").then(mean(pl.col("level")) / slots),
         mean_level=mean(pl.col("level")),
         mean_queue=mean(pl.col("waiting")),
         max_queue=pl.max_horizontal(
@@ -108,20 +143,63 @@ def resource_usage(recording: Any, *, start: float | None = None, end: float | N
         max_wait=wait.max(),
         mean_put_wait=pl.col("duration").filter(granted_puts).mean(),
         mean_hold=pl.col("duration").filter(having("released", "preempted")).mean(),
-        withdrawn=(having("withdrawn").sum() - having("returned").sum()).cast(pl.Int64),
-        preempted=having("preempted").sum().cast(pl.Int64),
+        withdrawn=count("withdrawn", "declined") - count("returned"),
+        preempted=count("preempted"),
         still_waiting=pl.col("waiting").last(),
+        granted_share=is_granted.sum() / requests,
+        mean_slots=slots,
     )
-    usage = _without_lost(usage.with_columns(pl.col("utilisation").fill_nan(None)), changes)
-    return described(back(usage), _about(usage, first, last))
+    return usage.with_columns(pl.col("utilisation", "granted_share").fill_nan(None))
 
 
-def _about(usage: pl.DataFrame, first: float, last: float) -> About:
-    rows = f"{count_text(len(usage), 'resource')} from time {first:,g} to {last:,g}"
+def _split(
+    whole: pl.DataFrame, changes: pl.DataFrame, groups: list[str], start: float, end: float
+) -> pl.DataFrame:
+    """Return the figures of each group of requests, given those of the whole resources.
+
+    Each group is taken as a resource of its own, which is as old as the whole one.
+    """
+    keys, change = ["resource", *groups], pl.col("change")
+    is_merged = pl.col("request").is_in(changes.filter(change="merged")["request"].implode())
+    of_requests = changes.filter(pl.col("request") > 0, pl.col("time") <= end, ~is_merged)
+
+    def running_total(steps: dict[str, int]) -> pl.Expr:
+        return change.replace_strict(steps, default=0, return_dtype=pl.Int64).cum_sum().over(keys)
+
+    own = of_requests.with_columns(
+        waiting=running_total(_TO_THE_QUEUE), level=running_total(_TO_THE_SLOTS).cast(pl.Float64)
+    )
+    creations = changes.filter(change="created").drop(groups)
+    empty = creations.join(own.select(keys).unique(), on="resource").with_columns(
+        waiting=pl.lit(0, pl.Int64), level=pl.lit(0.0)
+    )
+    rows = pl.concat([empty.select(own.columns), own])
+    parts = _figures(_steps(rows, start, end, keys), keys).drop("capacity", "mean_slots")
+    of_whole = whole.select("resource", "capacity", "mean_slots").with_row_index("place")
+    level = pl.when(pl.col("kind") == "resource").then("mean_level")
+    return (
+        parts.join(of_whole, on="resource")
+        .with_columns(mean_level=level, utilisation=(level / pl.col("mean_slots")).fill_nan(None))
+        .sort("place", *groups, nulls_last=True)
+        .select(*keys, *whole.columns[1:])
+    )
+
+
+def _groups(by: str | Sequence[str]) -> list[str]:
+    groups = list(dict.fromkeys([by] if isinstance(by, str) else by))
+    if not set(groups) <= set(_GROUPS):
+        raise ValueError(f"by={by!r}; give 'owner' for the kind of process, 'priority', or both")
+    return groups
+
+
+def _about(usage: pl.DataFrame, groups: list[str], first: float, last: float) -> About:
+    resources = count_text(usage["resource"].n_unique(), "resource")
+    rows = f"{resources} from time {first:,g} to {last:,g}"
     note = "times are in the model's own unit"
     if usage.is_empty():
         rows, note = "", "there are no resources of a SimPy model; lab.record records them"
-    return About("resource_usage", "Utilisation, queues and waits", rows, notes=(note,))
+    title = "Utilisation, queues and waits" + (f" by {' and '.join(groups)}" if groups else "")
+    return About("resource_usage", title, rows, groups=tuple(groups), notes=(note,))
 
 
 def has_first_states(changes: pl.DataFrame) -> bool:
@@ -134,7 +212,7 @@ def _without_lost(usage: pl.DataFrame, changes: pl.DataFrame) -> pl.DataFrame:
     lost = changes.filter(change="lost")
     for what, figures in (
         ("level", pl.col("mean_level")),
-        ("all", pl.exclude("resource", "kind", "capacity")),
+        ("all", pl.exclude("resource", *_GROUPS, "kind", "capacity")),
     ):
         is_lost = pl.col("resource").is_in(lost.filter(action=what)["resource"].implode())
         usage = usage.with_columns(pl.when(~is_lost).then(figures))
@@ -176,34 +254,53 @@ def _period(
     return float(first), float(last)
 
 
-def _steps(changes: pl.DataFrame, start: float, end: float) -> pl.DataFrame:
-    """Return the changes up to `end`, with two further columns.
+def _steps(changes: pl.DataFrame, start: float, end: float, keys: list[str]) -> pl.DataFrame:
+    """Return the changes up to `end`, with three further columns.
 
-    `lasts` is the time within the period until the next change of the resource. `is_counted` says
-    whether the request was made in the period.
+    `lasts` is the time within the period until the next change with the same keys. `is_counted`
+    says whether the request was made in the period, and `is_undone` whether a grant was undone.
     """
     time, change, request = pl.col("time"), pl.col("change"), pl.col("request")
     since_creation = pl.when(change == "created").then(time - pl.col("duration")).otherwise(time)
     within = time.clip(start, end)
     # Requests are numbered in order of time, which spares a subtraction and its rounding error.
     first_request = request.filter((change == "requested") & (time >= start)).min()
+    is_undone = pl.lit(value=False)
+    if changes["change"].is_in(_UNDO_A_GRANT).any():  # rare, and slow to find for each request
+        is_undone = change.shift(-1).over("request").is_in(_UNDO_A_GRANT).fill_null(value=False)
     return (
         changes.with_columns(time=since_creation)
         .filter(time <= end)
         .with_columns(
-            lasts=(within.shift(-1).fill_null(end) - within).over("resource"),
+            lasts=(within.shift(-1).fill_null(end) - within).over(keys),
+            is_undone=is_undone,
             is_counted=(request >= first_request).fill_null(value=False),
         )
     )
 
 
-def _changes(source: Any) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Any]]:
+def _changes(source: Any, groups: list[str]) -> tuple[pl.DataFrame, Callable[[pl.DataFrame], Any]]:
+    columns = [*_COLUMNS, *groups]
     if isinstance(source, Recording):
-        source = source.frame(EVENT, _COLUMNS)
+        changes = source.frame(EVENT, [name for name in columns if name != "priority"])
+        source = _with_priorities(changes, source) if "priority" in groups else changes
     elif isinstance(source, Sequence) and source and isinstance(source[0], Recording):
         raise TypeError("these are the recordings of all environments; give one, such as runs[0]")
     frame, back = as_polars(source)
-    require_columns(frame, "recording", _COLUMNS)
+    require_columns(frame, "recording", columns)
     texts = pl.col("resource", "change", "action").cast(pl.String)
     lengths = [in_seconds(each) for each in frame if each.dtype == pl.Duration]
-    return frame.with_columns(lengths).select(_COLUMNS).with_columns(texts), back
+    return frame.with_columns(lengths).select(columns).with_columns(texts), back
+
+
+def _with_priorities(changes: pl.DataFrame, recording: Recording) -> pl.DataFrame:
+    if _PRIORITIES not in recording.counts and not changes.is_empty():
+        raise ValueError(
+            "by='priority': no request of this recording has a number as its priority. If an "
+            "earlier version recorded the model, run it again"
+        )
+    given = recording.frame(_PRIORITIES, ["request", "priority"])
+    priority = pl.col("request").replace_strict(
+        given["request"], given["priority"], default=None, return_dtype=pl.Float64
+    )
+    return changes.with_columns(priority=priority)

@@ -181,9 +181,9 @@ def _range_at(found: Found, value: Any, metric: Metric) -> str:
 
 
 def _with_trust(results: Results, shown: Tables) -> Tables:
-    """Return tables and notes, and for a learned model how far to trust them."""
+    """Return tables and notes with cautions, and for a learned model how far to trust them."""
     if not results.trusts:
-        return shown
+        return Tables(shown.tables, shown.headline, [*shown.notes, *results.cautions])
     rows = (
         {"setting": label, "busiest": trust.busiest_text, "collapsed": trust.collapsed_text}
         for label, trust in zip(results.labels, results.trusts, strict=True)

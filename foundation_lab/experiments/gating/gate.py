@@ -291,7 +291,8 @@ class Verdicts:
 
         def observation(outcome: Outcome) -> Observation:
             if too_few_succeeded(metric, outcome):
-                return Observation(None, "too few requests succeeded", met=False)
+                served = "succeeded" if metric.is_latency else "were granted"
+                return Observation(None, f"too few requests {served}", met=False)
             value = metric.value(outcome)
             if value is None:
                 return Observation(None, "no value", met=False)

@@ -38,7 +38,8 @@ def resource_usage(usage: pl.DataFrame, _about: About) -> Chart:
     if usage["utilisation"].count():
         in_use = {"utilisation": (100 * pl.col("utilisation"), BLUE)}
         panels.insert(0, (Axis("utilisation (%)", range=_WHOLE), in_use))
-    return _bars("Utilisation and waits", usage, ["resource"], panels, "group")
+    keys = [name for name in ("resource", "owner", "priority") if name in usage.columns]
+    return _bars("Utilisation and waits", usage, keys, panels, "group")
 
 
 def worker_pools(pools: pl.DataFrame, _about: About) -> Chart:

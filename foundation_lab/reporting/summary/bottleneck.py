@@ -3,6 +3,8 @@
 The bottleneck is the resource with the longest mean queue: by Little's law, it causes the most
 waiting. The busiest resource may differ, for example one that fills idle time with other work. A
 store is never called the bottleneck, because those that wait for its items may be idle workers.
+Nor is a resource called so without reserve if processes wait longer for plain events, of which a
+model may have built a resource of its own.
 """
 
 from __future__ import annotations
@@ -39,17 +41,19 @@ def finding(summary: Summary) -> tuple[str, bool]:
         running = sum(each.running for each in summary.model_processes)
         ended = sum(each.ended for each in summary.model_processes)
         counts = f"{ended:,} of its processes ended, and {running:,} did not"
-        return f"the model has no resource, store or container; {counts}", False
+        parts = ["the model has no resource, store or container", counts]
+        return "; ".join(parts + _reservation(summary)), False
 
     longest = resources[0]
     slots = next((each for each in resources if each.kind == "resource"), None)
-    parts = []
+    parts, reservation = [], _reservation(summary)
     if longest.kind != "resource" and longest.mean_queue:
         parts.append(f"the longest queue is at the {_kind(longest)}: {_waits(longest)}")
     if slots is not None:
-        parts.append(("among the resources, " if parts else "") + _of_slots(summary))
+        among = "among SimPy's resources, " if reservation else "among the resources, "
+        parts.append((among if parts or reservation else "") + _of_slots(summary))
     is_trouble = any(_has_backlog(each) for each in resources if each.kind == "resource")
-    return "; ".join(parts) or "no get or put had to wait", is_trouble
+    return "; ".join((parts or ["no get or put had to wait"]) + reservation), is_trouble
 
 
 def evidence(summary: Summary) -> list[tuple[str, str]]:
@@ -90,8 +94,25 @@ def _of_slots(summary: Summary) -> str:
     return f"there is no bottleneck; the longest queue is at {_use(slots[0])}: {_waits(slots[0])}"
 
 
+def _reservation(summary: Summary) -> list[str]:
+    """Return a clause on the waits for plain events, if they exceed those at any resource."""
+    waiting = [each for each in summary.model_processes if each.mean_event_queue]
+    slots = [each for each in summary.model_resources if each.kind == "resource"]
+    longest = max((each.mean_queue or 0 for each in slots), default=0)
+    if sum(each.mean_event_queue or 0 for each in waiting) <= longest:
+        return []
+    most = max(waiting, key=lambda each: each.mean_event_queue or 0)
+    clause = (
+        f"but processes wait longer for plain events ({most.process}: "
+        f"{number_text(most.mean_event_wait)} time units on average); unless they are idle then, "
+        "a resource of the model's own may be the real bottleneck"
+    )
+    return [clause]
+
+
 def _kind(store: ModelResource) -> str:
-    return f"{store.kind.replace('other', 'resource')} {store.resource}"
+    kind = store.kind.replace("other", "resource")
+    return kind if store.resource == kind else f"{kind} {store.resource}"
 
 
 def _use(resource: ModelResource) -> str:

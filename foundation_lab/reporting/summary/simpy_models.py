@@ -9,7 +9,7 @@ import polars as pl
 
 from foundation_lab.analytics.queues.resource_usage import has_first_states, resource_usage
 from foundation_lab.reporting.summary.description import Description, Share
-from foundation_lab.telemetry.events.simpy import ProcessChanged, ResourceChanged
+from foundation_lab.telemetry.events.simpy import ProcessChanged, ProcessWaited, ResourceChanged
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -46,10 +46,15 @@ class ModelResource(msgspec.Struct, frozen=True):
     withdrawn: int
     preempted: int
     still_waiting: int
+    granted_share: Share | None = None
 
 
 class ModelProcess(msgspec.Struct, frozen=True):
-    """The processes of one generator function; lifetimes are those of the ones that ended."""
+    """The processes of one generator function; lifetimes are those of the ones that ended.
+
+    `mean_event_wait` is the length of their waits for plain events, and `mean_event_queue` the
+    number of them that were in such a wait, on average over time.
+    """
 
     about: ClassVar = Description(
         "Processes of the model",
@@ -64,6 +69,8 @@ class ModelProcess(msgspec.Struct, frozen=True):
     running: int
     mean_lifetime: float | None
     p95_lifetime: float | None
+    mean_event_wait: float | None = None
+    mean_event_queue: float | None = None
 
 
 def model_resources(recording: Recording) -> tuple[ModelResource, ...]:
@@ -103,4 +110,20 @@ def model_processes(recording: Recording) -> tuple[ModelProcess, ...]:
             p95_lifetime=lifetime.quantile(0.95, "linear"),
         )
     )
-    return tuple(ModelProcess(**row) for row in by_name.to_dicts())
+    waits = _waits_for_events(recording)
+    return tuple(ModelProcess(**row, **waits.get(row["process"], {})) for row in by_name.to_dicts())
+
+
+def _waits_for_events(recording: Recording) -> dict[str, dict[str, float]]:
+    """Return the figures of the waits for plain events after the warm-up, by name of process."""
+    begin, end = recording.horizon
+    begin = max(begin, recording.facts.warm_up or begin)
+    if ProcessWaited.event_name not in recording.counts or end <= begin:
+        return {}
+    time, duration = pl.col("time"), pl.col("duration")
+    waits = recording.frame(ProcessWaited, ["time", "name", "duration"]).filter(time > begin)
+    by_name = waits.group_by("name").agg(
+        mean_event_wait=duration.mean(),
+        mean_event_queue=pl.min_horizontal(duration, time - begin).sum() / (end - begin),
+    )
+    return {row.pop("name"): row for row in by_name.to_dicts()}

@@ -18,6 +18,7 @@ from simpy.resources.base import BaseResource
 
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.names import is_of_model
+from foundation_lab.simulation.simpy_models.plain_events import NOT_PLAIN, Waiters
 from foundation_lab.simulation.simpy_models.run import NotRecorded, Run
 from foundation_lab.simulation.streams import replaced
 
@@ -97,6 +98,7 @@ def _wrap_classes() -> None:
     wrappers: list[tuple[type, str, Callable[[Any], Any]]] = [
         *((cls, "__init__", partial(_watching, kind=kind)) for cls, kind in KINDS.items()),
         (BaseResource, "__init__", partial(_watching, kind="other")),
+        (simpy.Event, "__init__", _noting_waits),
         (simpy.Process, "__init__", _starting),
         (Simulation, "process", _starting_in_simulation),
         (simpy.Environment, "run", _running),
@@ -121,6 +123,16 @@ def _watching(construct: Callable[..., None], kind: str) -> Callable[..., None]:
         has_clock = hasattr(resource._env, "_now")  # a model may give None, and no environment
         if has_clock and not is_incomplete and (run := _run_of(resource._env)):
             run.watch(resource, kind)
+
+    return constructor
+
+
+def _noting_waits(construct: Callable[..., None]) -> Callable[..., None]:
+    def constructor(event: Any, env: Any) -> None:
+        construct(event, env)
+        is_plain = not isinstance(event, NOT_PLAIN) and not isinstance(env, Simulation)
+        if is_plain and hasattr(env, "_active_proc"):
+            event.callbacks = Waiters(env, _RUNS.get)
 
     return constructor
 

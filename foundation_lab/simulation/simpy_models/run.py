@@ -6,6 +6,7 @@ import math
 import warnings
 from functools import partial
 from itertools import count
+from numbers import Real
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -14,7 +15,13 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.assigned_items import AssignedItems
 from foundation_lab.simulation.simpy_models.names import Names, Origin
 from foundation_lab.simulation.simpy_models.watch import SlotWatch, StoreWatch, Watch
-from foundation_lab.telemetry.events.simpy import UNKNOWN_FIGURES, ProcessChanged, ResourceChanged
+from foundation_lab.telemetry.events.simpy import (
+    UNKNOWN_FIGURES,
+    PriorityGiven,
+    ProcessChanged,
+    ProcessWaited,
+    ResourceChanged,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -74,6 +81,9 @@ class Run:
         self._lost: set[tuple[Watch, str]] = set()
         self.living: dict[Any, tuple[str, int, float]] = {}
         self._emit_process: Callable[..., object] = self.sim.telemetry.emitting(ProcessChanged)
+        self._emit_wait: Callable[..., object] = self.sim.telemetry.emitting(ProcessWaited)
+        self._emit_priority: Callable[..., object] = self.sim.telemetry.emitting(PriorityGiven)
+        self._woken: dict[Any, float] = {}
         self._ended = self._process_ended
         self._has_begun = False
         self._final: Recording | None = None
@@ -135,6 +145,11 @@ class Run:
             watch.emit(watch.name, *fields)
         self.sim._now = now
 
+    def priority_given(self, request: int, priority: object) -> None:
+        """Record the priority of a request, if it is a number."""
+        if isinstance(priority, Real):
+            self._emit_priority(request, float(priority))
+
     # -- Processes -----------------------------------------------------------------------------
 
     def process_started(self, process: Any, name: str, function: str) -> None:
@@ -157,7 +172,18 @@ class Run:
         self._emit_process(name, "started", number, 0.0)
         process.callbacks.append(self._ended)
 
+    def process_waited(self, process: Any, began: float) -> None:
+        """Record that a plain event has ended a wait; simultaneous waits count once."""
+        now = self.env._now
+        began = max(began, self._woken.get(process, began))
+        if now > began and process in self.living:
+            if self._held_back:
+                self.name_resources()
+            self._woken[process] = self.sim._now = now
+            self._emit_wait(self.living[process][0], now - began)
+
     def _process_ended(self, process: Any) -> None:
+        self._woken.pop(process, None)
         if self._held_back:
             self.name_resources()
         name, number, began = self.living.pop(process)
@@ -204,7 +230,7 @@ class Run:
             return
         self._final = self.recording()
         self._assigned.close()
-        self._emit_process = _ignore
+        self._emit_process = self._emit_wait = self._emit_priority = _ignore
         for watch in self._watches.values():
             watch.emit = _ignore
         notes = tuple(

@@ -54,7 +54,7 @@ class Watch:
         has_own_capacity = kind == "resource" and _overrides_capacity(type(resource))
         self._sized: Any = _OwnCapacity(resource) if has_own_capacity else resource
         self._waiting: dict[Any, Since] = {}
-        self._withdrawn: dict[Any, Since] = {}
+        self._withdrawn: dict[Any, dict[Any, Since]] = {}  # in this instant; see `_withdraw`
         self._withdrawn_at = self.created
         self._lists: dict[str, Any] = {}
         self._queues: dict[str, Any] = {}
@@ -173,9 +173,7 @@ class Watch:
             if request in waiting:  # a custom `append` has called `insert`
                 return
             now = sim._now = env._now
-            if request in withdrawn and now == self._withdrawn_at:  # it moves within the queue
-                waiting[request] = withdrawn.pop(request)
-                self._changed("returned", waiting[request])
+            if withdrawn and self._returns(request, action):
                 return
             number, process = next(numbers), request.proc
             owner = living[process][0] if process in living else getattr(process, "name", None)
@@ -184,8 +182,25 @@ class Watch:
                 self.name, "requested", action, owner, number, 0.0,
                 level(), len(waiting), sized._capacity,
             )  # fmt: skip
+            if hasattr(request, "priority"):
+                self._run.priority_given(number, request.priority)
 
         return append
+
+    def _returns(self, request: Any, action: str) -> bool:
+        """Continue a wait that was given up in this instant; return whether there is one.
+
+        The request has moved within its queue, or its process asks again, as to raise its priority.
+        """
+        if self._withdrawn_at != self._env._now:
+            self._withdrawn.clear()
+        own = self._withdrawn.get((request.proc, action), {})
+        earlier = self._withdrawn.get(request) or own
+        if not earlier:
+            return False
+        self._waiting[request] = earlier.pop(request if request in earlier else next(iter(earlier)))
+        self._changed("returned", self._waiting[request])
+        return True
 
     def _left(self, request: Any) -> None:
         since = self._waiting.pop(request, None)
@@ -193,12 +208,33 @@ class Watch:
             return
         if request.triggered:
             self._changed("granted", since)
-            return
+        elif not self._is_replaced(request, since):
+            self._withdraw(request, since, "withdrawn")
+
+    def _is_replaced(self, request: Any, since: Since) -> bool:
+        """Pass a wait on to the request that its process has just made; return whether it did."""
+        now, process = self._env._now, self._env._active_proc
+        if not self._waiting or process is None or request.proc is not process:
+            return False
+        latest, its_own = next(reversed(self._waiting.items()))
+        is_same_wish = latest.proc is process and its_own[3] == since[3]
+        if not (is_same_wish and since[1] < its_own[1] == now):
+            return False
+        self._waiting[latest] = since
+        self._changed("merged", its_own)
+        return True
+
+    def _withdraw(self, request: Any, since: Since, change: str) -> None:
+        """Emit the end of a wait, which may still be continued in this instant."""
         if self._withdrawn_at != self._env._now:
             self._withdrawn_at = self._env._now
             self._withdrawn.clear()
-        self._withdrawn[request] = since
-        self._changed("withdrawn", since)
+        # A process may make requests for others; only one that it withdraws itself is its own.
+        process = self._env._active_proc
+        is_own = process is not None and request.proc is process
+        key = (process, since[3]) if is_own else request
+        self._withdrawn.setdefault(key, {})[request] = since
+        self._changed(change, since)
 
     def _changed(self, change: str, since: Since) -> None:
         number, began, owner, action = since
@@ -247,11 +283,12 @@ class SlotWatch(Watch):
         """Emit what a rare method has changed in the queue or among the users."""
         users = self._lists["users"]
         for request in [each for each in self._holding if each not in users]:
-            self._changed("released", self._holding.pop(request))
+            self._changed("released", self._holding.pop(request)[:4])
         super().compare()
 
     def _replace_lists(self) -> None:
-        self._holding: dict[Any, Since] = {}
+        # A `Since` of the hold, followed by the time at which the wait began.
+        self._holding: dict[Any, tuple[int, float, str | None, str, float]] = {}
         users = self._replace("users")
         self.level = users.__len__  # type: ignore[method-assign]  # saves a call
         self._requested, plain_pop = self._appender("request", _keep), users.pop
@@ -292,7 +329,7 @@ class SlotWatch(Watch):
 
     def _grant(self, request: Any) -> None:
         since = self._waiting.pop(request)
-        self._holding[request] = since[0], self._env._now, *since[2:]
+        self._holding[request] = since[0], self._env._now, *since[2:], since[1]
         self._changed("granted", since)
 
     def _left(self, request: Any) -> None:
@@ -300,6 +337,18 @@ class SlotWatch(Watch):
             self._grant(request)
         else:
             super()._left(request)
+
+    def _is_replaced(self, request: Any, since: Since) -> bool:
+        """Also pass a wait on to a new request that was granted at once."""
+        now, process = self._env._now, self._env._active_proc
+        latest = next(reversed(self._holding), None)
+        is_own = latest is not None and latest.proc is request.proc is process is not None
+        if not (is_own and since[1] < self._holding[latest][4] == now):
+            return super()._is_replaced(request, since)
+        self._changed("merged", self._holding[latest][:4])
+        self._waiting[latest] = since
+        self._grant(latest)
+        return True
 
     def _granter(self, plain_pop: Callable[[int], Any]) -> Callable[[int], Any]:
         """Return a `pop` for the queue, from which SimPy takes a request after its grant."""
@@ -313,7 +362,7 @@ class SlotWatch(Watch):
                 return request
             number, began, owner, action = waiting.pop(request)
             now = sim._now = env._now
-            holding[request] = number, now, owner, action
+            holding[request] = number, now, owner, action, began
             self.emit(
                 self.name, "granted", action, owner, number, now - began,
                 len(users), len(waiting), sized._capacity,
@@ -333,9 +382,13 @@ class SlotWatch(Watch):
             if request not in holding:  # the model has added it itself
                 self.has_missed_a_grant = True
                 return
-            number, began, owner, action = holding.pop(request)
+            number, began, owner, action, asked = holding.pop(request)
             is_preempted = preempts and sys._getframe(1).f_code.co_name == "_do_put"
             now = sim._now = env._now
+            if asked < began == now and request.callbacks is not None and not is_preempted:
+                # Its patience ended in the instant of the grant, which it never saw.
+                self._withdraw(request, (number, asked, owner, action), "declined")
+                return
             self.emit(
                 self.name, "preempted" if is_preempted else "released", action, owner, number,
                 now - began, len(users), len(waiting), sized._capacity,

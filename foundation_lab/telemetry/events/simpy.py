@@ -35,8 +35,10 @@ class ResourceChanged(Event, frozen=True):
     `change` is ``requested``, ``granted`` or ``withdrawn``, with the wait as `duration`; or
     ``released`` or ``preempted``, with the time for which the slot was held. `action` is then
     ``request``, ``put`` or ``get``, `owner` is the process that asked, and `request` numbers the
-    requests of the run from 1. ``returned`` undoes a withdrawal of the same instant: the model has
-    moved the request within its queue.
+    requests of the run from 1. ``returned`` undoes a withdrawal of the same instant: the request
+    has moved within its queue, or its process has asked again. ``merged`` undoes a new request,
+    which takes the place of one that its process withdraws. ``declined`` turns a grant into a
+    withdrawal: the process left in the same instant, before it learned of the grant.
 
     The first change of a resource is ``created``, with its age as `duration` and its kind as
     `action`. ``adjusted`` means that the model changed a capacity, a level or items. ``lost``
@@ -70,6 +72,26 @@ class ProcessChanged(Event, frozen=True):
     name: Label
     change: Label
     number: Count
+    duration: ModelTime
+
+
+class PriorityGiven(Event, frozen=True):
+    """The request with the number `request` has a priority; smaller is more urgent."""
+
+    event_name: ClassVar[str] = "foundation.simpy.priority"
+    added_in_revision: ClassVar[int] = 3
+
+    request: Count
+    priority: Ratio
+
+
+class ProcessWaited(Event, frozen=True):
+    """A process was woken by a plain event, which is no timeout, process, request, get or put."""
+
+    event_name: ClassVar[str] = "foundation.simpy.wait"
+    added_in_revision: ClassVar[int] = 3
+
+    name: Label
     duration: ModelTime
 
 

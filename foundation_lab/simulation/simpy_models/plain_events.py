@@ -1,0 +1,56 @@
+"""The waits of processes for plain events, from which models build resources of their own.
+
+SimPy calls the `callbacks` of an event by iterating over them. So a list that notes when a process
+adds itself, and when it is iterated, sees each wait without an additional callback.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+import simpy
+from simpy.resources.base import Get, Put
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from foundation_lab.simulation.simpy_models.run import Run
+
+NOT_PLAIN: Final = (Put, Get, simpy.events.Condition, simpy.Timeout, simpy.Process)
+"""The events whose meaning is known."""
+
+
+class Waiters(list[Any]):
+    """The callbacks of a plain event.
+
+    Args:
+        env: The environment of the event.
+        run_of: Returns the run of an environment by its id, while that is recorded.
+    """
+
+    __slots__ = ("_env", "_run_of", "_waits")
+
+    def __init__(self, env: Any, run_of: Callable[[int], Run | None]) -> None:
+        self._env = env
+        self._run_of = run_of
+        self._waits: dict[int, tuple[Any, float]] = {}
+
+    def append(self, callback: Any) -> None:
+        """Add a callback; the running process waits from now on."""
+        super().append(callback)
+        process = self._env._active_proc
+        is_of_a_wait = isinstance(getattr(callback, "__self__", None), simpy.Event)
+        if process is not None and is_of_a_wait:
+            self._waits[id(callback)] = process, self._env._now
+
+    def remove(self, callback: Any) -> None:
+        """Remove a callback. Its process went on for another reason, so it may not have waited."""
+        self._waits.pop(id(self.pop(self.index(callback))), None)
+
+    def __iter__(self) -> Iterator[Any]:
+        run = self._run_of(id(self._env))
+        if run is not None and self._env._active_proc is None:  # not the model's own look at them
+            waits, self._waits = self._waits, {}
+            for process, began in waits.values():
+                run.process_waited(process, began)
+        return super().__iter__()
