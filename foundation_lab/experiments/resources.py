@@ -77,7 +77,7 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
     for resource in resources:
         shares = {label: _granted_share(resource, runs) for label, runs in settings.items()}
         low = [
-            f"{share_text(share)} ({label})"
+            share_text(share) + (f" ({label})" if len(shares) > 1 or "=" in label else "")
             for label, share in shares.items()
             if share < MOST_GRANTED
         ]
