@@ -60,7 +60,7 @@ from foundation_lab.services import (
 )
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.queues.shedding import DeadlineAware
-from foundation_lab.telemetry import events
+from foundation_lab.telemetry import events, fields_of
 from foundation_lab.telemetry.event import Event, catalogue
 from foundation_lab.workloads.arrivals import timestamps
 from foundation_lab.workloads.closed_loop import ClosedLoop
@@ -474,6 +474,10 @@ def test_every_event_of_a_family_is_emitted(family: ModuleType) -> None:
     wanted = {cls.event_name for cls in classes_of(family)}
     assert wanted
     assert wanted <= set(sim.recording.counts)
+    for cls in classes_of(family):
+        for field in fields_of(cls):
+            emitted = set(sim.recording.frame(cls)[field.name]) if field.values else set()
+            assert emitted <= set(field.values), f"{cls.event_name} does not declare a {field.name}"
 
 
 def test_every_event_family_has_a_coverage_test() -> None:

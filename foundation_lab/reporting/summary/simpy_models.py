@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 import msgspec
 import polars as pl
@@ -114,7 +114,7 @@ def model_processes(recording: Recording) -> tuple[ModelProcess, ...]:
     return tuple(ModelProcess(**row, **waits.get(row["process"], {})) for row in by_name.to_dicts())
 
 
-def _waits_for_events(recording: Recording) -> dict[str, dict[str, float]]:
+def _waits_for_events(recording: Recording) -> dict[str, dict[str, Any]]:
     """Return the figures of the waits for plain events after the warm-up, by name of process."""
     begin, end = recording.horizon
     begin = max(begin, recording.facts.warm_up or begin)

@@ -36,8 +36,8 @@ PROGRESS_EVERY = 4096
 LOOK_EVERY = 65536
 """Number of steps between two checks that time advances."""
 
-LAST_USED: Final[list[Callable[[], object]]] = [lambda: None]
-"""A weak reference to the environment that was created or run last, for the checks of tests."""
+_LAST_USED: Final[list[Callable[[], Environment | None]]] = [lambda: None]
+"""A weak reference to the environment that was created or run last."""
 
 
 def _references_of_an_ended_process() -> int:
@@ -90,7 +90,7 @@ def process_until_stopped(
         LivelockError: Time has not advanced for too long; see `Environment.longest_instant`.
     """
     env._runs += 1
-    LAST_USED[0] = ref(env)
+    note_use(env)
     if getattr(env.step, "__func__", None) is not type(env)._step:
         while True:  # `step` was overridden, for example by a monitor
             for _ in range(PROGRESS_EVERY):
@@ -108,6 +108,14 @@ def process_until_stopped(
             raise _livelock(env, steps)
         if progress is not None:
             progress(env._now)
+
+
+def note_use(env: Environment) -> None:
+    """Note that an environment is created or run, and so that the one before it was left."""
+    before = _LAST_USED[0]()
+    if before is not None and before is not env:
+        before._was_left = True
+    _LAST_USED[0] = ref(env)
 
 
 def process_event(env: Environment, event: Any) -> None:

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, Final
 from foundation_lab.services import Service
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import STARTING
-from foundation_lab.simulation.kernel.run_loop import LAST_USED
 from foundation_lab.testing.guarding.subject import INTRODUCTIONS, is_of_this_package
 
 if TYPE_CHECKING:
@@ -31,12 +30,14 @@ class Period:
         self._sim = sim
         self._began = (sim._runs, sim.now)
         self._sequence = sim.telemetry.sequence
+        self._had_work = sim.peek() < math.inf
         self._unstarted = set(map(id, unstarted(sim)))
 
     def why_elsewhere(self) -> str | None:
         """Return that the simulation was never used, while another one was."""
         sim = self._sim
-        if sim._runs or self._has_events or sim.peek() < math.inf or LAST_USED[0]() is sim:
+        is_unused = not sim._runs or not (sim.telemetry.sequence or self._had_work)
+        if not (is_unused and sim._was_left) or self._has_events or sim.peek() < math.inf:
             return None
         return (
             f"it watched the simulation {sim.name!r}, which had nothing to run, while the test "
@@ -50,8 +51,10 @@ class Period:
         With `only_new_work`, work that was scheduled before the period does not count.
         """
         sim = self._sim
-        if (sim._runs, sim.now) != self._began or sim.running or sim.active_process is not None:
+        if sim.running or sim.active_process is not None:
             return None
+        if (sim._runs, sim.now) != self._began:
+            return self.why_elsewhere()
         has_new_work = any(id(each) not in self._unstarted for each in unstarted(sim))
         has_old_work = sim.peek() < math.inf and not (self._has_events or only_new_work)
         if has_new_work or has_old_work:
@@ -90,12 +93,17 @@ def is_unstarted(work: object) -> bool:
 
 
 def unstarted_users(
-    sim: Simulation, services: Iterable[Service], *, calling: tuple[str, ...] = ()
+    sim: Simulation,
+    services: Iterable[Service],
+    *,
+    calling: tuple[str, ...] = (),
+    resource: str | None = None,
 ) -> list[str]:
     """Return the names of the test's processes that will use some services, but took no step.
 
     Workloads and the processes of the services themselves are part of the model, not actions.
     With `calling`, only the processes whose own code names one of these methods count.
+    With `resource`, the calls of a resource manager count only if they ask for that one.
     """
     wanted = set(services)
     daemons = {id(each._generator) for each in sim._living if each.daemon}
@@ -104,6 +112,12 @@ def unstarted_users(
         frame = getattr(work, "gi_frame", None) or work.cr_frame
         is_ours = frame.f_globals["__name__"].startswith("foundation_lab.")
         is_call = is_ours and not work.__name__.startswith("_")
+        if (
+            is_call
+            and resource is not None
+            and frame.f_locals.get("resource", resource) != resource
+        ):
+            continue
         if calling and set(calling).isdisjoint(frame.f_code.co_names):
             continue
         if id(work) not in daemons and (is_call or not is_ours):

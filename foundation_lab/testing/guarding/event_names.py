@@ -28,13 +28,20 @@ def why_no_event(wanted: Wanted, subject: Subject) -> str | None:
         return _why_no_emitter(declared, subject)
     if any(map(wanted.matches_name, subject.event_names)):
         return None
+    stem = wanted.pattern.rstrip("*.")
+    if wanted.pattern == "*":
+        return "* stands for one word, and names have at least two; ** stands for any name"
+    if any(part.name == stem for part in subject.parts):
+        return f"events are not named after their service; give a field, as in service_id={stem!r}"
     return _like_a_recorded_name(wanted.pattern, subject) or _like_ours(wanted.pattern, subject)
 
 
 def _why_no_emitter(declared: list[str], subject: Subject) -> str | None:
     """Return that no component emits these events; a run without components is the user's code."""
     families = set(map(family_of, declared))
-    if not (subject.parts or subject.is_imported) or INTRODUCTIONS.issuperset(declared):
+    if not (
+        subject.parts or subject.is_imported or subject.is_empty_recording
+    ) or INTRODUCTIONS.issuperset(declared):
         return None
     if not families <= families_of_components() or families & _families_in(subject, families):
         return None

@@ -90,7 +90,9 @@ class _Expected:
             return reasons[0]
         if not seen and not reasons:
             return self._misspelt_field(emitted)
-        return self._unlike(seen)
+        subject = self._subject
+        names = [*(part.name for part in subject.parts), *subject.addresses, *subject.resources]
+        return None if isinstance(self._value, str) and self._value in names else self._unlike(seen)
 
     # -- Against declarations --------------------------------------------------------------------
 
@@ -118,14 +120,16 @@ class _Expected:
         if event in INTRODUCTIONS:
             return None
         if (family, self._name) == ("service", "kind"):
-            return self._unknown_kind()
+            return self._none_of("kind of service", [part.kind for part in self._subject.parts])
+        if (family, self._name) == ("resource", "resource"):
+            return self._none_of("resource", self._subject.resources)
         return self._unknown_name(family)
 
-    def _unknown_kind(self) -> str | None:
-        kinds = list(dict.fromkeys(part.kind for part in self._subject.parts))
-        if not kinds or self._value in kinds:
+    def _none_of(self, what: str, known: list[str]) -> str | None:
+        if not known or self._value in known:
             return None
-        return f"no service is of the kind {self._value!r}; {choices(self._value, kinds)}"
+        hint = choices(self._value, list(dict.fromkeys(known)))
+        return f"this run has no {what} {self._value!r}; {hint}"
 
     def _wrong_type(self, type_name: str) -> str:
         value = self._value

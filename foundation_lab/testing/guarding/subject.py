@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import cache, cached_property
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
-from foundation_lab.services import Backend, Service
+from foundation_lab.services import Backend, ResourceManager, Service
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import NAMESPACE, Event, catalogue
@@ -83,6 +83,11 @@ class Subject:
         """Whether the events come from a real system, whose values this package does not choose."""
         return not isinstance(self._run, Simulation) and bool(self._run.facts.files)
 
+    @property
+    def is_empty_recording(self) -> bool:
+        """Whether the run is a recording without any event."""
+        return not isinstance(self._run, Simulation) and not self.event_names
+
     @cached_property
     def parts(self) -> list[Part]:
         """The components; a recording knows only of services."""
@@ -100,6 +105,14 @@ class Subject:
         """The agents and mailboxes on the networks of a simulation."""
         components = self._run.components.values() if isinstance(self._run, Simulation) else ()
         return [name for each in components for name in getattr(each, "_endpoints", ())]
+
+    @cached_property
+    def resources(self) -> list[str]:
+        """The resources of the resource managers of a simulation."""
+        components = self._run.components.values() if isinstance(self._run, Simulation) else ()
+        managers = [each for each in components if isinstance(each, ResourceManager)]
+        metrics = [name for each in managers for name in each.metrics()]
+        return [name.removesuffix(".used") for name in metrics if name.endswith(".used")]
 
     def frames(self, names: list[str]) -> list[pl.DataFrame]:
         """Return the recorded events of each name."""

@@ -180,7 +180,8 @@ class Monitor:
         __tracebackhide__ = True
         self.verdicts().check()
         if self._is_attached and not is_kept(self._sim) and not self._is_in_block:
-            _guard(self._machines, self._sim, None)  # it may go on, and may never be detached
+            idle = self._period.why_idle() if self._period else None
+            _guard(self._machines, self._sim, idle)  # it may never be detached
 
     def conclude(self) -> None:
         """Detach at the end of a test, and check the verdicts that the test has not read.

@@ -66,8 +66,8 @@ def wait_for_resource_cleanup(
         return lines or [f"no resource manager has {resource!r}"]
 
     def holders() -> list[str]:
-        managers = of_class(sim, ResourceManager)
-        return unstarted_users(sim, (each for each in managers if each.name in out()))
+        managers = [each for each in of_class(sim, ResourceManager) if each.name in out()]
+        return unstarted_users(sim, managers, resource=resource)
 
     what = f"all tokens of {resource!r} to be returned"
     wait = Wait(cleaned_up, within, what, seen, unstarted=holders)

@@ -118,7 +118,7 @@ IMPOSSIBLE = [
     ("election.elected", {"agent_id": "dave"}, "nothing in this run is called 'dave'"),
     (CHANGE, {"cause": 1.5}, "of type int"),
     ("**", {"to": "open", "outcome": "failure"}, "outcome is never 'failure'"),
-    ("service.stopped", {"kind": "database"}, "no service is of the kind 'database'"),
+    ("service.stopped", {"kind": "database"}, "no kind of service 'database'"),
     ("request.finished", {"client": "db"}, "'db' is a backend"),
     ("mabeam.coordination.failed", {"session_id": "vote"}, "nothing in this run is called 'vote'"),
     (CHANGE, {"time": "1s"}, "of type float"),
@@ -149,6 +149,8 @@ IMPOSSIBLE = [
     ("circuit_breaker.opened", {}, "no event is called"),
     ("breaker.state_change", {}, "did you mean 'circuit_breaker.state_change'"),
     ("circuit_breaker_state_change", {}, "no event"),
+    ("*", {}, "stands for one word"),
+    ("db.*", {}, "service_id='db'"),
     ("state_change", {}, "no event"),
     ("request.failed", {}, "no event is called"),
     ("coordination.failed", {}, "did you mean 'mabeam.coordination.failed'"),
@@ -322,6 +324,18 @@ def test_value_that_was_recorded_is_possible_whatever_the_class_declares() -> No
     assert len(sim.recording) == 1
 
 
+def test_names_that_exist_are_no_misspellings_of_each_other() -> None:
+    sim = Simulation()
+    Service(sim, "user").kill()
+    Service(sim, "users")
+    sim.process(ResourceManager(sim, "tools", {"lathe": 1, "lathes": 1}).call("lathe", list))
+    wait_for_resource_cleanup(sim, "lathes")
+    refuted(sim, "service.stopped", {"service": "users"})
+    refuted(sim, "resource.acquired", {"resource": "lathes"})
+    with pytest.warns(VacuousWait, match="this run has no resource 'drill'"):
+        refuted(sim, "resource.acquired", {"resource": "drill"})
+
+
 def test_service_of_the_user_may_emit_any_event() -> None:
     class Fuse(Service):
         kind = "fuse"
@@ -364,6 +378,16 @@ def test_check_of_an_unused_simulation_warns_if_another_was_used(check) -> None:
     with pytest.warns((VacuousWait, RuntimeWarning)) as caught:
         check(watched, "shop.order.paid", {})
     assert "the test used another one" in str(caught[0].message)
+
+
+def test_time_that_passes_on_an_empty_simulation_does_not_hide_the_other_one() -> None:
+    watched = Simulation()
+    shop().run(until=1)
+    watched.run(until=1)
+    with pytest.warns(VacuousWait, match="the test used another one"):
+        monitored(watched, CHANGE, {})
+    with pytest.warns(VacuousWait, match="nothing in this run emits circuit_breaker events"):
+        judge(watched.recording, never(CHANGE)).check()
 
 
 def test_refutation_of_code_that_runs_no_simulation_is_sound() -> None:
