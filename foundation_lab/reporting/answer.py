@@ -56,9 +56,9 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
         further = [*_beside_the_change(evidence), *_other_trouble(evidence, summary)]
         also = f" Also: {'; '.join(further)}." if further else ""
         return Answer(_change(evidence) + also, is_trouble=True)
-    rise = _rise(evidence)
-    facts = [] if evidence.requests.is_empty() else [*rise, _steady(evidence)]
-    is_trouble = found.during.errors > USUAL_FAILURES or bool(rise)
+    slowdowns = [*_rise(evidence), *_bursts(evidence)]
+    facts = [] if evidence.requests.is_empty() else [*slowdowns, _steady(evidence)]
+    is_trouble = found.during.errors > USUAL_FAILURES or bool(slowdowns)
     other = _other_trouble(evidence, summary)
     if is_trouble or other:
         sentence = "; ".join([*facts, *other] if is_trouble else [*other, *facts])
@@ -159,6 +159,14 @@ def _is_only_a_rise(evidence: Evidence) -> bool:
 def _rise(evidence: Evidence) -> list[str]:
     drift = evidence.drift
     return [f"latency {drift_text(drift)}"] if drift is not None and drift.rises else []
+
+
+def _bursts(evidence: Evidence) -> list[str]:
+    if not evidence.bursts:
+        return []
+    (start, end, finding), *others = evidence.bursts
+    more = f" and in {count_text(len(others), 'other period')}" if others else ""
+    return [f"requests were {finding} from {evidence.recording.clock.period(start, end)}{more}"]
 
 
 def _beside_the_change(evidence: Evidence) -> list[str]:

@@ -40,6 +40,9 @@ if its median is the second times what the rise has reached, or its tail so much
 _MARGIN = 0.03
 """The share of a recording, at either end, that is too short to show normal times."""
 
+_MOST_SEARCHED = 1_000_000
+"""The requests among which bursts are looked for, which takes about a second."""
+
 _COLUMNS = ("sequence", "time", "outcome", "error", "duration", "correlation_id")
 
 
@@ -118,6 +121,15 @@ class Evidence:
             return periods
         spans = periods.select("start", "end").rows()
         return periods.filter([not self._is_part_of(drift, *each) for each in spans])
+
+    @cached_property
+    def bursts(self) -> list[tuple[float, float, str]]:
+        """Start, end and finding of the anomalies of requests, if `found` has no period."""
+        is_searched = self.weight == 1 and 0 < len(self.requests) <= _MOST_SEARCHED
+        if not is_searched or self.found.status != "unchanged":
+            return []
+        found = analytics.anomalies(self.requests).sort("score", "time", descending=[True, False])
+        return found.select("time", "end", "finding").rows()
 
     @cached_property
     def examples(self) -> list[Example]:

@@ -22,6 +22,7 @@ KEYS = [
     *("app.storage", "user.id", "enduser.id", "user.name", "customer", "patient.name"),
     *("blood.type", "oauth.state", "verification.code", "process.command_line", "url.fragment"),
     *("messaging.kafka.message.key", "graphql.document", "aws.s3.key", "pin", "Kennwort"),
+    *("name", "code", "state", "device.id", "client_id", "marital.status"),
 ]
 ERRORS = [
     'password authentication failed for user "qqzann"',
@@ -188,7 +189,7 @@ def test_usual_labels_are_known():
         host.name http.request.method http.response.status_code server.address db.system.name
         db.namespace rpc.method messaging.destination.name gen_ai.request.model user_agent.original
         http_user_agent upstream_addr upstream_cache_status feature_flag.result.variant X-Cache
-        appVersion build_id instance job code le mountpoint"""
+        appVersion build_id instance job le mountpoint"""
     assert [each for each in usual.split() if not is_label(each)] == []
 
 

@@ -28,7 +28,7 @@ HIDDEN: Final = "***"
 _OF_DEPLOYMENT: Final = (
     "version|release|revision|build|commit|canary|variant|experiment|route|service|svc|microservice"
     "|deployment|workload|namespace|cluster|pod|container|node|instance|replica|shard|partition"
-    "|worker|zone|az|region|datacenter|dc|environment|tenant|cache|(status|response) code|status"
+    "|worker|zone|az|region|datacenter|dc|environment|tenant|cache|(status|response) code"
 )
 """Labels that may follow any words, as in ``checkout.version``."""
 
@@ -36,7 +36,7 @@ _PLAIN: Final = (
     "ver|env|stage|app|application|component|job|host|hostname|server|upstream|backend|frontend"
     "|proxy|pool|queue|topic|group|destination|function|handler|controller|action|endpoint|method"
     "|operation|protocol|proto|scheme|flavor|transport|system|platform|provider|os|arch|runtime"
-    "|language|browser|device|client|user agent( original)?|country|locale|plan|tier|priority"
+    "|language|browser|device|status|user agent( original)?|country|locale|plan|tier|priority"
     "|flag|feature|model|tool|agent|kind|type|class|level|severity|outcome|result|hit|attempt|role"
     "|table|collection|database|datname|db|cpu|core|mode|mountpoint|fstype|interface|disk|volume"
     "|le|quantile|area|generation|gc|direction|phase|verb|resource|image|scope|library|thread"
@@ -45,15 +45,19 @@ _PLAIN: Final = (
 _QUALIFIERS: Final = (
     "attributes|http|https|x|cs|s|sc|request|req|response|resp|rpc|grpc|net|network|peer|url|cloud"
     "|k8s|kubernetes|faas|messaging|consumer|process|telemetry|sdk|otel|span|gen ai|llm|error"
-    f"|exception|content|geo|availability|exported|ssl|tls|jvm|memory|{_OF_DEPLOYMENT}|{_PLAIN}"
+    f"|exception|client|content|geo|availability|exported|ssl|tls|jvm|memory|{_OF_DEPLOYMENT}|{_PLAIN}"
 )
 """The only words that may precede a plain label: ``db.system`` is one, ``blood.type`` is not."""
 
 _LABEL: Final = re.compile(
-    rf"((.* )?({_OF_DEPLOYMENT})|(({_QUALIFIERS}) )*({_PLAIN}))( ?(name|id|uid|type|status|hit))?"
-    r"|((http|grpc) )?code|state|name|feature flag .*|http request header user agent"
-    r"|(.* )?(server|upstream|pod|host) (addr\w*|ip|port)"
+    rf"(.* )?({_OF_DEPLOYMENT})( ?(name|id|uid|type|status|hit))?"
+    rf"|(({_QUALIFIERS}) )*({_PLAIN})( ?(name|type))?"
+    r"|client|(host|server|model) id|(http|grpc) code|feature flag .*"
+    r"|(.* )?(server|upstream|pod|host) (addr\w*|ip|port)|http request header user agent"
 )
+_OF_METRICS: Final = frozenset({"code", "state", "name"})
+"""These are labels of metrics. In a log, they may be those of a person or of a login."""
+
 _FROM_CLIENTS: Final = re.compile(
     r"\b(headers?|metadata|baggage|param(eter)?s?|query|arg(ument)?s?|body|form|cookies?)\b"
     r"(?! user agent)"
@@ -90,6 +94,11 @@ def is_shown(field: str, facts: Facts | None) -> bool:
     if facts is None:
         return is_label(field)
     return not facts.files or is_label(field) or is_named(field, facts.keep_fields)
+
+
+def is_shown_of_metric(label: str, facts: Facts) -> bool:
+    """Return whether pages show the values of a label of a metric."""
+    return label in _OF_METRICS or is_shown(label, facts)
 
 
 @lru_cache(maxsize=10_000)

@@ -127,25 +127,25 @@ def _pair_text(first: str, second: str, correlation: float) -> str:
 
 
 def _periods(evidence: Evidence, clock: Clock) -> tuple[str, Chart | None]:
-    found, periods = evidence.found, evidence.periods
+    found = evidence.found
     if found.status == "too few":
         return "There are too few requests to find one.", None
-    if periods.is_empty():
+    spans = list(evidence.bursts)
+    for start, end, service, strength in evidence.periods.select(
+        "start", "end", "service", "evidence"
+    ).rows():
+        is_named = strength == "strong" and len(found.services) > 1
+        spans.append((start, end, f"probably {service}" if is_named else ""))
+    if not spans:
         return f"No period stands out{' from the trend' * (found.start is not None)}.", None
-    texts = [
-        clock.period(start, end)
-        + (f" (probably {service})" * (strength == "strong") * (len(found.services) > 1))
-        for start, end, service, strength in periods.iter_rows()
-    ]
+    texts = [clock.period(start, end) + f" ({note})" * bool(note) for start, end, note in spans]
     count = (
-        "One period stands out"
-        if len(texts) == 1
-        else f"{len(texts)} periods stand out, the worst first"
+        f"{len(spans)} periods stand out, the worst first" if spans[1:] else "One period stands out"
     )
-    return f"{count}: {listed(texts)}.", _chart_of_periods(evidence)
+    return f"{count}: {listed(texts)}.", _chart_of_periods(evidence, spans)
 
 
-def _chart_of_periods(evidence: Evidence) -> Chart | None:
+def _chart_of_periods(evidence: Evidence, spans: list[tuple[float, float, str]]) -> Chart | None:
     """Return the latency, and the failures if there are any, with the periods in red."""
     windows = evidence.found.requests
     if windows.is_empty():
@@ -162,7 +162,8 @@ def _chart_of_periods(evidence: Evidence) -> Chart | None:
     if has_failures:
         canvas.set_axes(1, y=Axis("failed (%)", from_zero=True))
         canvas.add(Line("failed", times, 100 * windows["error_ratio"].to_numpy(), RED, panel=1))
-    for start, end in evidence.periods.select("start", "end").iter_rows():
+    for start, end, _ in spans:
+        left, right = timeline.at([start, end])
         for panel in range(len(headings)):
-            canvas.annotate(period(*timeline.at([start, end]), translucent(RED, 0.15), panel=panel))
+            canvas.annotate(period(left, right, translucent(RED, 0.15), panel=panel))
     return canvas.finish()

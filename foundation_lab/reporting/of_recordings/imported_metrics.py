@@ -9,7 +9,7 @@ import polars as pl
 
 from foundation_lab.analytics.series.counters import IS_COUNTER, RATE
 from foundation_lab.recording.schema import SAMPLE
-from foundation_lab.recording.texts.shown import HIDDEN, is_shown
+from foundation_lab.recording.texts.shown import HIDDEN, is_shown_of_metric
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line
@@ -95,7 +95,7 @@ def _legends(texts: pl.Series, facts: Facts) -> list[str]:
     def shown(label: str, value: str) -> str:
         """Return a value, or its number among the values of a label that may be private."""
         values = list(dict.fromkeys(each.get(label) for each in series))
-        return value if is_shown(label, facts) else f"{HIDDEN}{values.index(value) + 1}"
+        return value if is_shown_of_metric(label, facts) else f"{HIDDEN}{values.index(value) + 1}"
 
     return [
         ", ".join(

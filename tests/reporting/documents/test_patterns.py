@@ -92,6 +92,16 @@ def test_rise_and_passing_incident_are_both_in_the_answer():
     assert len(periods.chart.guides) == 1
 
 
+def test_short_burst_is_in_the_answer_and_among_the_periods():
+    rows = requests(np.ones_like)
+    is_in_burst = pl.int_range(pl.len()).is_between(2000, 2007)
+    slow = rows.with_columns(duration=pl.when(is_in_burst).then(1.5).otherwise("duration"))
+    found, _, _, periods = of_rows(slow)
+    assert found.is_trouble
+    assert periods.sentence.startswith("One period stands out: ")
+    assert periods.sentence.split(": ")[1][:10] in found.sentence
+
+
 def test_only_services_that_share_their_course_are_named():
     def wave(shares):
         return np.random.default_rng(5).uniform(1, 4, 60)[(60 * shares).astype(int)]

@@ -12,8 +12,10 @@ import polars as pl
 import pytest
 from bs4 import BeautifulSoup
 from python_calamine import CalamineWorkbook
+from typer.testing import CliRunner
 
 from foundation_lab import Backend, Simulation, Workload, analytics, exponential, lab, poisson
+from foundation_lab.cli import app
 from foundation_lab.output import browser
 from foundation_lab.output.pages import WrittenAsHtml
 from foundation_lab.reporting import views, write_report
@@ -205,3 +207,17 @@ def test_pdf_is_printed_with_the_answer_and_the_appendix(run, tmp_path):
         < text.index("Buy three")
         < text.index("backend.served\n", text.index("Appendix"))
     )
+
+
+def test_command_writes_a_workbook_and_warns_of_an_unknown_ending(run, tmp_path):
+    run.save(tmp_path / "run")
+    results = {
+        name: CliRunner().invoke(
+            app, ["report", str(tmp_path / "run"), "--out", str(tmp_path / name)]
+        )
+        for name in ("r.xlsx", "r.docx")
+    }
+    assert [each.exit_code for each in results.values()] == [0, 0]
+    assert next(iter(sheets(tmp_path / "r.xlsx"))) == "answer"
+    assert results["r.xlsx"].stderr == ""
+    assert results["r.docx"].stderr.startswith(f"warning: {tmp_path / 'r.docx'} holds HTML")

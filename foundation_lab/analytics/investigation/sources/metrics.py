@@ -30,7 +30,7 @@ from foundation_lab.analytics.investigation.worst_period import SHARE_OF_NORMAL,
 from foundation_lab.analytics.series.counters import SERIES, levels
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.texts.secrets import without_secrets
-from foundation_lab.recording.texts.shown import HIDDEN, is_shown
+from foundation_lab.recording.texts.shown import HIDDEN, is_shown_of_metric
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -232,7 +232,9 @@ def _described(
     is_about_others = (kind is _LATENCY and "client" in name) or (
         name.startswith("node") and not is_host(label)
     )
-    shown = {key: text if is_shown(key, facts) else HIDDEN for key, text in labels.items()}
+    shown = {
+        key: text if is_shown_of_metric(key, facts) else HIDDEN for key, text in labels.items()
+    }
     details = ", ".join(f"{key}={text}" for key, text in shown.items() if key != label)
     text = f"the mean of {metric}" if form == "mean" else metric
     text += (f"{{{details}}}" if details else "") + ("" if owner is None else f" of {owner}")
