@@ -328,7 +328,7 @@ class Timed(Generic[Frame]):
         given = [result[name].alias(name.removeprefix(_GIVEN)) for name in kept]
         seconds = [self.column, *values] if self.about.is_seconds else []
         added = [name for name in result.columns if name not in self.rows.columns]
-        main = (self.name, *self.about.groups, self.column, *added)
+        main = (self.name, *self.about.groups, self.column, "outcome", *added)
         timed = replace(self, about=replace(self.about, main_columns=main))
         return timed._returned(result.with_columns(given).drop(kept), seconds)
 

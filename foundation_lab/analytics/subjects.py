@@ -16,7 +16,7 @@ import polars as pl
 
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.calls import incoming_among
-from foundation_lab.recording.dataframes import like
+from foundation_lab.recording.dataframes import events_instead, like
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.sessions.table import are_sessions, noun_for
@@ -56,8 +56,7 @@ _SEARCHED: Final = 100
 
 def rows_of(recording: Recording) -> pl.DataFrame:
     """Return the rows that a recording stands for: its calls, or else the sessions of agents."""
-    has_only_sessions = recording.calls.is_empty() and not recording.sessions.is_empty()
-    return recording.sessions if has_only_sessions else recording.calls
+    return recording.requests if recording.calls.is_empty() else recording.calls
 
 
 def unmixed(source: Any, by: str | Sequence[str] = ()) -> Any:
@@ -69,9 +68,9 @@ def unmixed(source: Any, by: str | Sequence[str] = ()) -> Any:
     Raises:
         ValueError: The recording has no calls.
     """
+    require_calls(source)
     if not isinstance(source, Recording):
         return source
-    require_calls(source)
     groups = {by} if isinstance(by, (str, int)) else set(by)
     if groups & _LEVELS or source.calls.is_empty():
         return rows_of(source)
@@ -98,10 +97,10 @@ def refuse_several(source: object) -> None:
 
 
 def lack_of_calls(source: object) -> str | None:
-    """Return where the data of a recording without calls are; ``None`` for anything else."""
-    if not isinstance(source, Recording) or not rows_of(source).is_empty():
+    """Return where the data of a recording without calls are, given it or its requests."""
+    counts = events_instead(rows_of(source) if isinstance(source, Recording) else source)
+    if counts is None:
         return None
-    counts = source.counts
     remedies = [text for event, text in _ELSEWHERE.items() if event in counts]
     if counts and not remedies:
         event = max(counts, key=counts.__getitem__).removeprefix(f"{NAMESPACE}.")
@@ -111,10 +110,12 @@ def lack_of_calls(source: object) -> str | None:
 
 def warn_of_rows(source: object, groups: Sequence[str] = ()) -> tuple[str, ...]:
     """Warn if a recording has no calls, or if the groups mix nested calls; return the warning."""
+    if note := lack_of_calls(source):
+        warn(note)
+        return (note,)
     if not isinstance(source, Recording):
         return ()
-    note = lack_of_calls(source) or _mixture(source, groups)
-    if note is not None:
+    if note := _mixture(source, groups):
         warn(note)
     lacks_sessions = not (source.calls.is_empty() or source.sessions.is_empty())
     return tuple(filter(None, [note, _SESSIONS_ELSEWHERE if lacks_sessions else None]))

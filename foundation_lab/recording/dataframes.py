@@ -25,6 +25,7 @@ _SOURCE: Final = "foundation_lab"
 
 _SAMPLE_RATE: Final = "_foundation_lab_sample_rate"
 _START: Final = "_foundation_lab_start"
+_INSTEAD: Final = "_foundation_lab_events"
 """The attributes in which a frame keeps facts of its recording; polars does not pass them on."""
 
 _ZONES: Final = {
@@ -159,6 +160,17 @@ def with_facts_of(source: Any, rows: pl.DataFrame) -> pl.DataFrame:
     setattr(marked, _SAMPLE_RATE, sample_rate_of(source))
     setattr(marked, _START, start_of(source))
     return marked
+
+
+def in_place_of(rows: pl.DataFrame, counts: dict[str, int]) -> pl.DataFrame:
+    """Return an empty frame of calls that knows which events its recording has instead."""
+    setattr(rows, _INSTEAD, counts)
+    return rows
+
+
+def events_instead(source: Any) -> dict[str, int] | None:
+    """Return the numbers of events that `in_place_of` gave to a frame, if any."""
+    return getattr(source, _INSTEAD, None) if isinstance(source, pl.DataFrame) else None
 
 
 def start_of(source: Any) -> str | None:

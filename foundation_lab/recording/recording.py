@@ -17,7 +17,7 @@ from foundation_lab.recording.calls import calls_of, lazy_calls_of, open_request
 from foundation_lab.recording.dates import dated, indexed
 from foundation_lab.recording.excerpt import between
 from foundation_lab.recording.schema import KINDS, SPINE, STAMPS, Facts, TableFacts
-from foundation_lab.recording.sessions.table import ended_sessions
+from foundation_lab.recording.sessions.table import are_sessions, ended_sessions
 from foundation_lab.recording.storage.batches import batches_of
 from foundation_lab.recording.storage.columns import kind_of
 from foundation_lab.recording.storage.digest import digest_of
@@ -290,7 +290,8 @@ class Recording:
         """One row for each request that has ended, with the columns of `calls`.
 
         A request is what a user waits for: the call of a simulated client, the outermost span of a
-        trace, or a line of an access log. A simulation without clients has its outermost calls.
+        trace, or a line of an access log. A simulation without clients has its outermost calls, and
+        one of agents alone has its `sessions`, with their columns.
 
         Examples:
             >>> from foundation_lab import lab
@@ -298,7 +299,11 @@ class Recording:
             >>> recording.requests.height, recording.calls.height > 54
             (54, True)
         """
-        return dataframes.with_facts_of(self, requests_of(self))
+        if not self.calls.is_empty():
+            return dataframes.with_facts_of(self, requests_of(self))
+        if not self.sessions.is_empty():
+            return self.sessions
+        return dataframes.in_place_of(self.calls.clone(), self.counts)
 
     @cached_property
     def sessions(self) -> pl.DataFrame:
@@ -324,7 +329,7 @@ class Recording:
             >>> sessions.select("protocol", "outcome").rows()
             [('majority_vote', 'ok'), ('majority_vote', 'ok')]
         """
-        return ended_sessions(self)
+        return dataframes.with_facts_of(self, ended_sessions(self))
 
     def lazy_calls(self) -> pl.LazyFrame:
         """Return `calls` as a lazy frame; of an import, for more calls than the memory holds.
@@ -472,7 +477,7 @@ class Recording:
             >>> requests.resample("1min").size().tolist()
             [54]
         """
-        if event == "sessions":
+        if event == "sessions" or (event == "requests" and are_sessions(self.requests)):
             return indexed(self.sessions, self)
         if event in ("calls", "requests"):
             calls = self.calls if event == "calls" else self.requests

@@ -91,6 +91,14 @@ def test_remedies_for_recordings_without_calls_give_figures():
         analytics.trend(samples)
 
 
+def test_requests_of_a_recording_without_calls_lead_to_its_data():
+    assert kinds.agents().requests.equals(kinds.agents().sessions)
+    with pytest.warns(UserWarning, match="resource_usage"):
+        analytics.percentiles(kinds.simpy_model().requests)
+    with pytest.raises(ValueError, match="resource_usage"):
+        analytics.trend(kinds.simpy_model().requests)
+
+
 def test_trend_of_a_recording_is_that_of_its_requests():
     requests = kinds.nested().requests
     slope = stats.theilslopes(requests["duration"], requests["time"]).slope

@@ -28,6 +28,7 @@ from foundation_lab.recording.calls import incoming_among, requests_among
 from foundation_lab.recording.dataframes import sample_rate_of, start_of
 from foundation_lab.recording.overview import warn_of_sample
 from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.sessions.table import are_sessions
 from foundation_lab.recording.traces.agents import KINDS
 
 if TYPE_CHECKING:
@@ -64,10 +65,11 @@ def requests(calls: Frame) -> Frame:
         >>> set(requests(calls)["kind"])
         {'client'}
     """
-    rows, back = _calls(calls)
-    found = requests_among(rows)
-    if isinstance(calls, Recording) and found.is_empty():
-        found = calls.requests
+    if _has_only_sessions(calls):
+        found, back = as_polars(calls)
+    else:
+        rows, back = _calls(calls)
+        found = requests_among(rows)
     return _described(back(found), "calls", "Duration of the requests", calls, found)
 
 
@@ -315,7 +317,7 @@ def _timed_calls(calls: Frame, *more: str) -> tuple[pl.DataFrame, Timed[Frame]]:
 
 
 def _has_only_sessions(calls: object) -> bool:
-    return isinstance(calls, Recording) and rows_of(calls) is not calls.calls
+    return isinstance(calls, Recording) and are_sessions(rows_of(calls))
 
 
 def _without_sessions(calls: Frame) -> Frame:

@@ -17,6 +17,7 @@ from foundation_lab.analytics.frames import (
     time_column,
     with_time_index,
 )
+from foundation_lab.analytics.subjects import lack_of_calls, refuse_several
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import OUTCOMES
 from foundation_lab.recording.recording import Recording
@@ -124,13 +125,10 @@ def sides_of(before: Any, after: Any, by: str | Sequence[str] | None) -> Sides:
 
 def _rows(source: Any, name: str) -> pl.DataFrame:
     """Return one side in order of time, with `time` and `duration` in seconds."""
+    refuse_several(source)
     if isinstance(source, Recording):
-        has_only_sessions = source.requests.is_empty() and not source.sessions.is_empty()
-        rows = (
-            source.sessions
-            if has_only_sessions
-            else with_attribute_columns(source, source.requests)
-        )
+        rows = source.requests
+        rows = rows if are_sessions(rows) else with_attribute_columns(source, rows)
         if source.clock.start is not None:  # each recording counts its seconds from 0
             rows = rows.with_columns(pl.col("time") + source.clock.start.timestamp())
     else:
@@ -138,7 +136,9 @@ def _rows(source: Any, name: str) -> pl.DataFrame:
         require_one_row_per_call(source)
         rows = pl.DataFrame([each for each in rows.iter_columns() if not each.dtype.is_nested()])
     if rows.is_empty():
-        raise ValueError(f"{name} has no requests")
+        raise ValueError(
+            ": ".join(filter(None, [f"{name} has no requests", lack_of_calls(source)]))
+        )
     if not {"duration", "outcome"} & set(rows.columns):
         raise ValueError(
             f"{name} has neither a column 'duration' nor 'outcome'; rename its columns, or let "

@@ -43,6 +43,7 @@ MOST_GROUPS = 500
 """The number of groups that are compared. They form 124,750 pairs, which take some seconds."""
 
 _LAGS = 60
+_NAMED = 4  # columns that fit into a title
 _MIN_VALUES = 10  # pairs: a few points correlate by chance
 _IMPRECISE = 1e-5  # share of all squares below which a difference of sums has lost too many digits
 _SCHEMA = {
@@ -171,7 +172,8 @@ def _without_groups(
             return _of_groups(unmixed(frame, "service"), "duration", "service", window, time)
         return _of_one_service(unmixed(frame), window, time)
     series, length = _averaged(timed.with_numbers(frame, "column", *names), names, window)
-    return timed.used_by("correlations", "Correlations", window=length), series, length
+    title = f"Correlations of {', '.join(names) if 0 < len(names) <= _NAMED else 'the columns'}"
+    return timed.used_by("correlations", title, window=length), series, length
 
 
 def _of_groups(

@@ -11,7 +11,7 @@ from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.session_causes import events_behind, explain, session_named
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Timed, as_polars, events_of, require_recording
-from foundation_lab.analytics.subjects import warn
+from foundation_lab.analytics.subjects import lack_of_calls, warn
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.calls import IMPORTED
 from foundation_lab.recording.recording import Recording
@@ -67,7 +67,8 @@ def correlate(left: Frame, right: Any, suffix: str = "_right", how: How = "inner
     joined = rows.join(
         others, on=_KEY, how=how, suffix=suffix, coalesce=True, maintain_order="left_right"
     )
-    return back(joined)
+    about = About("correlate", "Rows with the same correlation id", count_text(len(joined), "pair"))
+    return described(back(joined), replace(about, notes=tuple(filter(None, [lack_of_calls(left)]))))
 
 
 def affected(events: Frame, struck: Any, fault_id: str | Iterable[str]) -> Frame:
@@ -189,8 +190,9 @@ def causes(events: Frame, sequence: int | str) -> Frame:
         chain.append(now)
         now = cause_of[now]
     found = rows.filter(pl.col("sequence").is_in(chain)).sort("sequence")
-    about = _about_chain_of_session(events, found)
-    return back(found) if about is None else described(back(found), about)
+    about = _about_events(f"Events that led to event {sequence}", found)
+    of_session = _notes_on_session(events, found)
+    return described(back(found), replace(about, notes=of_session or about.notes))
 
 
 def effects(events: Frame, sequence: int) -> Frame:
@@ -217,8 +219,17 @@ def effects(events: Frame, sequence: int) -> Frame:
     for event, cause in _cause_of(rows, sequence).items():
         if cause in reached:
             reached.add(event)
-    found = pl.col("sequence").is_in(list(reached - {sequence}))
-    return back(rows.filter(found).sort("sequence"))
+    found = rows.filter(pl.col("sequence").is_in(list(reached - {sequence}))).sort("sequence")
+    return described(back(found), _about_events(f"Events that followed event {sequence}", found))
+
+
+def _about_events(title: str, events: pl.DataFrame) -> About:
+    note = (
+        "the cause of an event is mostly the step before it in the same process, so it need not "
+        "be the reason"
+    )
+    notes = (note,) if len(events) > 1 else ()
+    return About("causes", title, count_text(len(events), "event"), notes=notes)
 
 
 def _causes_of_session(recording: Any, session_id: str) -> pl.DataFrame:
@@ -228,11 +239,11 @@ def _causes_of_session(recording: Any, session_id: str) -> pl.DataFrame:
     return described(events_behind(recording, found), about)
 
 
-def _about_chain_of_session(source: object, chain: pl.DataFrame) -> About | None:
+def _notes_on_session(source: object, chain: pl.DataFrame) -> tuple[str, ...]:
     """Explain the session that a chain ends, if any, and warn if the chain has earlier ones."""
     ends = (coordination.Completed, coordination.Timeout, coordination.Failed)
     if "event" not in chain.columns or chain["event"][-1] not in {e.event_name for e in ends}:
-        return None
+        return ()
     notes, name = [], "session_id"
     if isinstance(source, Recording):
         last = pl.col("sequence") >= chain["sequence"][-1]  # `failed` follows a `timeout`
@@ -249,7 +260,7 @@ def _about_chain_of_session(source: object, chain: pl.DataFrame) -> About | None
             "messages and the agents that were down"
         )
         warn(notes[-1])
-    return About("causes", notes=tuple(notes))
+    return tuple(notes)
 
 
 def _cause_of(events: pl.DataFrame, sequence: int) -> dict[int, int | None]:

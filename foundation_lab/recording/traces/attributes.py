@@ -9,7 +9,7 @@ from weakref import WeakKeyDictionary
 import msgspec
 import polars as pl
 
-from foundation_lab.recording.calls import IMPORTED, SCHEMA
+from foundation_lab.recording.calls import IMPORTED, SCHEMA, requests_of
 from foundation_lab.recording.texts.shown import each_shown, shown_errors, shown_operation
 from foundation_lab.recording.traces import routes
 
@@ -43,7 +43,7 @@ _ROUTES: Final[WeakKeyDictionary[Recording, pl.Series]] = WeakKeyDictionary()
 def with_attributes(recording: Recording, calls: pl.DataFrame | None = None) -> pl.DataFrame:
     """Return calls with `route`, `node` and their attributes; see `Recording.with_attributes`."""
     if calls is None:
-        calls = recording.requests
+        calls = requests_of(recording)
     if "sequence" not in calls.columns:
         raise ValueError("calls has no column 'sequence'; give rows of Recording.calls")
     known = with_routes(recording).select("sequence", "route")

@@ -141,7 +141,8 @@ def plot(
         chart = distribution_plots.comparison(pl.DataFrame([row]), about)
     elif dataframes.is_frame(result) or isinstance(result, Recording):
         about = about if by is None else replace(about, groups=_groups(result, series, by))
-        chart = _of_frame(unmixed(result), about, series, column, time)
+        rows = unmixed(result) if isinstance(result, Recording) else result
+        chart = _of_frame(rows, about, series, column, time)
     else:
         remedy = "call its method plot()" if hasattr(result, "plot") else "show it as it is"
         raise TypeError(f"{type(result).__name__} is not a frame, and has no figure; {remedy}")
@@ -158,7 +159,7 @@ def _of_frame(result: Any, about: About, series: Any, column: str | None, time: 
     rows, notes = last_window.without_doubtful_rate(rows, column)
     if series is None:
         rows, about = _dated(rows, about), replace(about, series=_dated(about.series, about))
-    if not about.analysis:
+    if about.analysis not in {*_OF_TABLES, *_OF_SERIES, "align"}:
         about = guesses.about_rows(rows, about)
     if about.analysis in _OF_TABLES and column not in rows.columns:
         chart = _titled(_OF_TABLES[about.analysis](rows, about), about)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.recording.calls import SCHEMA
+from foundation_lab.recording.calls import SCHEMA, requests_of
 from foundation_lab.recording.texts.shown import is_shown
 from foundation_lab.recording.traces.attributes import attribute_texts, with_routes
 
@@ -122,7 +122,7 @@ def filters_of(recording: Recording, requests: pl.DataFrame) -> Filters:
 
 
 def _source(recording: Recording, requests: pl.DataFrame) -> str:
-    if recording.requests["sequence"].equals(requests["sequence"]):
+    if requests_of(recording)["sequence"].equals(requests["sequence"]):
         return _REQUESTS
     return "recording.with_attributes(analytics.requests(recording.calls))"
 

@@ -1,0 +1,147 @@
+"""Each analysis of each kind of input, plain and by service, is right or is clearly refused."""
+
+import html
+import inspect
+import re
+import warnings
+
+import numpy as np
+import polars as pl
+import pytest
+
+from foundation_lab import Recording, analytics
+from foundation_lab.reporting.of_results.plots import plot
+from tests.analytics.kinds import KINDS
+
+FORMULAS = {
+    "erlang_b", "erlang_c", "interactive_response_time", "machine_repairman", "md1", "mg1", "mm1",
+    "mmc", "mmc_d", "mmck", "priority_waits", "processor_sharing",
+}  # fmt: skip
+NEED_NAMES = {"affected", "lag_correlation"}
+ANALYSES = {
+    name: function
+    for name in sorted(set(analytics.__all__) - FORMULAS - NEED_NAMES)
+    if inspect.isfunction(function := getattr(analytics, name))
+}
+
+OF_TWO = {
+    "compare", "compare_samples", "correlate", "effect_size", "quantile_difference", "what_changed",
+}  # fmt: skip
+OF_VALUES = {"batch_means", "effective_sample_size", "run_length", "warm_up"}
+CHOOSING = {"align", "baseline", "change_points", "correlations", "trend", "trends", "tumbling"}
+"""Of a recording, these take the requests, or by service the incoming calls."""
+
+OF_ALL_CALLS = {
+    "anomaly_scores", "cdf", "compare", "compare_samples", "effect_size", "ewma", "heat_map",
+    "histogram", "littles_law", "moving_average", "percentiles", "quantile_difference",
+    "red_metrics", "steady_state",
+}  # fmt: skip
+OF_DURATIONS = OF_ALL_CALLS | {"anomalies", "baseline", "change_points", "trend", "trends"}
+NEED_CALLS = {"critical_path", "effect_size", "littles_law", "quantile_difference", "what_changed"}
+ELSEWHERE = {"simpy_model": "resource_usage", "metrics": "metric.sample"}
+
+CELLS = [
+    pytest.param(kind, name, by, id=f"{kind}-{name}{'-by' if by else ''}")
+    for kind in KINDS
+    for name, function in ANALYSES.items()
+    for by in (False, True)
+    if not by or "by" in inspect.signature(function).parameters
+]
+
+
+def refusal(kind, name):
+    """Return the remedy that the error must name; None if there must be a result."""
+    of_pandas = {
+        **dict.fromkeys(OF_VALUES, "give one column"),
+        **dict.fromkeys(["causes", "effects", "journeys"], "give a recording, or rows of"),
+        **dict.fromkeys(["known_messages", "messages", "model_usage"], "give the recording itself"),
+        "worker_pools": "give the recording itself",
+        "agent_activity": "give a recording with agents",
+        "resource_usage": "give the recording of a SimPy model",
+    }
+    without_calls = dict.fromkeys(CHOOSING | OF_VALUES | NEED_CALLS, ELSEWHERE.get(kind))
+    own = {
+        "agents": {"critical_path": "agent_activity", "quantile_difference": "use a longer run"},
+        "pandas": of_pandas,
+        **dict.fromkeys(ELSEWHERE, without_calls),
+    }
+    always = {"best_lag": "result of lag_correlation", "confidence_interval": "give one column"}
+    return r"results.recording\(0\)" if kind == "sweep" else (always | own.get(kind, {})).get(name)
+
+
+def warning(kind, name, by):
+    """Return the remedy that a warning must name; None if there must be no warning."""
+    if kind in ELSEWHERE and name in OF_DURATIONS:
+        return ELSEWHERE[kind]
+    if kind == "agents" and name in {"incoming", "self_times", "service_map"}:
+        return "recording.sessions"
+    if kind in {"nested", "traces"} and name in OF_ALL_CALLS and not by:
+        return "give recording.requests"
+    if kind == "traces" and name in OF_ALL_CALLS - {"red_metrics"}:
+        return "give analytics.incoming"
+    return None
+
+
+def analyse(kind, name, by):
+    given = KINDS[kind]()
+    middle = len(given) // 2 if isinstance(given, Recording) else 0
+    further = {"causes": [middle], "effects": [middle], "known_messages": ["a", middle]}
+    arguments = [given] if name in OF_TWO else further.get(name, [])
+    return ANALYSES[name](given, *arguments, **({"by": "service"} if by else {}))
+
+
+def words(page):
+    return html.unescape(" ".join(re.sub(r"(?s)<style.*?</style>|<[^>]+>", " ", page).split()))
+
+
+@pytest.mark.parametrize(("kind", "name", "by"), CELLS)
+def test_analysis_is_shown_and_drawn_or_names_a_remedy(kind, name, by):
+    if remedy := refusal(kind, name):
+        with pytest.raises((TypeError, ValueError), match=remedy):
+            analyse(kind, name, by)
+        return
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        result = analyse(kind, name, by)
+    remedy = warning(kind, name, by)
+    assert [remedy in str(each.message) for each in caught if remedy] == [True] * bool(remedy)
+    assert remedy or not caught
+    if name in OF_VALUES | {"effect_size"}:
+        assert np.isfinite(result).all()
+        return
+    shown = words(result._repr_html_())
+    assert re.match(r"[A-Z][a-z]+ \w", shown.replace(",", "")), "it begins with a sentence"
+    if name == "littles_law":
+        return
+
+    chart = plot(result)
+    assert " " in chart.title
+    assert "_" not in chart.title
+    if not chart.marks:
+        assert "no rows" in shown or kind in ELSEWHERE
+        return
+    texts = [
+        text for panel in chart.panels for text in (panel.x.title, panel.y.title, panel.heading)
+    ]
+    if name in OF_DURATIONS:
+        assert any(re.search(r"\([µm]?s\)", text) for text in texts if not text.startswith("time"))
+    if by and name != "what_changed":
+        names = [*texts, *(mark.name for mark in chart.marks), *chart.panels[0].y.categories]
+        assert all(any(each in text for text in names) for each in services(result))
+
+
+def services(result):
+    rows = result if isinstance(result, pl.DataFrame) else pl.from_pandas(result)
+    return rows["service"].unique() if "service" in rows.columns else []
+
+
+@pytest.mark.parametrize("kind", ["nested", "agents", "traces", "access_log"])
+def test_remedies_of_the_warnings_give_the_figures_of_the_requests(kind):
+    requests = KINDS[kind]().requests
+    durations, length = requests["duration"].to_numpy(), requests["time"].max()
+    assert analytics.percentiles(requests)["p90"][0] == pytest.approx(np.quantile(durations, 0.9))
+    assert analytics.histogram(requests)["count"].sum() == len(durations)
+    assert analytics.red_metrics(requests, window=2 * length)["count"].to_list() == [len(durations)]
+    assert analytics.littles_law(requests).mean_time == pytest.approx(durations.mean())
+    assert analytics.tumbling(KINDS[kind]())["count"].sum() == len(durations)
+    assert analytics.trend(KINDS[kind]()).count == len(durations)
