@@ -18,6 +18,7 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.display import About, about_of, described, statistics_of
 from foundation_lab.analytics.subjects import (
+    failures,
     refuse_several,
     rows_of,
     rows_text,
@@ -51,6 +52,9 @@ _HOUR = 3_600
 _WITH_OFFSET = r"(:\d\d(?:\.\d+)?) ?(?:Z|[-+]\d\d(?::?\d\d)?)$"
 
 _SMALLER_UNIT = re.compile(r"(?i)(^|[\W_])[mµun]s(ec)?\W?$|milli|micro|nano")
+
+_BY_OUTCOME = ("red_metrics", "anomalies")
+"""The analyses that tell failed calls from successful ones themselves."""
 
 _CHECKED = 100
 """The number of rows that show whether durations are seconds."""
@@ -134,6 +138,10 @@ def describe(
         groups: The columns of `by`.
     """
     by = f" by {' and '.join(groups)}" if groups else ""
+    notes = [*warn_of_rows(given, groups), *warn_of_metrics(rows, groups)]
+    is_mixed = column == "duration" and "outcome" not in groups and 0 < failures(rows) < len(rows)
+    if is_mixed and analysis not in _BY_OUTCOME:
+        notes.insert(0, "the failed ones count, too; for the others, keep the outcome 'ok'")
     return About(
         analysis,
         title.replace("{}", column) + by,
@@ -141,7 +149,7 @@ def describe(
         column=column,
         groups=tuple(groups),
         start=dataframes.start_of(given),
-        notes=(*warn_of_rows(given, groups), *warn_of_metrics(rows, groups)),
+        notes=tuple(notes),
     )
 
 
@@ -230,7 +238,8 @@ class Timed(Generic[Frame]):
         if window is not None:
             about = replace(about, rows=f"{about.rows}; windows of {length_text(window)}")
         if keeps_series:
-            series = self.rows.select(*dict.fromkeys(["time", *groups, self.column]))
+            outcome = ["outcome"] if failures(self.rows) else []
+            series = self.rows.select(*dict.fromkeys(["time", *groups, self.column, *outcome]))
             about = replace(about, series=self._with_given_times(series, "time"))
         return replace(self, about=about)
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
@@ -18,7 +17,6 @@ from foundation_lab.analytics.frames import (
     values_of,
 )
 from foundation_lab.analytics.samples.intervals import clustered_interval
-from foundation_lab.analytics.subjects import failures
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -102,9 +100,6 @@ def percentiles(
         if is_series:
             found = in_order(_widened(found, lists[VALUE], q, confidence), original, groups)
     about = describe("percentiles", "Percentiles of {}", frame, rows, column, groups=groups)
-    if "outcome" not in groups and 0 < failures(rows) < len(rows):
-        note = "the failed ones count, too; by='outcome' separates them"
-        about = replace(about, notes=(*about.notes, note))
     return back(found, about)
 
 

@@ -52,6 +52,9 @@ _VERDICTS: Final = {
 _ENDS: Final = ("estimate", "low", "high")
 _ESTIMATE: Final = Marker(size=9)
 
+_VISIBLE: Final = 0.01
+"""The share below which a cumulative distribution looks like 0."""
+
 _WIDE: Final = 100
 """The ratio of values at which the smallest one lies within a marker's width of 0."""
 
@@ -110,10 +113,15 @@ def histogram(bins: pl.DataFrame, about: About) -> Chart:
 
 def cdf(rows: pl.DataFrame, about: About) -> Chart:
     """Return the share of values up to each value."""
-    x, y = ValueAxis(about, rows["value"]), Axis("values up to it (%)", range=(0, 101))
-    upper_halves = floats(rows.filter(pl.col("share") >= 0.5)["value"])
-    is_log = _is_wide(upper_halves) and floats(rows["value"]).min() > 0
-    axis = Axis(x.title, "log" if is_log else "linear")
+    values, y = rows["value"], Axis("values up to it (%)", range=(0, 101))
+    upper_halves = values.filter(rows["share"] >= 0.5)
+    if _is_wide(floats(upper_halves)) and floats(values).min() > 0:
+        x = ValueAxis(about, upper_halves.bottom_k(1))
+        visible = x.at(values.filter(rows["share"] >= _VISIBLE))
+        axis = Axis(x.title, "log", range=(visible.min(), visible.max()))
+    else:
+        x = ValueAxis(about, values)
+        axis = Axis(x.title)
     canvas = Canvas("Cumulative distribution", axis, y, panel_height=PANEL_HEIGHT)
     for name, part, colour in groups_of(canvas, rows, about.groups):
         # The shares rise evenly, so the shape of the line lies in the values.

@@ -67,6 +67,8 @@ def correlations(pairs: pl.DataFrame, _about: About) -> Chart:
     y = Axis(scale="category", grid=None, is_reversed=True)
     canvas = Canvas("Correlations", x, y, panel_height=80 + 36 * len(names))
     canvas.notes.append(f"in brackets: may be chance (p ≥ {SIGNIFICANT})")
+    if pairs.filter(pl.col("p_value") < SIGNIFICANT)["lag"].ne(0).any():
+        canvas.notes.append("each pair at its best lag")
     heat = Heat(
         "",
         shown,

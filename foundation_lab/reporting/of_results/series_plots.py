@@ -51,6 +51,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics import Trend
     from foundation_lab.analytics.display import About
+    from foundation_lab.analytics.floats import Numbers
     from foundation_lab.reporting.drawing.chart import Chart
 
 _AVERAGES: Final = {"moving_average": "moving average", "ewma": "weighted average"}
@@ -187,7 +188,7 @@ def change_points(found: pl.DataFrame, about: About) -> Chart:
 def trend(found: Trend, series: pl.DataFrame, about: About) -> Chart:
     """Return a series with its trend and the interval of the slope."""
     column = about.column
-    known = series.select("time", column).drop_nulls().sort("time")
+    known = series.drop_nulls(["time", column]).sort("time")
     known = known.filter(pl.col(column).cast(pl.Float64).is_finite())
     plot = _Plot(course_text(found, about), known, about)
     plot.add_values(Group("", known, GREY))
@@ -256,10 +257,17 @@ class _Plot:
             kept = np.union1d(peaks, even)
             if (note := "the dots are a sample") not in self.canvas.notes:
                 self.canvas.notes.append(note)
-        x, y = np.asarray(line.x)[kept], np.asarray(line.y)[kept]
         size = 3 if len(kept) > MAX_POINTS // 10 else 5
-        dots = Points(line.name, x, y, translucent(group.colour, 0.6), marker=Marker(size))
-        self.canvas.add(replace(dots, panel=panel, unit=line.unit, in_legend=line.in_legend))
+        dots = Points(line.name, [], [], marker=Marker(size), panel=panel, unit=line.unit)
+        has_failed = _have_failed(rows)[kept]
+        for own, colour, name in (
+            (~has_failed, group.colour, line.name),
+            (has_failed, RED, "failed"),
+        ):
+            if own.any():
+                x, y = np.asarray(line.x)[kept[own]], np.asarray(line.y)[kept[own]]
+                shown = replace(dots, name=name, x=x, y=y, colour=translucent(colour, 0.6))
+                self.canvas.add(replace(shown, in_legend=name != group.name))
 
     def add_band(self, rows: pl.DataFrame, panel: int) -> None:
         """Add the range in which the values were expected."""
@@ -281,6 +289,13 @@ class _Plot:
             line = self.line("unusual", shown, self._about.column, RED)
             rings = Points(line.name, line.x, line.y, RED, marker=Marker(8, "circle-open"))
             self.canvas.add(replace(rings, panel=panel, unit=line.unit))
+
+
+def _have_failed(rows: pl.DataFrame) -> Numbers:
+    """Return which rows are calls that failed; none if the rows have no such outcomes."""
+    if rows.schema.get("outcome") != pl.String or "ok" not in rows["outcome"]:
+        return np.zeros(len(rows), dtype=bool)
+    return rows["outcome"].ne_missing("ok").to_numpy()
 
 
 def _in_panels(

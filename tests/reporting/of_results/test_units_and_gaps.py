@@ -63,6 +63,14 @@ def test_trend_is_drawn_through_its_values_and_said_in_words():
     assert pickle.loads(pickle.dumps(found)) == found
 
 
+def test_failed_requests_stand_out_in_the_picture_and_the_caption():
+    requests = kinds.access_log().requests.sample(fraction=0.5, seed=1)
+    found = analytics.trend(requests)
+    failed = requests.filter(outcome="error").sort("time")["duration"]
+    assert list(marks(plot(found))["failed"].y) == pytest.approx(list(1000 * failed))
+    assert "The failed ones count, too" in found._repr_html_()
+
+
 def test_pause_breaks_a_line_and_a_lone_value_gets_a_marker():
     line, dot = plot(pl.DataFrame({"time": [*range(10), 12, *range(20, 30)], "cpu": 1.0})).marks
     assert [len(part) for part in np.split(line.y, np.flatnonzero(np.isnan(line.y)))] == [10, 2, 11]
