@@ -44,6 +44,7 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.drawing.chart import Chart, ScaleName
 
 _MOST_MAPS: Final = 6
+_MOST_COLUMNS: Final = 400  # of a heat map; each is then about two pixels wide
 _VERDICTS: Final = {
     True: ("significant", RED),
     False: ("not significant", GREY),
@@ -134,6 +135,7 @@ def cdf(rows: pl.DataFrame, about: About) -> Chart:
 
 def heat_map(cells: pl.DataFrame, about: About) -> Chart:
     """Return the number of values by time and interval, with one panel for each group."""
+    cells, joined = _in_fewer_windows(cells, about.groups)
     parts, y = parts_of(cells, about.groups), ValueAxis(about, cells["high"])
     shown = parts[:_MOST_MAPS]
     canvas, axis = over_time(
@@ -145,6 +147,8 @@ def heat_map(cells: pl.DataFrame, about: About) -> Chart:
     )
     if len(shown) < len(parts):
         canvas.notes.append(f"the first {len(shown)} of {len(parts)} groups")
+    if joined > 1:
+        canvas.notes.append(f"{joined:,} windows in each column")
     most = max(max(part["count"]) for _, part in shown)  # the panels share one legend
     for panel, (_, part) in enumerate(shown):
         numbered = part.with_columns(pl.col("time").to_physical())  # durations cannot name columns
@@ -205,6 +209,19 @@ def _is_quantile(name: str) -> bool:
 def _measures(rows: pl.DataFrame) -> list[str]:
     """Return the columns with percentiles, or else the one with the mean."""
     return [name for name in rows.columns if _is_quantile(name)] or ["mean"]
+
+
+def _in_fewer_windows(cells: pl.DataFrame, groups: Sequence[str]) -> tuple[pl.DataFrame, int]:
+    """Return the cells of a heat map with no more windows than fit, and how many make one."""
+    starts = cells["time"].unique().sort()
+    joined = math.ceil(len(starts) / _MOST_COLUMNS)
+    if joined <= 1:
+        return cells, 1
+    first = starts[starts.search_sorted(cells["time"]) // joined * joined]
+    keys = [*groups, "time", "low", "high"]
+    return cells.with_columns(first).group_by(keys, maintain_order=True).agg(
+        pl.sum("count")
+    ), joined
 
 
 def _is_wide(values: Numbers) -> bool:

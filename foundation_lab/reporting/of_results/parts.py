@@ -163,6 +163,7 @@ def _covers(line: Line, other: Line) -> bool:
     x, y, other_x, other_y = (
         np.asarray(each).astype(np.float64) for each in (line.x, line.y, other.x, other.y)
     )
+    y, other_y = (np.where(np.isinf(each), np.nan, each) for each in (y, other_y))
     if not np.nan_to_num(y).any() or not len(other_x):  # a line at 0 is no reason for dashes
         return False
     distances = np.abs(np.interp(x, other_x, other_y) - y)

@@ -71,6 +71,12 @@ def test_failed_requests_stand_out_in_the_picture_and_the_caption():
     assert "The failed ones count, too" in found._repr_html_()
 
 
+def test_heat_map_of_a_long_time_joins_its_windows():
+    chart = plot(analytics.heat_map(calls(np.arange(1200) * 60, 0.1), bins=1))
+    assert chart.marks[0].cells.tolist() == [[3] * 400]
+    assert "3 windows in each column" in chart.notes
+
+
 def test_pause_breaks_a_line_and_a_lone_value_gets_a_marker():
     line, dot = plot(pl.DataFrame({"time": [*range(10), 12, *range(20, 30)], "cpu": 1.0})).marks
     assert [len(part) for part in np.split(line.y, np.flatnonzero(np.isnan(line.y)))] == [10, 2, 11]
