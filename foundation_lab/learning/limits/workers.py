@@ -253,6 +253,8 @@ def _search_before_spans(
     else:
         known = [senders.get(each) or _make_sender(each) for each in requests]
         leads = column(known, "lead")
+        if not leads.any():  # the client's span is all there is, so nothing can wait before it
+            return None
         kinds = number_labels(each.kind for each in known)
         ceiling = find_ceiling_behind_senders(starts - leads, starts, ends, kinds)
         room = _measure_room(requests, leads)

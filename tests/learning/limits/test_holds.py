@@ -93,3 +93,15 @@ def test_agents_and_hosted_models_get_no_limits():
         each.has_workers = False
     system = System(requests, Quality())
     assert (system.workers["api"].number, system.on_demand) == (None, {"api"})
+
+
+def test_statements_that_seem_to_overlap_at_a_handover_give_the_database_no_workers():
+    def borrow(now, wait):
+        got = now + wait
+        calls = statement(now, got, "connect"), statement(got, got + 100, "get")
+        return request(now, got + 101, "api.get", *calls)
+
+    waits = ((0, 0.2), (50, 49.8))  # the second statement starts 0.4 ms before the first has ended
+    requests = traces(*(borrow(1000 * n + late, wait) for n in range(24) for late, wait in waits))
+    services = System(requests, Quality()).exact("t")["services"]
+    assert (services["api_pool"]["size"], services["db"]["workers"]) == (1, None)
