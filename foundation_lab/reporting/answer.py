@@ -75,7 +75,8 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     elif "traces" not in found.examined:
         sentence = f"too few requests to find a change: {facts[0]}"
     else:
-        is_calm = not (summary.faults or found.unexamined or len(found.clues))
+        doubts = [summary.faults, found.unexamined, len(found.clues), len(found.other_changes)]
+        is_calm = not any(doubts)
         sentence = f"{'nothing unusual' if is_calm else 'no period stands out'}: {facts[0]}"
     return Answer(f"{sentence[0].upper()}{sentence[1:]}.", is_trouble or bool(other))
 
@@ -105,7 +106,7 @@ def clues(found: Investigation) -> list[tuple[str, str]]:
 
     in_answer = _affected(found)
     texts = "\n".join(f"{text}." for text in result.further_clues(found) if text not in in_answer)
-    named = {"Clues": texts, "Sources": result.basis(found)}
+    named = {"Clues": texts, "Sources": result.basis(found), "Reach": found.reach}
     return [(heading, text) for heading, text in named.items() if text]
 
 
@@ -142,7 +143,13 @@ def _change(evidence: Evidence) -> str:
         return f"{'; '.join(parts)}."
     if found.traffic is not None:
         parts.append(found.traffic)
-    if not is_strong:
+    if found.confidence == "low":
+        parts.append("this may be chance")
+    if found.is_silence:
+        parts.append("the system or its logging was down, or nothing reached it")
+    elif found.has_one_service:
+        pass  # it is often named after its file, and what it calls is not recorded
+    elif not is_strong:
         parts.append("the cause is unclear")
     elif _has_alternatives(found):
         parts.append(f"the cause is probably {found.service}")
@@ -277,6 +284,8 @@ def _causes(evidence: Evidence) -> list[tuple[str, str]]:
     if found.start is None:
         return []
     lines = [("Evidence", "No service stands out enough to be named.")]
+    if found.has_one_service:
+        lines = [("Evidence", "The recording shows only one service, so no cause is named.")]
     if found.evidence == "strong":
         lines = [("Evidence", f"{found.reason_for(str(found.service))}.")]
         if found.runner_up is not None:

@@ -38,7 +38,6 @@ def test_a_pause_or_a_second_period_is_not_a_fault(others):
 @pytest.mark.parametrize("large", [1_000, survey.LARGE])
 def test_an_incident_is_found_beside_a_stray(monkeypatch, large):
     monkeypatch.setattr(survey, "LARGE", large)
-    monkeypatch.setattr(survey, "WINDOWS", 100)
     found = analytics.investigate(read(-(10**6)))
     assert (found.start - BEGIN, found.end - BEGIN) == pytest.approx((300, 400), abs=3)
     assert "1 call lies far outside" in repr(found)

@@ -21,10 +21,14 @@ from foundation_lab.analytics.investigation.chance import (
     score_of_means,
     score_of_shares,
 )
+from foundation_lab.analytics.investigation.period import FAILURE
 from foundation_lab.analytics.investigation.result import SERVICES
-from foundation_lab.analytics.investigation.shapes import certain_increase, shape_changes, steps_of
-from foundation_lab.analytics.investigation.traces import IS_WAIT, traced
-from foundation_lab.analytics.investigation.worst_period import FAILURE
+from foundation_lab.analytics.investigation.shapes import (
+    certain_increase,
+    list_steps,
+    shape_changes,
+)
+from foundation_lab.analytics.investigation.traces import IS_WAIT, place_calls
 from foundation_lab.analytics.wording import duration_text, share_text
 
 if TYPE_CHECKING:
@@ -61,15 +65,15 @@ def service_blame(calls: pl.DataFrame, during: pl.Expr, before: pl.Expr) -> pl.D
         during: Which calls belong to the period to explain.
         before: Which calls it is compared with.
     """
-    rows = traced(calls)
+    rows = place_calls(calls)
     sides = (
         pl.col("row").is_in(calls.select(each.arg_true()).to_series().implode())
         for each in (during, before)
     )
-    return ranked(rows, steps_of(rows).with_columns(row="visit"), *sides).select(*SERVICES)
+    return rank_services(rows, list_steps(rows).with_columns(row="visit"), *sides).select(*SERVICES)
 
 
-def ranked(
+def rank_services(
     calls: pl.DataFrame, steps: pl.DataFrame, during: pl.Expr, before: pl.Expr
 ) -> pl.DataFrame:
     """Return `Investigation.services` with the `cost` of each, and its `ambiguous` part.
@@ -78,8 +82,8 @@ def ranked(
     of services. `has_queue` says whether the service, or one that it slowed, shows a queue.
 
     Args:
-        calls: The result of `traced`.
-        steps: The result of `steps_of`.
+        calls: The result of `place_calls`.
+        steps: The result of `list_steps`.
         during: Which calls belong to the period to explain.
         before: Which calls it is compared with.
     """
@@ -88,7 +92,7 @@ def ranked(
     table = _sides(calls, ["service"], own_time, pl.mean("failed").alias("errors"))
     figures = _figures(calls)
     suspects = defaultdict(_Suspect, {row["service"]: _suspect(row) for row in figures.to_dicts()})
-    inner = inner_services(calls)
+    inner = find_inner_services(calls)
     costs: dict[str, float] = defaultdict(float, dict.fromkeys(table["service"], 0.0))
     certain, queued = set(), set()
     for service, suspect in suspects.items():
@@ -373,7 +377,7 @@ def _transit_owners(calls: pl.DataFrame) -> pl.DataFrame:
     return pl.DataFrame(owners, schema=schema, orient="row")
 
 
-def inner_services(calls: pl.DataFrame) -> dict[str, set[str]]:
+def find_inner_services(calls: pl.DataFrame) -> dict[str, set[str]]:
     """Return the services that each one calls, directly or not; for a pool, its callers' ones."""
     pairs = calls.select("caller", "service", IS_WAIT).drop_nulls().unique()
     direct: dict[str, set[str]] = defaultdict(set)

@@ -1,44 +1,45 @@
-"""Which periods of a recording are reported, from all its sources."""
+"""The sources of a recording in memory: their table of windows, and their verdict on a period."""
 
 from __future__ import annotations
 
 import math
-from functools import cache
+from functools import cached_property
 from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import requests as requests_of
-from foundation_lab.analytics.investigation.blame import FEWEST_REQUESTS, inner_services, ranked
-from foundation_lab.analytics.investigation.findings import (
-    MOST_PERIODS,
-    Finding,
-    candidates,
-    finding_at,
-    findings_of,
+from foundation_lab.analytics.investigation.blame import (
+    FEWEST_REQUESTS,
+    find_inner_services,
+    rank_services,
 )
+from foundation_lab.analytics.investigation.findings import LEAST_COST, Finding
+from foundation_lab.analytics.investigation.period import Period, Spans
 from foundation_lab.analytics.investigation.replicas import ReplicaSets
-from foundation_lab.analytics.investigation.shapes import steps_of
+from foundation_lab.analytics.investigation.search import signals
+from foundation_lab.analytics.investigation.search.episodes import BASELINE
+from foundation_lab.analytics.investigation.search.incidents import Change, find_changes, unit_of
+from foundation_lab.analytics.investigation.search.windows import Table
+from foundation_lab.analytics.investigation.shapes import list_steps
 from foundation_lab.analytics.investigation.sources.logs import LOG, Logs
 from foundation_lab.analytics.investigation.sources.metrics import Metrics
 from foundation_lab.analytics.investigation.sources.requests import Slices
-from foundation_lab.analytics.investigation.traces import traced
-from foundation_lab.analytics.investigation.verdict import Verdict, verdict_of
-from foundation_lab.analytics.investigation.worst_period import LEAST_COST, Period
+from foundation_lab.analytics.investigation.traces import place_calls
+from foundation_lab.analytics.investigation.verdict import Verdict, reach_verdict
 from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.traces.attributes import with_routes
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
     from foundation_lab.analytics.investigation.clues import Clue, Source
     from foundation_lab.recording.recording import Recording
 
-_MOST_TRIED: Final = 3
-"""The number of periods that are tried of the routes, of the logs and of the metrics."""
+_TIMES_AS_LONG: Final = 3
+"""An incident is compared with so many times its length on each side."""
 
 
 class Inquiry:
-    """The sources of a recording, prepared to be judged in any period.
+    """The sources of a recording; each is prepared on its first use.
 
     Attributes:
         recording: The recording.
@@ -54,118 +55,134 @@ class Inquiry:
         self.logs = Logs(recording) if LOG in recording.counts else None
         metrics = Metrics(recording) if SAMPLE in recording.counts else None
         self.others = [each for each in (self.logs, metrics) if each is not None]
-        self._calls = traced(recording.calls, recording)
-        self._steps, self._sets = steps_of(self._calls), ReplicaSets(recording)
-        self._callees = inner_services(self._calls) if self.others else {}
-        self._general, self._clusters = candidates(self.requests, self._calls, self._steps)
-        self._explain = cache(self._ranked)
 
-    def verdict_on(self, period: Period) -> Verdict:
-        """Return the verdict on a period that is compared with the other usual times."""
-        period = period._replace(normal=_outside(period, self._general, self.requests))
-        finding = self._explain(period)
-        return self._verdict(period, finding if finding.cost > LEAST_COST else None)
-
-    def search(self, near: Period | None = None, time: float | None = None) -> list[Verdict]:
-        """Return the periods that stand out, the worst first, or the one nearest to a time.
-
-        Args:
-            near: The times around `time`, which a period must overlap.
-            time: The time of interest, in seconds.
-        """
-
-        def nearby(periods: list[Period]) -> list[Period]:
-            return [each for each in periods if near is None or near.overlaps(each)]
-
-        findings = findings_of(nearby(self._general), nearby(self._clusters), self._explain)
-        if time is not None and findings:
-            findings = [finding_at(time, [each.period for each in findings], self._explain)]
-        found = [self._verdict(each.period, each) for each in findings[:1]]
-        found += [verdict_of(each.period, each, [], {}) for each in findings[1:]]
-        for period in _open(nearby(self.slices.periods()), found):
-            if self.slices.worse(period):
-                found = _with(self._verdict(period, None), found)
+    @cached_property
+    def table(self) -> Table:
+        """The series of all sources."""
+        table = Table(*self.recording.horizon)
+        if not self.requests.is_empty():
+            self._add_calls(table)
+        elif self.logs is not None:
+            table.add_arrivals(signals.LOG_SILENCE, self.logs.times)
         for source in self.others:
-            for period in _open(nearby(source.periods or []), found):
-                new = self.verdict_on(period)
-                if any(
-                    each.source == source.source and each.strength >= source.least_in_search
-                    for each in new.clues
-                ):
-                    found = _with(new, found)
-        return found[: MOST_PERIODS if time is None else 1]
+            source.add_to(table)
+        return table
 
-    def _verdict(self, period: Period, finding: Finding | None) -> Verdict:
-        """Return the verdict of all sources, given the finding in all calls."""
-        if finding is None or not finding.is_certain:
-            finding = self._in_slice(period) or finding
-        compared = _against_earlier(period, self.recording.horizon)
+    @cached_property
+    def changes(self) -> list[Change]:
+        """The incidents, the most harmful first, and then the other changes."""
+        return find_changes(self.table, is_simulated=self._is_simulated)
+
+    def judge_period(self, period: Period) -> Verdict:
+        """Return the verdict on a period that is compared with all other usual times."""
+        harmful = []
+        if not self.requests.is_empty():
+            harmful = [each for each in self.changes if each.kind == "incident" and each.harm]
+        normal = self._find_normal(period, harmful, margin=math.inf)
+        return self._judge(period._replace(normal=normal))
+
+    def judge_incident(self, period: Period, table: Table, changes: list[Change]) -> Verdict:
+        """Return the verdict on an incident, which is compared with the usual times around it."""
+        margin = max(_TIMES_AS_LONG * (period.end - period.start), BASELINE * unit_of(table))
+        unusual = [each for each in changes if each.is_disturbance]
+        period = period._replace(normal=self._find_normal(period, unusual, margin))
+        if not table.has_several_services:
+            return self._judge(period, has_suspects=False).without_cause()
+        return self._judge(period).with_any_candidate()
+
+    @property
+    def _is_simulated(self) -> bool:
+        return not self.recording.facts.files
+
+    @cached_property
+    def _calls(self) -> pl.DataFrame:
+        return place_calls(self.recording.calls, self.recording)
+
+    @cached_property
+    def _steps(self) -> pl.DataFrame:
+        return list_steps(self._calls)
+
+    @cached_property
+    def _callees(self) -> dict[str, set[str]]:
+        return find_inner_services(self._calls) if self.others else {}
+
+    @cached_property
+    def _replica_sets(self) -> ReplicaSets:
+        return ReplicaSets(self.recording)
+
+    def _add_calls(self, table: Table) -> None:
+        requests = requests_of(with_routes(self.recording))
+        requests = requests.select("time", "service", "route", "outcome", "duration")
+        table.add_requests(requests.lazy(), requests)
+        if not self._is_simulated:  # the pauses of a simulated workload are part of its scenario
+            table.add_arrivals(signals.SILENCE, requests.lazy())
+        if len(requests) < len(self.recording.calls):
+            table.add_calls(self._calls)
+            table.add_steps(self._steps)
+
+    def _find_normal(self, period: Period, unusual: list[Change], margin: float) -> Spans:
+        """Return the times around a period; without unusual ones, if enough requests remain."""
+        around = Period(period.start - margin, period.end + margin)
+        apart = [each.period for each in unusual if not _lasts_far_longer(each.period, period)]
+        normal = around.without([period, *apart])
+        remaining = self.requests.filter(period._replace(normal=normal).sides[1])
+        if normal and (self.requests.is_empty() or len(remaining) >= FEWEST_REQUESTS):
+            return normal
+        return around.without([period])
+
+    def _judge(self, period: Period, *, has_suspects: bool = True) -> Verdict:
+        finding = self._find_in_calls(period) if has_suspects else None
+        compared = _prefer_earlier(period, self.recording.horizon)
         clues: list[Clue] = []
         judged: list[Source] = []
         for source in self.others:
-            if (own := source.clues(compared)) is not None:
+            if (own := source.find_clues(compared)) is not None:
                 clues += own
                 judged.append(source.source)
-        return verdict_of(period, finding, clues, self._callees)._replace(judged=tuple(judged))
+        verdict = reach_verdict(period, finding, clues, self._callees)
+        return verdict._replace(judged=tuple(judged))
 
-    def _in_slice(self, period: Period) -> Finding | None:
-        """Return the finding in the calls of one route or version; all calls can dilute it."""
-        for each in self.slices.worse(period)[:1]:
-            rows = self._calls.filter(pl.col("sequence").is_in(each.requests.implode()))["request"]
-            finding = self._ranked(period, pl.col("request").is_in(rows.implode()))
-            if finding.cost > LEAST_COST and finding.is_certain:
-                reason = pl.col("reason") + ", counting only the affected requests"
-                return finding._replace(services=finding.services.with_columns(reason))
-        return None
+    def _find_in_calls(self, period: Period) -> Finding | None:
+        """Return what all calls show, or if that is uncertain, those of one route or version."""
+        if self.requests.is_empty():
+            return None
+        finding = self._rank(period)
+        if finding.cost <= LEAST_COST:
+            return self._find_in_slice(period)
+        return finding if finding.is_certain else self._find_in_slice(period) or finding
 
-    def _ranked(self, period: Period, chosen: pl.Expr | bool = True) -> Finding:  # noqa: FBT001, FBT002
-        sides = [side & chosen for side in period.sides]
-        return self._sets.judged(Finding(period, ranked(self._calls, self._steps, *sides)), *sides)
+    def _find_in_slice(self, period: Period) -> Finding | None:
+        slices = self.slices.find_worse(period)
+        if not slices:
+            return None
+        in_slice = self._calls.filter(pl.col("sequence").is_in(slices[0].requests.implode()))
+        finding = self._rank(period, pl.col("request").is_in(in_slice["request"].implode()))
+        if finding.cost <= LEAST_COST or not finding.is_certain:
+            return None
+        reason = pl.col("reason") + ", counting only the affected requests"
+        return Finding(finding.services.with_columns(reason))
 
-
-def _open(periods: list[Period], found: list[Verdict]) -> Iterator[Period]:
-    """Yield the first few periods that are not explained yet."""
-    explained = [each.period for each in found if each.evidence == "strong"]
-    tried: list[Period] = []
-    for period in periods:
-        is_known = any(map(period.overlaps, explained)) or any(map(period.resembles, tried))
-        if len(tried) < _MOST_TRIED and not is_known:
-            tried.append(period)
-            yield period
-
-
-def _with(new: Verdict, found: list[Verdict]) -> list[Verdict]:
-    """Return verdicts with a new one; if it is strong, it precedes or replaces the weak ones."""
-    rivals = [each for each in found if each.period.overlaps(new.period)]
-    if new.evidence != "strong" or any(each.evidence == "strong" for each in rivals):
-        return found if rivals else [*found, new]
-    kept = [each for each in found if not each.period.overlaps(new.period)]
-    place = [*(each.evidence == "strong" for each in kept), False].index(False)
-    return [*kept[:place], new, *kept[place:]]
+    def _rank(self, period: Period, chosen: pl.Expr | None = None) -> Finding:
+        during, before = period.sides
+        if chosen is not None:
+            during, before = during & chosen, before & chosen
+        finding = Finding(rank_services(self._calls, self._steps, during, before))
+        return self._replica_sets.merge_replicas(finding, during, before)
 
 
-def _against_earlier(period: Period, horizon: tuple[float, float]) -> Period:
+def _lasts_far_longer(other: Period, period: Period) -> bool:
+    """Return whether a period is a short part of another, which is then its background."""
+    is_within = other.start <= period.start and period.end <= other.end
+    return is_within and other.length > (2 * _TIMES_AS_LONG + 1) * period.length
+
+
+def _prefer_earlier(period: Period, horizon: tuple[float, float]) -> Period:
     """Return a period that is compared with the time before it, or if that is short, with all.
 
     Errors in logs and the use of memory often stay after a period, so later times are not usual.
     """
     earlier, later = period.start - horizon[0], horizon[1] - period.end
-    if earlier >= min(period.end - period.start, later):
-        return period._replace(normal=((-math.inf, period.start),))
-    return period._replace(normal=((-math.inf, period.start), (period.end, math.inf)))
-
-
-def _outside(
-    period: Period, changed: list[Period], requests: pl.DataFrame
-) -> tuple[tuple[float, float], ...]:
-    """Return the times outside a period; without the changed ones, if enough requests remain."""
-    gaps, begin = [], -math.inf
-    for each in sorted([period, *changed]):
-        if begin < each.start:
-            gaps.append((begin, each.start))
-        begin = max(begin, math.nextafter(each.end, math.inf))
-    normal = (*gaps, (begin, math.inf))
-    remaining = requests.filter(period._replace(normal=normal).sides[1])
-    return (
-        _outside(period, [], requests) if changed and len(remaining) < FEWEST_REQUESTS else normal
-    )
+    if earlier < min(period.length, later):
+        return period
+    before = tuple(span for span in period.normal if span[0] < period.start)
+    return period._replace(normal=before or period.normal)

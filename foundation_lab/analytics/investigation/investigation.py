@@ -4,20 +4,23 @@ from __future__ import annotations
 
 import math
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from itertools import zip_longest
+from typing import TYPE_CHECKING, Final, Literal
 
 import polars as pl
 
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.investigation.clues import Source, frame_of
 from foundation_lab.analytics.investigation.inquiry import Inquiry
+from foundation_lab.analytics.investigation.period import ENOUGH_REQUESTS, Period
 from foundation_lab.analytics.investigation.result import SERVICES, Investigation, Requests
-from foundation_lab.analytics.investigation.sources.requests import rise_of_traffic
+from foundation_lab.analytics.investigation.search.reach import describe_reach
+from foundation_lab.analytics.investigation.sources.requests import find_rise_of_traffic
 from foundation_lab.analytics.investigation.survey import Survey, is_large
-from foundation_lab.analytics.investigation.worst_period import (
-    ENOUGH_REQUESTS,
-    MOST_WINDOWS,
-    Period,
+from foundation_lab.analytics.investigation.timeline import (
+    INCIDENTS,
+    describe_incident,
+    list_other_changes,
 )
 from foundation_lab.analytics.series.windows import red_metrics
 from foundation_lab.recording.calls import imported_calls
@@ -25,14 +28,23 @@ from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.strays import strays_of
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.investigation.search.incidents import Change
+    from foundation_lab.analytics.investigation.search.windows import Table
     from foundation_lab.analytics.investigation.verdict import Verdict
     from foundation_lab.clock import Clock, Moment
     from foundation_lab.recording.recording import Recording
 
 
 _WINDOWS: Final = 60
+"""The rows of `Investigation.requests`."""
+
 _ENOUGH_IN_PERIOD: Final = 30
-_MOST_PERIODS: Final = 10
+"""The requests inside and outside a given period that rule out a change: the usual size from which
+a mean is taken to be normally distributed."""
+
+_MOST_JUDGED: Final = 20
+"""The number of incidents whose cause is looked for, which bounds the time that this takes."""
+
 _MINUTE: Final = 60.0
 _PERIODS: Final = {"start": float, "end": float, "service": str, "evidence": str}
 _EVENTS: Final = {
@@ -58,13 +70,14 @@ def investigate(
     """Return when a system became worse, which service explains it, and the clues to check.
 
     `investigate` reads the calls, the log records and the imported metrics, never the injected
-    faults. If there are several periods, it describes the worst. The traces decide if their
-    evidence is strong; otherwise the clues of all sources are added up by service.
+    faults. It lists all incidents by their harm, and describes the worst. The traces decide on the
+    cause if their evidence is strong; otherwise the clues of all sources are added up by service.
 
-    A period stands out if its requests as a whole were worse than in the best 25 % of the
-    recording, or if unusual calls of one service cluster in it. To rule out a change, `investigate`
-    needs at least 300 requests to one service. If you give a period, it needs at least 30 requests
-    inside the period and 30 outside instead.
+    An incident is a sudden rise over the time just before it, or a silence that is far longer than
+    the gaps around it. Each request is measured against its own route. Daily jobs, warm-ups, slight
+    shifts and changes of the mix are listed apart. To rule out a change, `investigate` needs at
+    least 300 requests to one service. If you give a period, it needs at least 30 requests inside
+    the period and 30 outside instead.
 
     | observation | is charged to |
     |---|---|
@@ -92,13 +105,13 @@ def investigate(
     Logs and metrics are compared with the time before the period. Counters become rates, and
     histograms means. The name of a metric gives its harmful direction and its weight; if the name
     is not known, the metric is at most weak evidence. So is a message that is not an error. Without
-    a period, only errors and known metrics of at least 40 samples are searched, and the first
-    quarter of the recording is taken as usual. If nothing stands out in a period that you give, the
-    result is ``unchanged``, but without calls, the largest slight change gives a weak candidate.
+    a period, only errors and known metrics of at least 40 samples are searched. If nothing stands
+    out in a period that you give, the result is ``unchanged``, but without calls, the largest
+    slight change gives a weak candidate.
 
-    Of more than 1.5 million imported calls, the period is found in a histogram by service and time.
-    Only that period and a baseline around it are loaded, if necessary as a sample of half a million
-    calls; without a period, such a sample of the whole time is. The result's `scope` says which.
+    More than 1.5 million imported calls are searched without being loaded. Only the worst incident
+    and a baseline around it are, if necessary as a sample of half a million calls; without an
+    incident, such a sample of the whole time is. The result's `scope` says which.
 
     Args:
         recording: A recording, simulated or imported. Or a frame of calls, of polars or pandas,
@@ -124,85 +137,99 @@ def investigate(
     recording = as_recording(recording)
     if start is None and end is None and (strays := strays_of(recording)):
         usual = recording if is_large(recording) else recording.between(strays.start, strays.end)
-        found = _investigated(usual, at, None, None)
+        found = _investigate(usual, at, None, None)
         left_out = f"{strays.text(recording)}; only that time was searched."
         return replace(found, scope=f"{left_out} {found.scope or ''}".rstrip())
-    return _investigated(recording, at, start, end)
+    return _investigate(recording, at, start, end)
 
 
 def investigate_sample(sample: Recording, weight: int) -> Investigation:
     """Return `investigate` for a recording in which each request stands for `weight` of them."""
     inquiry = Inquiry(sample)
-    return _result(inquiry, inquiry.search(), weight, None)
+    return _report_search(inquiry, inquiry.table, inquiry.changes, weight)
 
 
 # -- private ---------------------------------------------------------------------------------------
 
 
-def _investigated(
+def _investigate(
     recording: Recording, at: Moment | None, start: Moment | None, end: Moment | None
 ) -> Investigation:
-    asked = _asked(recording.clock, at, start, end)
+    asked = _read_period(recording.clock, at, start, end)
     moment = None if at is None else recording.clock.seconds(at)
     if is_large(recording):
-        return _in_excerpt(recording, asked, moment)
-    return _in_memory(recording, asked, moment)
+        return _investigate_excerpt(recording, asked, moment)
+    return _investigate_in_memory(recording, asked, moment)
 
 
-def _in_memory(recording: Recording, asked: Period | None, at: float | None) -> Investigation:
-    inquiry, weight = Inquiry(recording), 1 / (recording.facts.sample_rate or 1)
+def _investigate_in_memory(
+    recording: Recording, asked: Period | None, at: float | None
+) -> Investigation:
+    inquiry, weight = Inquiry(recording), _weight_of(recording)
     if asked is None:
-        found = _result(inquiry, inquiry.search(), weight, None)
-    elif at is not None and (nearest := inquiry.search(asked, at)):
-        found = _result(inquiry, nearest, weight, None)
+        found = _report_search(inquiry, inquiry.table, inquiry.changes, weight)
+    elif at is not None and (nearest := _find_nearest(inquiry.changes, asked, at)):
+        found = _report_search(inquiry, inquiry.table, inquiry.changes, weight, only=nearest)
     else:
-        verdict = inquiry.verdict_on(asked)
-        is_change = verdict.is_change or inquiry.slices.worse(verdict.period)
-        if inquiry.requests.is_empty():  # beside unchanged calls, a faint clue is mostly noise
-            verdict = verdict.with_any_candidate()
-        found = _result(inquiry, [verdict] if is_change else [], weight, verdict)
-    if weight == 1:
+        found = _report_period(inquiry, asked, weight)
+    return _mention_sample(found, recording)
+
+
+def _investigate_excerpt(
+    recording: Recording, asked: Period | None, at: float | None
+) -> Investigation:
+    """Investigate the period that is asked for, or the worst incident of the `Survey`."""
+    survey = Survey(recording)
+    excerpt = survey.load_around(asked or next(iter(survey.periods), None))
+    scope = f"The details are those of {recording.clock.period(*excerpt.horizon)}."
+    if asked is None:
+        weight = _weight_of(recording)
+        found = _report_search(Inquiry(excerpt), survey.table, survey.changes, weight, most=1)
+        found = _mention_sample(found, excerpt)
+        scope = f"All {imported_calls(recording):,} calls were searched. {scope}"
+    else:
+        found = _investigate_in_memory(excerpt, asked, at)
+    return replace(found, clock=recording.clock, scope=f"{scope} {found.scope or ''}".rstrip())
+
+
+def _weight_of(recording: Recording) -> float:
+    """Return the number of requests that each one in a recording stands for."""
+    return 1 / (recording.facts.sample_rate or 1)
+
+
+def _mention_sample(found: Investigation, recording: Recording) -> Investigation:
+    if _weight_of(recording) == 1:
         return found
     sample = sample_text(recording.facts)
     return replace(found, scope=f"The clues rest on {sample}; only their rates are scaled up.")
 
 
-def _in_excerpt(recording: Recording, asked: Period | None, at: float | None) -> Investigation:
-    """Investigate the period that is asked for, or the worst one of the `Survey`."""
-    survey = Survey(recording)
-    worst = asked or next(iter(survey.periods), None)
-    excerpt = survey.around(worst)
-    found = _in_memory(excerpt, asked, at)
-    if asked is None and worst is not None and not any(map(worst.overlaps, _periods(found))):
-        found = _in_memory(excerpt, worst, None)  # what is slight in a sample is certain in all
-    known = _periods(found)
-    others = [] if asked else [e for e in survey.periods if not any(map(e.overlaps, known))]
-    rows = [(each.start, each.end, None, None) for each in others if each != worst]
-    periods = pl.concat([found.periods, pl.DataFrame(rows, schema=_PERIODS, orient="row")])
-    searched = (
-        "" if asked else f"All {imported_calls(recording):,} calls were searched by service. "
-    )
-    loaded = f"The details are those of {recording.clock.period(*excerpt.horizon)}."
-    return replace(
-        found,
-        periods=periods.head(_MOST_PERIODS if known else 0),
-        clock=recording.clock,
-        scope=f"{searched}{loaded} {found.scope or ''}".rstrip(),
-    )
+def _find_nearest(changes: list[Change], around: Period, time: float) -> Change | None:
+    """Return the incident nearest to a time; of one with several causes, the nearest part."""
+    near = [each for each in changes if each.kind == "incident" and each.period.overlaps(around)]
+    if not near:
+        return None
+    incident = min(near, key=lambda each: each.period.distance_to(time))
+    if not incident.suspects:
+        return incident
+    main, *others = incident.suspects
+    apart = [each for each in others if not each.period.overlaps(main.period)]
+    large = [each for each in apart if each.rise > main.rise / 4 and each.length > main.length / 4]
+    part = min([main, *large], key=lambda each: each.period.distance_to(time))
+    if part is main:
+        return incident
+    within = [each for each in incident.episodes if each.period.overlaps(part.period)]
+    return replace(incident, start=part.start, end=part.end, episodes=tuple(within))
 
 
-def _periods(found: Investigation) -> list[Period]:
-    return [Period(start, end, (), 0.0) for start, end in found.periods["start", "end"].rows()]
-
-
-def _asked(
+def _read_period(
     clock: Clock, at: Moment | None, start: Moment | None, end: Moment | None
 ) -> Period | None:
     """Return the period that the arguments state; for `at`, about a minute on each side."""
     if at is not None:
         if start is not None or end is not None:
             raise ValueError("give either at, or start and end")
-        margin = max(min(_MINUTE, clock.length / 10), clock.length / MOST_WINDOWS)
+        margin = max(min(_MINUTE, clock.length / 10), clock.length / _WINDOWS / 2)
         middle = clock.seconds(at, "at")
         first, last, given = middle - margin, middle + margin, f"at={at!r}"
     elif start is None and end is None:
@@ -216,73 +243,125 @@ def _asked(
     if last < 0 or first > clock.length:
         whole = clock.period(0, clock.length, date=True)
         raise ValueError(f"{given} is outside the recording; give a time from {whole}")
-    return Period(max(first, 0.0), min(last, clock.length), (), 0.0)
+    return Period(max(first, 0.0), min(last, clock.length))
 
 
-def _normal(period: Period) -> tuple[tuple[float, float], ...]:
-    """Return the usual periods without their parts inside the changed one."""
-    earlier = [(start, min(end, period.start)) for start, end in period.normal]
-    later = [(max(start, period.end), end) for start, end in period.normal]
-    return tuple(sorted((start, end) for start, end in earlier + later if start < end))
-
-
-def _result(
-    inquiry: Inquiry, verdicts: list[Verdict], weight: float, unchanged: Verdict | None
+def _report_search(
+    inquiry: Inquiry,
+    table: Table,
+    changes: list[Change],
+    weight: float,
+    *,
+    only: Change | None = None,
+    most: int = _MOST_JUDGED,
 ) -> Investigation:
-    """Return the result for the periods that changed, or else for the one that was asked for."""
-    recording, requests = inquiry.recording, inquiry.requests
-    main = verdicts[0] if verdicts else unchanged
-    changed = verdicts[0].period if verdicts else None
-    rows = [(each.period.start, each.period.end, each.service, each.evidence) for each in verdicts]
-    found = Investigation(
-        start=None if changed is None else changed.start,
-        end=None if changed is None else changed.end,
-        service=None if main is None else main.service,
-        evidence=None if main is None else main.evidence,
-        requests=_over_time(requests, changed),
-        services=pl.DataFrame(schema=SERVICES) if main is None else main.services,
-        events=_events(recording, requests, changed),
-        periods=pl.DataFrame(rows, schema=_PERIODS, orient="row"),
-        clock=recording.clock,
-    )
-    if main is None:
-        errors = [] if inquiry.logs is None else inquiry.logs.new_errors(recording.clock)
-        found = replace(found, during=Requests.of(requests), clues=frame_of(errors))
-        has_requests = (requests["service"].unique_counts() >= ENOUGH_REQUESTS).any()
-        judged: list[Source] = [each.source for each in inquiry.others if each.periods is not None]
+    """Return the result of a search.
+
+    Args:
+        inquiry: The sources in which causes are looked for.
+        table: The series that were searched.
+        changes: What was found in them.
+        weight: The number of requests that each one in the table stands for.
+        only: The incident to report instead of all.
+        most: For how many incidents the cause is looked for.
+    """
+    incidents = [only] if only else [each for each in changes if each.kind == "incident"]
+    verdicts = [inquiry.judge_incident(each.period, table, changes) for each in incidents[:most]]
+    rows = [
+        describe_incident(incident, verdict, table, weight)
+        for incident, verdict in zip_longest(incidents, verdicts)
+    ]
+    frame = pl.DataFrame(rows, schema=INCIDENTS)
+    if verdicts:
+        in_details = max(weight, _weight_of(inquiry.recording))  # an excerpt may be thinned
+        found = _report_verdict(inquiry, verdicts[0], in_details, is_change=True)
+        found = replace(found, evidence=frame["evidence"][0])
     else:
-        found = _with_clues(found, inquiry, main, weight)
-        has_requests = min(found.during.total, found.before.total) >= _ENOUGH_IN_PERIOD
-        judged = list(main.judged)
-    in_traces = main is not None and any(each.source == "traces" for each in main.clues)
-    examined: list[Source] = ["traces", *judged] if has_requests or in_traces else judged
-    present: list[Source] = ["traces"] * (not requests.is_empty())
-    present += [each.source for each in inquiry.others]
+        found = _report_calm(inquiry, table)
     return replace(
         found,
-        status="changed" if verdicts else "unchanged" if examined else "too few",
-        examined=tuple(examined),
-        unexamined=tuple(each for each in present if each not in examined),
+        incidents=frame,
+        periods=frame.select(*_PERIODS),
+        other_changes=list_other_changes([] if only else changes, weight),
+        has_one_service=not table.has_several_services,
     )
 
 
-def _with_clues(
-    found: Investigation, inquiry: Inquiry, main: Verdict, weight: float
-) -> Investigation:
-    """Add the figures and the clues of the main period."""
-    period, requests = main.period, inquiry.requests
-    during, before = (Requests.of(requests.filter(side)) for side in period.sides)
-    slices = [each.clue for each in inquiry.slices.worse(period)]
-    rise = rise_of_traffic(requests["start"].fill_null(requests["time"]), period, weight)
+def _report_period(inquiry: Inquiry, period: Period, weight: float) -> Investigation:
+    """Return the result for a period that was given."""
+    verdict = inquiry.judge_period(period)
+    is_change = verdict.is_change or bool(inquiry.slices.find_worse(verdict.period))
+    if inquiry.requests.is_empty():  # beside unchanged calls, a faint clue is mostly noise
+        verdict = verdict.with_any_candidate()
+    return _report_verdict(inquiry, verdict, weight, is_change=is_change)
+
+
+def _report_calm(inquiry: Inquiry, table: Table) -> Investigation:
+    """Return the result of a search that found no incident."""
+    recording, requests = inquiry.recording, inquiry.requests
+    errors = [] if inquiry.logs is None else inquiry.logs.find_new_errors(recording.clock)
+    examined: list[Source] = [each.source for each in inquiry.others if each.can_be_searched]
+    if (requests["service"].unique_counts() >= ENOUGH_REQUESTS).any():
+        examined.insert(0, "traces")
     return replace(
-        found,
+        _start_report(inquiry, None, examined),
+        during=Requests.of(requests),
+        clues=frame_of(errors),
+        reach=describe_reach(table) if examined else None,
+    )
+
+
+def _report_verdict(
+    inquiry: Inquiry, verdict: Verdict, weight: float, *, is_change: bool
+) -> Investigation:
+    """Return the result with the cause, the figures and the clues of one period."""
+    period, requests = verdict.period, inquiry.requests
+    during, before = (Requests.of(requests.filter(side)) for side in period.sides)
+    examined = list(verdict.judged)
+    has_requests = min(during.total, before.total) >= _ENOUGH_IN_PERIOD
+    if has_requests or any(each.source == "traces" for each in verdict.clues):
+        examined.insert(0, "traces")
+    slices = [each.clue for each in inquiry.slices.find_worse(period)]
+    rise = find_rise_of_traffic(requests["start"].fill_null(requests["time"]), period, weight)
+    evidence: Literal["strong", "weak"] | None = None
+    if verdict.service is not None:
+        evidence = "strong" if verdict.is_clear else "weak"
+    rows = [(period.start, period.end, verdict.service, evidence)] if is_change else []
+    return replace(
+        _start_report(inquiry, period if is_change else None, examined),
+        service=verdict.service,
+        evidence=evidence,
+        services=verdict.services,
+        periods=pl.DataFrame(rows, schema=_PERIODS, orient="row"),
         during=during,
         before=before,
-        normal=_normal(period),
-        clues=frame_of([*main.clues, *slices, *filter(None, [rise])]),
+        normal=period.normal,
+        clues=frame_of([*verdict.clues, *slices, *filter(None, [rise])]),
         affected=tuple(each.text for each in slices),
         traffic=None if rise is None else rise.text,
-        is_overload=rise is not None and main.has_queue,
+        is_overload=rise is not None and verdict.has_queue,
+    )
+
+
+def _start_report(
+    inquiry: Inquiry, changed: Period | None, examined: list[Source]
+) -> Investigation:
+    """Return a result without a cause and without clues."""
+    recording, requests = inquiry.recording, inquiry.requests
+    present: list[Source] = [] if requests.is_empty() else ["traces"]
+    present += [each.source for each in inquiry.others]
+    return Investigation(
+        start=None if changed is None else changed.start,
+        end=None if changed is None else changed.end,
+        service=None,
+        requests=_over_time(requests, changed),
+        services=pl.DataFrame(schema=SERVICES),
+        events=_events(recording, requests, changed),
+        periods=pl.DataFrame(schema=_PERIODS),
+        status="changed" if changed else "unchanged" if examined else "too few",
+        clock=recording.clock,
+        examined=tuple(examined),
+        unexamined=tuple(each for each in present if each not in examined),
     )
 
 

@@ -12,16 +12,16 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.investigation.blame import ranked
+from foundation_lab.analytics.investigation.blame import rank_services
 from foundation_lab.analytics.investigation.clues import without_pod
-from foundation_lab.analytics.investigation.shapes import steps_of
-from foundation_lab.analytics.investigation.traces import traced
+from foundation_lab.analytics.investigation.findings import Finding
+from foundation_lab.analytics.investigation.shapes import list_steps
+from foundation_lab.analytics.investigation.traces import place_calls
 from foundation_lab.recording.traces.routes import without_ids
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.analytics.investigation.findings import Finding
     from foundation_lab.recording.recording import Recording
 
 _LEAD: Final = 2
@@ -41,17 +41,17 @@ class ReplicaSets:
         elif recording.facts.files:
             self._sets = dict(_by_name(recording.calls))
 
-    def judged(self, found: Finding, during: pl.Expr, before: pl.Expr) -> Finding:
+    def merge_replicas(self, found: Finding, during: pl.Expr, before: pl.Expr) -> Finding:
         """Return a finding in which each set is one service, unless a single replica stands out."""
         if not self._sets or (found.is_clear and self._stands_out(found)):
             return found
-        return found._replace(services=ranked(*self._merged, during, before))
+        return Finding(rank_services(*self._merged, during, before))
 
     @cached_property
     def _merged(self) -> tuple[pl.DataFrame, pl.DataFrame]:
         renamed = self._recording.calls.with_columns(pl.col("service").replace(self._sets))
-        calls = traced(renamed, self._recording)
-        return calls, steps_of(calls)
+        calls = place_calls(renamed, self._recording)
+        return calls, list_steps(calls)
 
     def _stands_out(self, found: Finding) -> bool:
         if found.service not in self._sets:

@@ -11,7 +11,8 @@ import polars as pl
 from foundation_lab.analytics.calls.recordings import UNNAMED_SERVICE
 from foundation_lab.analytics.investigation.chance import score_of_shares
 from foundation_lab.analytics.investigation.clues import CLUES, Source
-from foundation_lab.analytics.investigation.worst_period import ENOUGH_REQUESTS
+from foundation_lab.analytics.investigation.period import ENOUGH_REQUESTS
+from foundation_lab.analytics.investigation.timeline import INCIDENTS, OTHER_CHANGES, SILENCES
 from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.clock import Clock
 
@@ -30,8 +31,7 @@ _SHOWN: Final = 5
 _MORE_ERRORS, _SLOWER = 0.01, 1.15
 
 _BEYOND_CHANCE: Final = 3.5
-"""The score from which more errors are stated. The usual times are the best ones, so by chance
-alone they have fewer errors than the rest."""
+"""The score from which more errors are stated. It is high, because the search chose the period."""
 
 _MOST_OF_SOURCE: Final = 2
 """The number of further clues that the sentences quote of each source."""
@@ -80,12 +80,13 @@ class Investigation:
             a pool, only checkouts that had to wait count as calls.
         events: Faults, deployments, alerts, stops and restarts from shortly before the change to
             its end: `time`, `event`, `subject` and `detail`.
-        periods: Up to ten periods in which requests were worse than usual, the worst first:
-            `start`, `end`, `service` and `evidence`. The other attributes concern the first one.
+        periods: `start`, `end`, `service` and `evidence` of the `incidents`, or of the period that
+            was given. The attributes without a plural concern the first one.
         status: ``changed``, ``unchanged``, or ``too few`` data to judge.
         evidence: ``strong`` if times or errors that are beyond chance put more than twice as much
             blame on `service` as on any other service, or if its clues in logs or metrics are
-            strong and lead by half; else ``weak``, or ``None`` if no service is named.
+            strong and lead by half; else ``weak``, or ``None`` if no service is named. For a period
+            that was searched, the `confidence` must be high as well.
         normal: The periods that the change was compared with, as starts and ends in seconds.
         during: The requests of the period; all requests if there is none.
         before: The requests of the `normal` periods.
@@ -101,6 +102,20 @@ class Investigation:
         examined: The sources that were judged.
         unexamined: The sources that the recording has, but with too little data to be judged.
         scope: Says on which period or sample the result rests, unless it is all of the traffic.
+        incidents: All incidents that the search found, the most harmful first. `start`, `end` and
+            `length` are in seconds. `symptom` says what users saw, `requests` how many there were
+            (in a silence, how many are missing), and `routes` to which routes it was confined, if
+            to any. `harm` counts the requests that failed or are missing; one that is ten times as
+            slow counts a quarter. `confidence` (``high`` or ``low``) is that this is an incident,
+            `cause_confidence` that `service` caused it, and `evidence` is ``strong`` if both are
+            high. A recording of one service names no cause. The frame can be given to
+            `alerting.assess` as it is.
+        other_changes: The changes that are no incidents, in the order of time: `start`, `end`,
+            `text` and `kind`, which is ``recurring`` (at the same time each day), ``warm-up``,
+            ``shift`` (for good, and slight or for the better), ``drift`` (without an edge) or
+            ``mix`` (of routes).
+        reach: If no incident was found, says how short one could have been and still be found.
+        has_one_service: Whether the search saw too few services to choose a cause among them.
     """
 
     start: float | None
@@ -123,6 +138,20 @@ class Investigation:
     examined: tuple[Source, ...] = ("traces",)
     unexamined: tuple[Source, ...] = ()
     scope: str | None = None
+    incidents: pl.DataFrame = field(default_factory=lambda: pl.DataFrame(schema=INCIDENTS))
+    other_changes: pl.DataFrame = field(default_factory=lambda: pl.DataFrame(schema=OTHER_CHANGES))
+    reach: str | None = None
+    has_one_service: bool = False
+
+    @property
+    def confidence(self) -> Literal["high", "low"] | None:
+        """How sure it is that the period is an incident; ``None`` if it was not searched for."""
+        return self.incidents["confidence"][0] if len(self.incidents) else None
+
+    @property
+    def is_silence(self) -> bool:
+        """Whether the incident is that nothing was recorded."""
+        return len(self.incidents) > 0 and self.incidents["symptom"][0].startswith(SILENCES)
 
     @property
     def runner_up(self) -> str | None:
@@ -136,19 +165,17 @@ class Investigation:
         if self.status == "too few":
             return [self._too_few(), *self._clue_lines(), *filter(None, [self.scope])]
         if self.start is None or self.end is None:
-            return [self._unchanged(), *self._nearest(), *self._clue_lines(), *self._basis()]
+            lines = [self._unchanged(), *self._nearest(), *self._clue_lines()]
+            return [*lines, *self._list_other_changes(), *self._basis()]
         lines = [f"From {self.clock.period(self.start, self.end)}, {self._symptom()}."]
+        if self.confidence == "low":
+            lines.append("This is only a little beyond chance, so it may be no incident.")
         lines += [*self._causes(), *self._clue_lines()]
         for time, event, subject, detail in self.events.head(_SHOWN).iter_rows():
             lines.append(f"{self.clock.text(time)}: {event} {subject} ({detail})")
         if len(self.events) > _SHOWN:
             lines.append(f"and {len(self.events) - _SHOWN} more events")
-        for start, end, service, evidence in self.periods[1:].iter_rows():
-            cause = f"probably explained by {service}" if evidence == "strong" else "cause unclear"
-            if len(self.services) == 1 and service == self.service:
-                cause = "requests were worse than usual"  # there is no other service to blame
-            lines.append(f"Also from {self.clock.period(start, end)}, {cause}.")
-        return [*lines, *self._basis()]
+        return [*lines, *self._list_incidents(), *self._list_other_changes(), *self._basis()]
 
     def reason_for(self, service: str) -> str:
         """Return the main clue against one of `services`, in words that name it."""
@@ -164,7 +191,32 @@ class Investigation:
     def _repr_html_(self) -> str:
         return "<br>".join(html.escape(line) for line in self.sentences)
 
+    def _list_incidents(self) -> list[str]:
+        """Return a line for each of the next incidents."""
+        lines, others = [], self.incidents[1:]
+        for row in others.head(_SHOWN).iter_rows(named=True):
+            line = f"Also from {self.clock.period(row['start'], row['end'])}, {row['symptom']}"
+            if row["evidence"] == "strong":
+                line += f", probably explained by {row['service']}"
+            elif row["confidence"] == "low":
+                line += ", which may be chance"
+            lines.append(f"{line}.")
+        if len(others) > _SHOWN:
+            lines.append(f"All {len(self.incidents):,} incidents are in the frame `incidents`.")
+        return lines
+
+    def _list_other_changes(self) -> list[str]:
+        """Return a line for the longest change of each kind."""
+        longest_first = self.other_changes.sort(pl.col("start") - pl.col("end"), "start")
+        examples = longest_first.unique("kind", keep="first").sort("start", "kind")
+        return [
+            f"No incident: from {self.clock.period(start, end)}, {text}."
+            for start, end, _, text in examples.iter_rows()
+        ]
+
     def _unchanged(self) -> str:
+        if len(self.other_changes):
+            return "No incident stands out."
         if self.examined == ("traces",) and not self.unexamined:
             return f"The behaviour did not change{' in this period' if self.normal else ''}."
         return "Nothing stands out in this period." if self.normal else "No period stands out."
@@ -175,7 +227,7 @@ class Investigation:
         return [f"If something was wrong, start with {self.service}: {self.services['reason'][0]}."]
 
     def _basis(self) -> list[str]:
-        return [text for text in (basis(self), self.scope) if text]
+        return [text for text in (self.reach, basis(self), self.scope) if text]
 
     def _clue_lines(self) -> list[str]:
         return [f"Clue: {text}." for text in further_clues(self)]
@@ -191,6 +243,8 @@ class Investigation:
         return f"{count}. Ruling out a change takes {ENOUGH_REQUESTS} to one service."
 
     def _symptom(self) -> str:
+        if self.is_silence:
+            return str(self.incidents["symptom"][0])
         now, usual = self.during, self.before
         parts = []
         counts = now.errors * now.total, now.total, usual.errors * usual.total, usual.total
@@ -207,6 +261,8 @@ class Investigation:
             parts.append(f"{subject} were slower: {', '.join(slower)}")
         if parts:
             return ", and ".join(parts)
+        if len(self.incidents) and self.incidents["harm"][0]:  # the totals hide it
+            return str(self.incidents["symptom"][0])
         own = self.clues.filter(pl.col("strength") > 0, pl.col("text").ne_missing(self.traffic))
         sources = own["source"].replace(_CHANGED).unique(maintain_order=True)
         changed = f"{_listed(sources.to_list() or ['some calls'])} changed"
@@ -215,6 +271,10 @@ class Investigation:
 
     def _causes(self) -> list[str]:
         reasons = dict(self.services.select("service", "reason").iter_rows())
+        if self.is_silence:
+            return ["The system or its logging was down, or nothing reached it."]
+        if self.service is None and self.has_one_service:
+            return ["The recording shows only one service, so the cause is unknown."]
         if self.service is None:
             return ["No single service explains it."]
         if list(reasons) == [UNNAMED_SERVICE] and not self.is_overload:

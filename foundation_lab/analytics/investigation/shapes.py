@@ -38,13 +38,13 @@ class ShapeChange(NamedTuple):
     reason: str
 
 
-def steps_of(calls: pl.DataFrame) -> pl.DataFrame:
+def list_steps(calls: pl.DataFrame) -> pl.DataFrame:
     """Return a row for each visit and each frequent step of its endpoint.
 
     Requests with a failed call are left out, because the failure explains their shape.
 
     Args:
-        calls: The result of `traced`.
+        calls: The result of `place_calls`.
 
     Returns:
         `visit`, `request`, `start`, `time`, `service`, `operation` and `size` (the number of
@@ -97,7 +97,7 @@ def shape_changes(
     """Yield the services that may have caused missing or new steps.
 
     Args:
-        steps: The result of `steps_of`.
+        steps: The result of `list_steps`.
         during: Which visits belong to the period to explain.
         before: Which visits they are compared with.
         inner: The services that each one calls, directly or not.

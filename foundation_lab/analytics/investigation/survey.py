@@ -1,7 +1,7 @@
-"""Find the period to load of an import that is too large to load.
+"""The search in an import that is too large to load, and the choice of what to load.
 
-One pass with polars' streaming engine counts all calls by service and window of time. The windows
-in which a service was slower or failed more often are found as in `worst_period`.
+Polars' streaming engine makes the table of windows. Inner calls count with their durations, because
+self times would need their traces.
 """
 
 from __future__ import annotations
@@ -12,12 +12,20 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.investigation.worst_period import FAILURE, Period, worse_windows
+from foundation_lab.analytics.investigation.search import signals
+from foundation_lab.analytics.investigation.search.incidents import Change, find_changes
+from foundation_lab.analytics.investigation.search.windows import Table
+from foundation_lab.analytics.investigation.sources.logs import LOG, Logs
+from foundation_lab.analytics.investigation.sources.metrics import Metrics
 from foundation_lab.recording.calls import imported_calls
-from foundation_lab.recording.excerpt import between
+from foundation_lab.recording.excerpt import between, is_in_sample
+from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.strays import strays_of
+from foundation_lab.recording.traces.routes import without_ids
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.investigation.period import Period
     from foundation_lab.recording.recording import Recording
 
 LARGE = 1_500_000
@@ -26,22 +34,16 @@ LARGE = 1_500_000
 LOADED = 500_000
 """The number of calls that are loaded of a large recording; more are thinned to a sample."""
 
-WINDOWS = 1440
-"""A minute each, for a day."""
-
-_FEWEST_CALLS: Final = 5
-"""The mean of fewer calls in a window is mostly noise."""
-
-_FEWEST_WINDOWS: Final = 15
-"""A service with fewer such windows has no usual level."""
+_PARTS: Final = 1440
+"""The parts of the time among which calls are chosen: a minute each, for a day."""
 
 _BASELINE: Final = 3
 """The time that is loaded for comparison, as a multiple of the period."""
 
 _LEAST_BASELINE: Final = 10
-"""The same in windows; the edges of a period are known only to a window."""
+"""The same in parts, for a short period."""
 
-_REQUEST: Final = "foundation.request.finished"
+_REQUEST, _CALL = "foundation.request.finished", "call.finished"
 
 
 def is_large(recording: Recording) -> bool:
@@ -50,57 +52,63 @@ def is_large(recording: Recording) -> bool:
 
 
 class Survey:
-    """The calls of a recording by service and window; strays count for the first or the last."""
+    """The series of a large recording, without its strays.
+
+    Attributes:
+        table: The series.
+    """
 
     def __init__(self, recording: Recording) -> None:
         self._recording = recording
         strays = strays_of(recording)
         self._begin, self._end = (strays.start, strays.end) if strays else recording.horizon
-        self._width = (self._end - self._begin) / WINDOWS or 1.0
-        names = [name for name in (_REQUEST, "call.finished") if name in recording.counts]
-        self._histogram = pl.concat(map(self._counted, names))
-        by_window = self._histogram.group_by("window").agg(pl.sum("calls"))
-        self._calls = np.bincount(by_window["window"], by_window["calls"], minlength=WINDOWS)
+        self._width = (self._end - self._begin) / _PARTS or 1.0
+        self.table = Table(self._begin, self._end)
+        if _REQUEST in recording.counts:
+            requests, sample = self._scan(_REQUEST)
+            self.table.add_requests(requests, sample)
+            self.table.add_arrivals(signals.SILENCE, requests)
+        if _CALL in recording.counts:
+            self.table.add_durations(*self._scan(_CALL))
+        self._calls = self._count_calls()
 
     @cached_property
-    def periods(self) -> list[Period]:
-        """When services were worse than usual: first for requests, and the worst first."""
-        found = [
-            (is_request, period)
-            for (is_request, _), own in self._histogram.group_by(
-                "is_request", "service", maintain_order=True
-            )
-            for period in self._periods(own.filter(pl.col("calls") >= _FEWEST_CALLS))
-        ]
-        found.sort(key=lambda each: (not each[0], -each[1].severity))
-        periods: list[Period] = []
-        for _, period in found:
-            if not any(map(period.overlaps, periods)):
-                periods.append(period)
-        return periods
+    def changes(self) -> list[Change]:
+        """See `find_changes`. Logs and metrics count as well if they fit into the memory."""
+        for event, source in ((LOG, Logs), (SAMPLE, Metrics)):
+            if 0 < self._recording.counts.get(event, 0) <= LARGE:
+                source(self._recording).add_to(self.table)
+        return find_changes(self.table)
 
-    def around(self, period: Period | None) -> Recording:
+    @property
+    def periods(self) -> list[Period]:
+        """The periods of the incidents, the most harmful first."""
+        return [each.period for each in self.changes if each.kind == "incident"]
+
+    def load_around(self, period: Period | None) -> Recording:
         """Return a period with a baseline, mostly before it; without a period, the whole time."""
         if period is None:
-            return self._thinned(self._begin, self._end)
+            return self._load(self._begin, self._end)
         baseline = max(_BASELINE * (period.end - period.start), _LEAST_BASELINE * self._width)
         start = max(period.start - baseline, self._begin)
         lacking = baseline - (period.start - start)
-        return self._thinned(start, min(period.end + baseline / _BASELINE + lacking, self._end))
+        return self._load(start, min(period.end + baseline / _BASELINE + lacking, self._end))
 
     def busiest_normal_time(self, calls: int) -> tuple[float, float]:
-        """Return the shortest time with about so many calls that overlaps none of `periods`.
+        """Return the shortest time with about so many calls that has no incident or warm-up.
 
         If there is none, it is the undisturbed time with the most calls.
         """
-        is_normal = np.ones(WINDOWS, dtype=bool)
-        for period in self.periods:  # a queue needs a moment to drain
-            is_normal[max(self._window(period.start) - 1, 0) : self._window(period.end) + 2] = False
+        is_normal = np.ones(_PARTS, dtype=bool)
+        for change in self.changes:
+            if change.is_disturbance:  # a queue needs a moment to drain
+                first, last = self._part_at(change.start), self._part_at(change.end)
+                is_normal[max(first - 1, 0) : last + 2] = False
         if not is_normal.any():
             is_normal[:] = True
         before = np.concatenate([[0], self._calls.cumsum()])
         firsts = np.flatnonzero(is_normal)
-        disturbed = np.append(np.flatnonzero(~is_normal), WINDOWS)
+        disturbed = np.append(np.flatnonzero(~is_normal), _PARTS)
         fitting = np.searchsorted(before, before[firsts] + calls, side="right") - 1
         lasts = np.minimum(fitting.clip(firsts + 1), disturbed[np.searchsorted(disturbed, firsts)])
         counts = before[lasts] - before[firsts]
@@ -108,40 +116,35 @@ class Survey:
         best = np.argmax(np.where(has_enough, counts / (lasts - firsts), -1))
         return self._time(firsts[best]), self._time(lasts[best])
 
-    def _counted(self, name: str) -> pl.DataFrame:
-        is_ok, duration = pl.col("outcome") == "ok", pl.col("duration")
-        time = pl.col("start") + duration.fill_null(0)
-        window = ((time - self._begin) // self._width).cast(pl.Int64).clip(0, WINDOWS - 1)
-        logarithm = pl.when(is_ok).then(duration.clip(lower_bound=1e-9).log())
-        counted = (
-            self._recording.lazy_table(name)
-            .select("service", window=window, failed=~is_ok, logarithm=logarithm)
-            .group_by("service", "window")
-            .agg(pl.mean("failed", "logarithm"), calls=pl.len())
-        )
-        # The order of a sum depends on the threads.
-        rounded = counted.with_columns(pl.col("logarithm").round(6), is_request=name == _REQUEST)
-        return rounded.collect(engine="streaming").sort("service", "window")
+    def _scan(self, event: str) -> tuple[pl.LazyFrame, pl.DataFrame]:
+        """Return the calls of an event as `Table.add_requests` takes them, and a sample of them."""
+        has_operations = "operation" in self._recording.schema(event)
+        operation = pl.col("operation") if has_operations else pl.lit(None, pl.String)
+        is_no_stray = pl.col("start").is_between(self._begin, self._end)
+        calls = self._recording.lazy_table(event).filter(is_no_stray)
+        share = LOADED / self._recording.counts[event]
+        sample = calls.filter(is_in_sample(pl.col("sequence"), share))
+        time = pl.col("start") + pl.col("duration").fill_null(0)
+        route = without_ids(operation).alias("route")
+        columns = ["service", "outcome", "duration", time.alias("time"), route]
+        return calls.select(columns), sample.select(columns).collect(engine="streaming")
 
-    def _periods(self, windows: pl.DataFrame) -> list[Period]:
-        if len(windows) < _FEWEST_WINDOWS:
-            return []
-        failed, logarithm = pl.col("failed"), pl.col("logarithm")
-        slower = (logarithm - logarithm.median()).fill_null(0)
-        costs = windows.select((1 - failed) * slower + failed * FAILURE).to_series().to_numpy()
-        numbers = windows["window"]
-        return [
-            Period(self._time(numbers[first]), self._time(numbers[last - 1] + 1), (), severity)
-            for first, last, severity in worse_windows(costs)
-        ]
+    def _count_calls(self) -> Numbers:
+        """Return the number of calls in each part of the time."""
+        counts = np.zeros(_PARTS)
+        for series in self.table.series:
+            if series.signal in {signals.FAILURES, signals.OWN_FAILURES} and not series.name:
+                parts = (series.first - self._begin) // self._width
+                np.add.at(counts, parts.clip(0, _PARTS - 1).astype(int), series.counts)
+        return counts
 
-    def _thinned(self, start: float, end: float) -> Recording:
-        calls = self._calls[self._window(start) : self._window(end) + 1].sum()
+    def _load(self, start: float, end: float) -> Recording:
+        calls = self._calls[self._part_at(start) : self._part_at(end) + 1].sum()
         after_end = float(np.nextafter(end, np.inf))
         return between(self._recording, start, after_end, 1 / max(np.ceil(calls / LOADED), 1))
 
-    def _window(self, time: float) -> int:
-        return min(int((time - self._begin) / self._width), WINDOWS - 1)
+    def _part_at(self, time: float) -> int:
+        return min(max(int((time - self._begin) / self._width), 0), _PARTS - 1)
 
-    def _time(self, window: int) -> float:
-        return self._begin + int(window) * self._width
+    def _time(self, part: int) -> float:
+        return self._begin + int(part) * self._width

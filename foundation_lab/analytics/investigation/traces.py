@@ -14,10 +14,10 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
 IS_WAIT: Final = pl.col("is_wait")
-"""Whether a result of `traced` is a wait, such as for a connection of a pool."""
+"""Whether a result of `place_calls` is a wait, such as for a connection of a pool."""
 
 
-def traced(calls: pl.DataFrame, recording: Recording | None = None) -> pl.DataFrame:
+def place_calls(calls: pl.DataFrame, recording: Recording | None = None) -> pl.DataFrame:
     """Return the calls with the columns that an investigation needs.
 
     `recording` gives the roles of the kinds of calls; by default the catalogue does. It also names

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from foundation_lab.analytics.investigation.findings import Finding
-    from foundation_lab.analytics.investigation.worst_period import Period
+    from foundation_lab.analytics.investigation.period import Period
 
 _MEASURED, _AMBIGUOUS = 6.0, 3.0
 """The strength that all the blame of the traces gives, if it rests on times or errors that are
@@ -33,14 +33,14 @@ _LEAST_BLAME: Final = 0.01
 class Verdict(NamedTuple):
     """A period with the attributes of `Investigation` that all sources decide.
 
-    `has_queue` says whether the traces show a queue at the service that they blame, and `judged`
-    which of logs and metrics had enough data. `faint` is the best clue against a service among
-    those that are not notable.
+    `is_clear` says whether the service stands out from all others, `has_queue` whether the traces
+    show a queue at it, and `judged` which of logs and metrics had enough data. `faint` is the best
+    clue against a service among those that are not notable.
     """
 
     period: Period
     service: str | None
-    evidence: Literal["strong", "weak"] | None
+    is_clear: bool
     services: pl.DataFrame
     clues: list[Clue]
     has_queue: bool = False
@@ -53,6 +53,10 @@ class Verdict(NamedTuple):
         others = [each for each in self.clues if each.source != "traces"]
         return self.service is not None or any(each.strength >= NOTABLE for each in others)
 
+    def without_cause(self) -> Verdict:
+        """Return the verdict with its clues, but without a suspect."""
+        return self._replace(service=None, is_clear=False, services=self.services.clear())
+
     def with_any_candidate(self) -> Verdict:
         """Return the verdict with the service of the `faint` clue, if no other is suspected."""
         if self.service is not None or self.faint is None:
@@ -61,10 +65,10 @@ class Verdict(NamedTuple):
         clues = strongest_first({*self.clues, self.faint})
         row = {"service": service, "blame": 1.0, "reason": self.faint.text}
         services = pl.DataFrame([row], schema=SERVICES)
-        return self._replace(service=service, evidence="weak", services=services, clues=clues)
+        return self._replace(service=service, services=services, clues=clues)
 
 
-def verdict_of(
+def reach_verdict(
     period: Period, finding: Finding | None, others: list[Clue], callees: Mapping[str, set[str]]
 ) -> Verdict:
     """Return the verdict of all sources.
@@ -80,17 +84,15 @@ def verdict_of(
     clues = strongest_first([*_clues_of(finding), *others])
     services = pl.DataFrame(schema=SERVICES) if finding is None else finding.services
     services = services.select(*SERVICES)
-    if not scores(others, callees) or (finding is not None and finding.is_clear):
-        if finding is None:
-            return Verdict(period, None, None, services, clues, faint=faint)
-        has_queue = finding.services["has_queue"].head(1).any()
-        return Verdict(period, finding.service, finding.evidence, services, clues, has_queue)
-    ranking = scores(clues, callees)
-    service = next(iter(ranking))
-    evidence: Literal["strong", "weak"] = (
-        "strong" if is_conclusive(service, others, callees) else "weak"
-    )
-    return Verdict(period, service, evidence, _reranked(services, ranking, clues), clues)
+    if scores(others, callees) and (finding is None or not finding.is_clear):
+        ranking = scores(clues, callees)
+        service = next(iter(ranking))
+        is_clear = is_conclusive(service, others, callees)
+        return Verdict(period, service, is_clear, _reranked(services, ranking, clues), clues)
+    if finding is None:
+        return Verdict(period, None, is_clear=False, services=services, clues=clues, faint=faint)
+    has_queue = finding.services["has_queue"].head(1).any()
+    return Verdict(period, finding.service, finding.is_clear, services, clues, has_queue)
 
 
 def _clues_of(finding: Finding | None) -> list[Clue]:

@@ -8,8 +8,6 @@ import pytest
 
 from foundation_lab import analytics, formats
 from foundation_lab.analytics.investigation import service_blame
-from foundation_lab.analytics.investigation.findings import Finding, findings_of
-from foundation_lab.analytics.investigation.worst_period import Period
 from foundation_lab.reporting import charts
 
 NOON = datetime(2026, 3, 2, 12, tzinfo=UTC).timestamp()
@@ -95,17 +93,6 @@ def test_slower_service_comes_before_a_change_of_shape():
     found = analytics.investigate(shop({range(200, 280): slow, range(420, 480): short}))
     assert found.service in slow
     assert found.periods["service"][1:].to_list() == ["cart"]
-
-
-def test_finding_returns_if_the_one_that_displaced_it_is_displaced():
-    periods = [Period(start, start + 15, (), 0, is_cluster=True) for start in (0, 10, 20)]
-
-    def explain(period):
-        cost = 1.0 + period.start
-        services = {"service": "a", "cost": cost, "ambiguous": cost, "is_certain": False}
-        return Finding(period, pl.DataFrame(services))
-
-    assert [each.period.start for each in findings_of([], periods, explain)] == [20, 0]
 
 
 def test_period_begins_with_the_first_requests_that_its_cause_affected():

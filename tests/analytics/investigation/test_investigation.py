@@ -23,7 +23,6 @@ from foundation_lab import (
     poisson,
 )
 from foundation_lab.analytics import investigate, red_metrics, self_times
-from foundation_lab.analytics.investigation.worst_period import worst_periods
 
 PROGRAM = Path(__file__).parents[3] / "benchmarks" / "investigation.py"
 
@@ -52,7 +51,7 @@ def test_investigation_names_the_service_with_the_fault(benchmark, family):
 def test_healthy_run_has_no_finding(benchmark):
     found = investigate(benchmark.run("slow dependency", 3000, healthy=True)[0])
     assert (found.start, found.service) == (None, None)
-    assert repr(found) == "The behaviour did not change."
+    assert found.sentences[0] == "The behaviour did not change."
 
 
 def test_service_of_an_imported_access_log_is_named(tmp_path):
@@ -90,14 +89,18 @@ def test_further_period_of_a_log_is_not_blamed_on_its_only_service(tmp_path):
     log.write_text("\n".join(["time,ms", *rows]))
     found = investigate(formats.read_calls(log, time="time", duration="ms"))
     (further,) = (line for line in found.sentences if line.startswith("Also"))
-    assert further.endswith("requests were worse than usual.")
+    assert further.endswith("requests took 8.4 times as long.")
 
 
-def test_cause_may_lie_behind_the_only_service_of_a_log():
+def test_only_service_of_a_log_is_a_cause_only_in_a_given_period():
     time = np.arange(1200) / 10
     outcome = np.where((time >= 60) & (time < 80), "error", "ok")
-    found = investigate(pl.DataFrame({"time": time, "outcome": outcome, "service": "proxy"}))
-    assert "The cause is in proxy or behind it: it failed in " in str(found)
+    calls = pl.DataFrame({"time": time, "outcome": outcome, "service": "proxy"})
+    found = investigate(calls)
+    assert (found.start, found.service, found.evidence) == (60, None, None)
+    assert found.sentences[1] == "The recording shows only one service, so the cause is unknown."
+    given = investigate(calls, start=60, end=80)
+    assert "The cause is in proxy or behind it: it failed in " in str(given)
 
 
 @pytest.mark.parametrize("seed", range(5))
@@ -106,11 +109,9 @@ def test_failures_in_a_log_without_durations_are_one_whole_period(seed):
     chance = np.where((time >= 1500) & (time < 1800), 0.08, 0.002)
     has_failed = np.random.default_rng(seed).random(len(time)) < chance
     requests = pl.DataFrame({"time": time, "outcome": np.where(has_failed, "error", "ok")})
-    (period,) = worst_periods(
-        requests.with_columns(service=pl.lit("web"), duration=pl.lit(None, pl.Float64))
-    )
-    assert (period.start, period.end) == pytest.approx((1500, 1800), abs=30)
-    assert (requests.filter(period.sides[1])["outcome"] == "error").mean() > 0.001
+    found = investigate(requests)
+    assert found.periods["start", "end"].rows() == [pytest.approx((1500, 1800), abs=30)]
+    assert found.before.errors > 0.0005
 
 
 def test_recording_without_calls_has_no_finding():
@@ -118,7 +119,10 @@ def test_recording_without_calls_has_no_finding():
 
 
 def test_pauses_of_a_retry_are_no_strong_evidence_against_the_client():
-    assert investigate(lab.run("thundering_herd")).evidence == "weak"
+    recording = lab.run("thundering_herd")
+    assert investigate(recording).service == "api"
+    last_retries = investigate(recording, start=16, end=17.5)
+    assert (last_retries.service, last_retries.evidence) == ("jobs", "weak")
 
 
 def pooled(cause):

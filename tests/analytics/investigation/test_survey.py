@@ -39,7 +39,6 @@ def shop(*incidents, **arguments):
 def small_limits(monkeypatch):
     monkeypatch.setattr(survey, "LARGE", 10_000)
     monkeypatch.setattr(survey, "LOADED", 2_500)
-    monkeypatch.setattr(survey, "WINDOWS", 200)
     monkeypatch.setattr(evidence, "SAMPLED_EVENTS", 2_000)
     whole = Recording.calls.fget
 

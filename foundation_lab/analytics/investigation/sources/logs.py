@@ -7,7 +7,6 @@ by seconds if the records name no request, so that a burst of lines counts once.
 from __future__ import annotations
 
 import math
-from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
@@ -22,16 +21,12 @@ from foundation_lab.analytics.investigation.clues import (
     below,
     without_pod,
 )
-from foundation_lab.analytics.investigation.clusters import TIMES_USUAL, clusters_of
-from foundation_lab.analytics.investigation.worst_period import (
-    MOST_WINDOWS,
-    SHARE_OF_NORMAL,
-    Period,
-)
 from foundation_lab.recording.texts.levels import severity
 from foundation_lab.recording.texts.templates import templates_of
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.investigation.period import Period
+    from foundation_lab.analytics.investigation.search.windows import Table
     from foundation_lab.clock import Clock
     from foundation_lab.recording.recording import Recording
 
@@ -52,11 +47,11 @@ _ERROR_WORDS: Final = r"(?i)\b(error|fatal|panic|traceback|failed)\b|exception\b
 _TICKS: Final = 1e6
 """A rate is tested as a share of instants, of which a second has so many."""
 
-_ENOUGH_WINDOWS: Final = 20
-"""The windows with records that a search for a period needs."""
+_ENOUGH_TIMES: Final = 20
+"""The different times of records that a search needs: the baseline of an episode."""
 
-_MOST_SEARCHED: Final = 200
-"""The number of error messages, the most frequent first, that are searched for a period."""
+_BEGINNING: Final = 0.25
+"""An error is new if it is absent from this share of the log."""
 
 _MESSAGE: Final = ("service", "template", "is_error")
 
@@ -65,9 +60,6 @@ class Logs:
     """The log records of a recording."""
 
     source: Final = "logs"
-    least_in_search: Final = STRONG + 2
-    """The strength that a period from `periods` needs. Its bounds fit a burst of errors, and
-    healthy systems have short bursts."""
 
     def __init__(self, recording: Recording) -> None:
         records = recording.frame(LOG)
@@ -92,7 +84,7 @@ class Logs:
         named = records["correlation_id"].count()
         self._unit = {0: "seconds", len(records): "requests"}.get(named, "requests or seconds")
 
-    def clues(self, period: Period) -> list[Clue] | None:
+    def find_clues(self, period: Period) -> list[Clue] | None:
         """Return the clues of a period; ``None`` if the log lacks it or the usual times."""
         during, before = period.sides
         first, last = self._records.select(pl.min("time"), last=pl.max("time")).row(0)
@@ -118,34 +110,26 @@ class Logs:
             ]
         return [*errors, *others]
 
-    @cached_property
-    def periods(self) -> list[Period] | None:
-        """When an error was far more frequent than usual; ``None`` for too few records."""
-        time = pl.col("time")
-        window = ((time - time.min()) / (time.max() - time.min()) * MOST_WINDOWS).floor()
-        rows = self._records.with_columns(window=window.fill_nan(0).cast(int))
-        windows = rows.group_by("window").agg(began=time.min(), time=time.max())
-        if len(windows) < _ENOUGH_WINDOWS:
-            return None
-        errors = rows.filter("is_error")
-        frequent = errors.group_by(_MESSAGE).len().sort("len", *_MESSAGE).tail(_MOST_SEARCHED)
-        counts = errors.group_by(*_MESSAGE, "window").agg(count=pl.n_unique("unit"))
-        count = pl.col("count").fill_null(0)
-        beginning = (
-            count.sort_by("window").head(int(SHARE_OF_NORMAL * len(windows))).mean().over(_MESSAGE)
-        )
-        marked = (
-            frequent.join(windows, how="cross")
-            .join(counts, on=[*_MESSAGE, "window"], how="left", nulls_equal=True)
-            .with_columns(mark=count > TIMES_USUAL * beginning)
-            .drop("window")
-        )
-        return clusters_of(marked, _MESSAGE, independent=1)
+    @property
+    def can_be_searched(self) -> bool:
+        """Whether there are enough records to show what is usual."""
+        return self._records["time"].n_unique() >= _ENOUGH_TIMES
 
-    def new_errors(self, clock: Clock) -> list[Clue]:
+    @property
+    def times(self) -> pl.LazyFrame:
+        """The `time` of each record."""
+        return self._records.lazy().select("time")
+
+    def add_to(self, table: Table) -> None:
+        """Add a series for each error message."""
+        table.services.update(self._records["service"].drop_nulls().unique())
+        if self.can_be_searched:
+            table.add_errors(self._records.filter("is_error").rename({"template": "name"}))
+
+    def find_new_errors(self, clock: Clock) -> list[Clue]:
         """Return the errors that first occur after the first quarter; they name no period."""
         time = pl.col("time")
-        is_late = time > time.min() + SHARE_OF_NORMAL * (time.max() - time.min())
+        is_late = time > time.min() + _BEGINNING * (time.max() - time.min())
         errors = self._records.with_columns(is_late=is_late).filter("is_error")
         messages = errors.group_by("service", "template").agg(
             time.min(), pl.len(), pl.all("is_late")

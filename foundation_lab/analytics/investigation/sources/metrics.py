@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import math
 import re
+from collections import Counter
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -13,26 +14,26 @@ import polars as pl
 from foundation_lab.analytics.investigation.clues import (
     HINT,
     NOTABLE,
-    STRONG,
     USUAL,
     Clue,
     below,
     without_pod,
 )
-from foundation_lab.analytics.investigation.clusters import clusters_of
+from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.sources.owners import (
     is_host,
     owner_labels,
     owners_in_headings,
     shared_labels,
 )
-from foundation_lab.analytics.investigation.worst_period import SHARE_OF_NORMAL, Period
 from foundation_lab.analytics.series.counters import SERIES, levels
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.texts.shown import HIDDEN, is_shown_of_metric
 
 if TYPE_CHECKING:
+    from foundation_lab.analytics.investigation.period import Period
+    from foundation_lab.analytics.investigation.search.windows import Table
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
 
@@ -61,19 +62,26 @@ _ERRORS: Final = _Kind("error|fail|timeout|exception|5xx|restart|oom_|reject|dro
 _LATENCY: Final = _Kind(r"latenc|duration|response_?time|delay|(^|_)p\d\d+(_|$)", 1, 1.0)
 _OTHER: Final = _Kind("", 0, 0.5, spreads=False)
 _RESOURCES: Final = _Kind("cpu|mem(?!ber|cache)|heap", 1, 1.5, spreads=False)
-_KINDS: Final = (
-    _Kind("limit|timestamp|uptime|(_info|_created|_time_seconds)$", 0, 0.0),
-    _Kind(
-        "free|idle|(mem|disk|space).*avail|avail.*(mem|disk|space|bytes)", -1, 1.0, spreads=False
-    ),
-    _ERRORS,
-    _Kind("success|(?<!un)availab|(^|_)(up|ready|healthy)$", -1, 1.0, resolution=0.002),
-    _LATENCY,
-    _Kind("queue|backlog|pending|waiting|(^|_)lag(_|$)", 1, 1.0),
-    _RESOURCES,
-    _OTHER,
+_FREE: Final = _Kind(
+    "free|idle|(mem|disk|space).*avail|avail.*(mem|disk|space|bytes)", -1, 1.0, spreads=False
 )
+_SUCCESS: Final = _Kind("success|(?<!un)availab|(^|_)(up|ready|healthy)$", -1, 1.0, 0.002)
+_QUEUES: Final = _Kind("queue|backlog|pending|waiting|(^|_)lag(_|$)", 1, 1.0)
+_CONSTANT: Final = _Kind("limit|timestamp|uptime|(_info|_created|_time_seconds)$", 0, 0.0)
+_KINDS: Final = (_CONSTANT, _FREE, _ERRORS, _SUCCESS, _LATENCY, _QUEUES, _RESOURCES, _OTHER)
 """The first match counts."""
+
+_SIGNALS: Final = {
+    _ERRORS: signals.ERROR_METRIC,
+    _SUCCESS: signals.ERROR_METRIC,
+    _LATENCY: signals.LATENCY_METRIC,
+    _QUEUES: signals.LATENCY_METRIC,
+    _RESOURCES: signals.RESOURCE_METRIC,
+    _FREE: signals.RESOURCE_METRIC,
+}
+"""The kinds that are searched for incidents."""
+
+_TINY: Final = 1e-9
 
 _STATUSES: Final = re.compile("(status|code|outcome|result)$")
 _FAILED: Final = re.compile(r"(?i)^5(\d\d|xx)$|error|fail|timeout|unavailable")
@@ -82,7 +90,7 @@ _FEWEST_SAMPLES, _SURE_SAMPLES = 3, 5
 """The numbers of samples outside a period that give weak evidence, and that show what is usual."""
 
 _ENOUGH_SAMPLES: Final = 40
-"""The length of a series whose first quarter shows what is usual, if no period is given."""
+"""The length of a series that is searched for incidents: twice the baseline of an episode."""
 
 _TAIL: Final = 0.02
 """The share of the usual samples on each side that lie outside the usual range."""
@@ -121,8 +129,6 @@ class Metrics:
     """The imported metrics of a recording."""
 
     source: Final = "metrics"
-    least_in_search: Final = STRONG
-    """The strength that a period from `periods` needs."""
 
     def __init__(self, recording: Recording) -> None:
         self._samples = levels(recording.frame(SAMPLE)).with_columns(
@@ -143,47 +149,49 @@ class Metrics:
         is_idle = self._of_series([each.kind is _LATENCY for each in self._series]) & (_VALUE == 0)
         self._samples = self._samples.filter(~is_idle).drop("labels")
 
-    def clues(self, period: Period) -> list[Clue] | None:
+    def find_clues(self, period: Period) -> list[Clue] | None:
         """Return the clues of a period; ``None`` if no series has enough samples to be judged."""
-        _, before = period.sides
-        figures = _figures(self._with_predecessors(self._with_zeros(before), before), period)
+        during, before = period.sides
+        samples = self._add_zeros(self._samples.filter(during | before), before)
+        figures = _figures(self._with_predecessors(samples, before), period)
         if figures.is_empty():
             return None
         found = (_clue(self._series[row["series"]], row) for row in figures.iter_rows(named=True))
         return [each for each in found if each is not None]
 
-    @cached_property
-    def periods(self) -> list[Period] | None:
-        """When a series was far worse than at its beginning; ``None`` if all are too short.
+    @property
+    def can_be_searched(self) -> bool:
+        """Whether a series is long enough, and has a name that gives its harmful direction."""
+        return not self._searchable.is_empty()
 
-        Only series whose name gives a harmful direction are searched.
-        """
-        kinds = [each.kind for each in self._series]
-        sign = self._of_series([each.sign for each in kinds])
-        rows = self._samples.filter(sign != 0, pl.len().over("series") >= _ENOUGH_SAMPLES)
-        if rows.is_empty():
-            return None
-        beginning = _VALUE.head((pl.len() * SHARE_OF_NORMAL).cast(int))
-        usual = rows.group_by("series").agg(
-            middle=beginning.median(),
-            width=beginning.quantile(1 - _TAIL, "linear") - beginning.quantile(_TAIL, "linear"),
+    @cached_property
+    def _searchable(self) -> pl.DataFrame:
+        is_known = self._of_series([each.kind in _SIGNALS for each in self._series])
+        is_long = pl.len().over("series") >= _ENOUGH_SAMPLES
+        return self._samples.filter(is_known, is_long, _VALUE >= 0)
+
+    def add_to(self, table: Table) -> None:
+        """Add the series that can be searched."""
+        table.services.update(each.service for each in self._series if each.service)
+        rows = self._searchable.with_columns(
+            service=self._of_series([each.service for each in self._series]).cast(pl.String),
+            name=self._of_series(_number_repeated([each.name for each in self._series])),
         )
-        least = pl.col("middle").abs() * self._of_series([each.resolution for each in kinds])
-        ranges = 2 ** (STRONG / self._of_series([each.weight for each in kinds])) - 1
-        is_far = (_VALUE - pl.col("middle")) * sign > ranges * pl.max_horizontal("width", least)
-        marked = rows.join(usual, on="series").with_columns(began="time", mark=is_far)
-        return clusters_of(marked, ["series"], independent=1)
+        kinds = [(each.kind, _signal_of(each)) for each in self._series]
+        for kind, signal in dict.fromkeys(kinds):
+            if signal is not None:
+                own = rows.filter(self._of_series([each == (kind, signal) for each in kinds]))
+                table.add_samples(signal, own.with_columns(level=_level(kind)))
 
     def _of_series(self, values: list[Any]) -> pl.Expr:
         """Return for each sample the value of its series."""
         return pl.lit(pl.Series(values)).gather(pl.col("series"))
 
-    def _with_zeros(self, before: pl.Expr) -> pl.DataFrame:
+    def _add_zeros(self, samples: pl.DataFrame, before: pl.Expr) -> pl.DataFrame:
         """Return the samples, with earlier zeros for counters of errors that began to exist late.
 
         Most exporters create the series of a status when it first occurs.
         """
-        samples = self._samples
         is_error = self._of_series([each.kind is _ERRORS for each in self._series])
         late = samples.filter(is_error, ~before.any().over("series"), form="rate")
         services = pl.DataFrame({"service": [each.service for each in self._series]})
@@ -205,6 +213,37 @@ class Metrics:
         borrowed = usual.filter(pl.col("series") == longest).drop("series").join(new, on="family")
         both = pl.concat([samples, borrowed.select(samples.columns)])
         return both.sort("time", maintain_order=True)
+
+
+def _number_repeated(names: list[str]) -> list[str]:
+    """Return distinct names; series whose labels are hidden may have the same."""
+    seen: Counter[str] = Counter()
+    distinct = []
+    for name in names:
+        seen[name] += 1
+        distinct.append(name if seen[name] == 1 else f"{name} ({seen[name]})")
+    return distinct
+
+
+def _signal_of(series: _Series) -> signals.Signal | None:
+    """Return as what a series is searched for incidents, if at all."""
+    signal = _SIGNALS.get(series.kind)
+    is_about_others = signal is not None and series.limit == HINT
+    return signals.OUTSIDE_METRIC if is_about_others else signal
+
+
+def _level(kind: _Kind) -> pl.Expr:
+    """Return a logarithm of the samples that rises when they become worse.
+
+    Half of a typical value is added first, so that an idle service that wakes up is no incident.
+    """
+    if kind is _SUCCESS:
+        best = _VALUE.max().over("series")
+        return (best - _VALUE + kind.resolution * best + _TINY).log()
+    typical = pl.max_horizontal(_VALUE.median().over("metric"), _VALUE.mean().over("series"))
+    if kind is _FREE:
+        return -(_VALUE + kind.resolution * typical + _TINY).log()
+    return (_VALUE + typical / 2 + _TINY).log()
 
 
 def _of_heading(metric: str, form: str, owner: str, recording: Recording) -> _Series:
@@ -241,7 +280,8 @@ def _described(
     service = None if owner is None or is_about_others else without_pod(owner)
     limit = HINT if kind is _OTHER or is_about_others else math.inf
     family = repr((service or owner, metric, form, shared_labels(labels)))
-    return _Series(service, kind, limit, text, "/s" if form == "rate" else "", family)
+    unit = "/s" if form == "rate" else ""
+    return _Series(service, kind, limit, text, unit, family)
 
 
 def _figures(samples: pl.DataFrame, period: Period) -> pl.DataFrame:

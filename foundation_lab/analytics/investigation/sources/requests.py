@@ -12,13 +12,12 @@ import polars as pl
 from foundation_lab.analytics.changes.comparison import what_changed
 from foundation_lab.analytics.changes.private import without_values
 from foundation_lab.analytics.investigation.clues import HINT, USUAL, Clue, below
-from foundation_lab.analytics.investigation.worst_period import Period, worst_periods
 from foundation_lab.recording.texts.shown import is_shown
-from foundation_lab.recording.traces.attributes import with_routes
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from foundation_lab.analytics.investigation.period import Period
     from foundation_lab.recording.recording import Recording
 
 _PARTS: Final = 10
@@ -32,12 +31,6 @@ _ABOVE_BURSTS: Final = 1.2
 
 _LEAST_SCORE: Final = 5.0
 """By how many standard deviations of Poisson arrivals it must exceed the usual one."""
-
-_FEWEST_OF_ROUTE: Final = 60
-"""The number of requests from which a route is searched for periods: four in each window.
-
-It is lower than that of a service, because `what_changed` must confirm the period of a route.
-"""
 
 _CLIENT_COLUMNS: Final = {"service", "client", "kind"}
 """Slices by these columns alone say no more than the ranking of the services."""
@@ -55,7 +48,7 @@ class Slice(NamedTuple):
     requests: pl.Series
 
 
-def rise_of_traffic(starts: pl.Series, period: Period, weight: float) -> Clue | None:
+def find_rise_of_traffic(starts: pl.Series, period: Period, weight: float) -> Clue | None:
     """Return a clue if requests arrived faster at the start of a period than just before it.
 
     The beginning of the period counts, because a queue stays long after the traffic has fallen.
@@ -90,25 +83,14 @@ class Slices:
     """The requests of a recording by route and by their other attributes.
 
     Attributes:
-        worse: Returns the slices whose latency or errors grew in a period.
+        find_worse: Returns the slices whose latency or errors grew in a period.
     """
 
     def __init__(self, recording: Recording, requests: pl.DataFrame) -> None:
         self._recording, self._requests = recording, requests
-        self.worse = cache(self._worse)
+        self.find_worse = cache(self._find_worse)
 
-    def periods(self) -> list[Period]:
-        """Return when the requests of one route were worse than usual, the worst first."""
-        if not self._recording.calls["operation"].count():
-            return []
-        routes = with_routes(self._recording).select("sequence", "route")
-        rows = self._requests.join(routes, on="sequence", maintain_order="left")
-        if rows["route"].n_unique() == 1:
-            return []
-        by_route = rows.with_columns(service=pl.format("{} {}", "service", "route"))
-        return worst_periods(by_route, _FEWEST_OF_ROUTE)
-
-    def _worse(self, period: Period) -> list[Slice]:
+    def _find_worse(self, period: Period) -> list[Slice]:
         if self._requests.is_empty():
             return []
         during, before = (self._rows.filter(side) for side in period.sides)

@@ -1,0 +1,380 @@
+"""The episodes of one series: rises above the time just before them.
+
+The windows are joined into blocks of 1, 2, 4, ... of them, so a minute's outage and a day's slight
+slowdown are both a few blocks long at some width. At each width, an episode begins where two blocks
+in a row lie above the median of the blocks before them, and lasts until half of the rise is gone.
+It must stand out from the noise that the series has elsewhere at that width. Of episodes that
+overlap, those remain that explain most.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.investigation.chance import score_of_shares
+from foundation_lab.analytics.investigation.period import Period
+from foundation_lab.analytics.investigation.search.signals import GAPS, NEUTRAL, Series, Signal
+from foundation_lab.analytics.investigation.shapes import RARE
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from foundation_lab.analytics.floats import Numbers
+
+LEAST_SCORE: Final = 5.0
+"""The standard deviations by which an episode must stand out. A table has about a million blocks,
+and a normal distribution exceeds this once in three million."""
+
+_INDEPENDENT: Final = 4
+"""At most so many blocks of an episode add to its score, since neighbours are correlated. A longer
+episode gets its due at a larger width."""
+
+_HIGH: Final = LEAST_SCORE / math.sqrt(_INDEPENDENT)
+"""The standard deviations from which a block can be part of an episode with the least score."""
+
+BASELINE: Final = 20
+"""The number of earlier blocks whose median is the usual level."""
+
+_FEWEST_BEFORE: Final = 4
+"""The median of fewer blocks is no usual level; an earlier episode is found from its end."""
+
+FEWEST_BLOCKS: Final = 10
+"""A series with fewer blocks does not show its noise."""
+
+_PATIENCE: Final = 2.5
+"""An episode is over when the series has been as usual for more than two blocks."""
+
+_FAR: Final = math.log(5)
+"""Above this rise, the edges of an episode are sought as if it were this high, so that they include
+the time in which a queue builds up."""
+
+_FEWEST_HITS: Final = 5
+"""Fewer failures or errors are single events, however unlikely."""
+
+_EDGE: Final = 0.1
+"""The share of an episode's length within which half of its rise must happen to be an edge. A sine
+gains a quarter of its rise in that time."""
+
+_QUARTILE: Final = 1.15
+"""Three quarters of a normal distribution lie within so many standard deviations."""
+
+_TINY: Final = 1e-9
+
+_NEARBY_GAPS: Final = 100
+"""The least number of gaps on each side with which a gap is compared."""
+
+_FEWEST_MISSING: Final = 30
+"""The requests that a gap must lack. Among a billion Poisson arrivals, no gap lacks so many."""
+
+
+class Episode(NamedTuple):
+    """A time in which one series was higher than before.
+
+    Attributes:
+        signal: See `Series`.
+        service: See `Series`.
+        name: See `Series`.
+        start: The time of its first observation, in seconds.
+        end: The time of its last one.
+        observations: Their number; for a gap, how many are missing.
+        level: Their mean.
+        usual: The mean before the episode.
+        rise: The logarithm of the factor between the two; for shares, between their odds.
+        score: The standard deviations by which it stands out.
+        has_edge: Whether it began or ended suddenly.
+        is_at_start: Whether the series begins with it. `usual` is then the mean after it.
+        is_at_end: Whether the series ends with it.
+    """
+
+    signal: Signal
+    service: str | None
+    name: str
+    start: float
+    end: float
+    observations: float
+    level: float
+    usual: float
+    rise: float
+    score: float
+    has_edge: bool = True
+    is_at_start: bool = False
+    is_at_end: bool = False
+
+    @property
+    def length(self) -> float:
+        """Its length in seconds."""
+        return self.end - self.start
+
+    @property
+    def period(self) -> Period:
+        """Its start and end."""
+        return Period(self.start, self.end)
+
+    @property
+    def key(self) -> tuple[Signal, str | None, str]:
+        """What identifies its series."""
+        return self.signal, self.service, self.name
+
+
+def find_episodes(series: Series) -> list[Episode]:
+    """Return the episodes of a series in the order of time; they do not overlap."""
+    if series.signal in GAPS:
+        return list(_find_gaps(series))
+    if len(series.counts) < FEWEST_BLOCKS:
+        return []
+    forwards = _Windows(series, is_forwards=True)
+    if np.ptp(forwards.means) <= forwards.least_rise:
+        return []
+    backwards = _Windows(series, is_forwards=False)
+    count = len(series.counts)
+    kept: list[_Span] = []
+    width = 1
+    while count >= width * FEWEST_BLOCKS:
+        spans = list(forwards.find_spans(width))
+        if series.signal not in NEUTRAL:
+            spans += [each.mirror(count) for each in backwards.find_spans(width)]
+        for span in spans:
+            kept = _keep_better(span, kept)
+        width *= 2
+    return [_make_episode(series, span) for span in sorted(kept)]
+
+
+class _Span(NamedTuple):
+    """An episode as a range of windows; `gain` is how much of the series' variance it explains."""
+
+    first: int
+    stop: int
+    level: float
+    usual: float
+    rise: float
+    score: float
+    gain: float
+    has_edge: bool
+
+    def stands_on(self, other: _Span) -> bool:
+        """Return whether this is a further rise from the level of a much longer span."""
+        is_short = self.stop - self.first < (other.stop - other.first) / 5
+        return is_short and self.usual > (other.level + other.usual) / 2
+
+    def mirror(self, windows: int) -> _Span:
+        """Return the span as counted from the other end of so many windows."""
+        return self._replace(first=windows - self.stop, stop=windows - self.first)
+
+
+class _Blocks:
+    """The levels of a series at one width.
+
+    Attributes:
+        levels: The level of each block.
+        usual: The median of the levels before it.
+        rises: The difference between the two.
+        jitter: The standard deviation by which it differs from its neighbours, at least `sampling`.
+    """
+
+    def __init__(self, levels: Numbers, sampling: Numbers) -> None:
+        medians = pl.Series(levels).rolling_median(BASELINE, min_samples=1).to_numpy()
+        self.levels = levels
+        self.usual = np.concatenate([levels[:1], medians[:-1]])
+        self.rises = levels - self.usual
+        self.jitter = np.maximum(_spread(np.diff(levels)) / math.sqrt(2), sampling)
+
+    def find_end(self, first: int) -> int:
+        """Return the block after a rise that begins here, by a cumulative sum (Page, 1954)."""
+        half = min(self.rises[first], self.rises[first + 1], 2 * _FAR) / 2
+        above_half = self.levels[first:] - self.usual[first] - half
+        sums = np.cumsum(above_half.clip(-half, half))
+        is_over = np.maximum.accumulate(sums) - sums > _PATIENCE * half
+        over = is_over.argmax() if is_over.any() else len(sums)
+        return first + int(sums[:over].argmax()) + 1
+
+    def measure_rise(self, first: int, stop: int) -> tuple[float, float]:
+        """Return the rise that some blocks hold, and its score against the noise of the others."""
+        rise = float(np.median(self.levels[first:stop]) - self.usual[first])
+        # After a long episode, the usual level is that of the episode for a while.
+        moves_median = stop - first >= min(first, BASELINE) / 2
+        recovered = stop + BASELINE // 2 if moves_median else stop
+        elsewhere = np.concatenate([self.rises[1:first], self.rises[recovered:]])
+        noise = max(_spread(elsewhere), float(np.median(self.jitter[first:stop])))
+        error = noise / math.sqrt(min(stop - first, _INDEPENDENT))
+        return rise, rise / max(error, _TINY)
+
+
+class _Windows:
+    """The windows of a series, in the direction in which they are searched."""
+
+    def __init__(self, series: Series, *, is_forwards: bool) -> None:
+        order = slice(None, None, 1 if is_forwards else -1)
+        signal, counts, totals = series.signal, series.counts[order], series.totals[order]
+        self.signal, self.counts, self.totals = signal, counts, totals
+        self.is_forwards = is_forwards
+        self.means = totals / counts
+        self.is_share = signal.least_share is not None
+        self.least_rise = signal.floor if signal.least_share is None else signal.least_share
+        errors = np.sqrt(1 / counts[1:] + 1 / counts[:-1])
+        self.deviation = 1.0 if self.is_share else _spread(np.diff(self.means) / errors)
+
+    def find_spans(self, width: int) -> Iterator[_Span]:
+        """Yield the episodes that blocks of so many windows show, and backwards only the last."""
+        starts = np.arange(0, len(self.counts), width)
+        counts = np.add.reduceat(self.counts, starts)
+        means = np.add.reduceat(self.totals, starts) / counts
+        earliest_stop = 1 if self.is_forwards else len(means) - _FEWEST_BEFORE + 1
+        if means[earliest_stop - 1 :].max() - means.min() <= self.least_rise:
+            return
+        blocks = _Blocks(self._stabilise(means), self.deviation / np.sqrt(counts))
+        matters = means - self._restore(blocks.usual) > self.least_rise
+        is_high = matters & (blocks.rises > _HIGH * blocks.jitter)
+        is_high[:_FEWEST_BEFORE] = False
+        searched = 0
+        for first in np.flatnonzero(is_high[:-1] & is_high[1:]).tolist():
+            if first < searched:
+                continue
+            stop = blocks.find_end(first)
+            if stop < earliest_stop:
+                searched = stop
+                continue
+            rise, score = blocks.measure_rise(first, stop)
+            if score >= LEAST_SCORE:
+                searched = stop
+                middle = self._restore(
+                    blocks.usual[first] + min(rise, blocks.rises[first + 1], _FAR) / 2
+                )
+                inside = self._find_edges(slice((first - 1) * width, (stop + 1) * width), middle)
+                if span := self._measure(inside, width, score):
+                    yield span
+
+    def _find_edges(self, near: slice, middle: Numbers) -> slice:
+        """Return the range of windows that exceeds a level by the largest sum."""
+        excess = (self.means[near] - middle).clip(-_FAR, _FAR) * self.counts[near]
+        sums = np.concatenate([[0], np.cumsum(excess)])
+        stop = int((sums - np.minimum.accumulate(sums))[1:].argmax()) + 1
+        first = int(sums[:stop].argmin())
+        return slice(near.start + first, near.start + stop)
+
+    def _measure(self, inside: slice, width: int, score: float) -> _Span | None:
+        """Return the figures of some windows against the baseline, if their rise matters."""
+        first, stop = inside.start, inside.stop
+        before = slice(max(first - BASELINE * width, 0), first)
+        level, usual = self._mean(inside), self._mean(before)
+        count, count_before = float(self.counts[inside].sum()), float(self.counts[before].sum())
+        if self.is_share:
+            hits = level * count
+            rise = _log_odds(level, count) - _log_odds(usual, count)
+            score = min(score, score_of_shares(hits, count, usual * count_before, count_before))
+            if round(hits) < _FEWEST_HITS or score < LEAST_SCORE:
+                return None
+            others = self.counts.sum() - count
+            elsewhere = float(self.totals.sum() - hits) / others
+            if self.signal in NEUTRAL and elsewhere > level * RARE:
+                return None
+            elsewhere = usual
+        else:
+            usual = float(np.median(self.means[before])) if width == 1 else usual
+            rise = level - usual
+            elsewhere = float(np.median(np.delete(self.means, inside)))
+            is_last = stop == len(self.counts) and self.is_forwards
+            is_long = is_last or stop - first > len(self.counts) / FEWEST_BLOCKS
+            if is_long and level - elsewhere < rise / 2 and level - elsewhere < self.least_rise:
+                return None  # it only returned from a dip
+        if rise < self.signal.floor or level - usual < self.least_rise or stop - first == 1:
+            return None
+        high, low = self._stabilise(np.array([level, elsewhere]))
+        gain = count * (high - low) ** 2
+        step = max(round(_EDGE * (stop - first)), 1)
+        sharpest = max(self._jump(first, step), -self._jump(stop, step))
+        return _Span(first, stop, level, usual, rise, score, gain, sharpest >= (level - usual) / 2)
+
+    def _jump(self, window: int, step: int) -> float:
+        """Return by how much the mean of some windows exceeds that of as many before them."""
+        if not 0 < window < len(self.counts):
+            return 0.0
+        earlier = slice(max(window - step, 0), window)
+        return self._mean(slice(window, window + step)) - self._mean(earlier)
+
+    def _mean(self, windows: slice) -> float:
+        return float(self.totals[windows].sum() / self.counts[windows].sum())
+
+    def _stabilise(self, means: Numbers) -> Numbers:
+        """Return values whose noise does not depend on their level.
+
+        After the arcsine transformation, a share of n observations has the variance 1 / n.
+        """
+        return 2 * np.arcsin(np.sqrt(means)) if self.is_share else means
+
+    def _restore(self, levels: Numbers) -> Numbers:
+        """Undo `_stabilise`."""
+        return np.sin(levels / 2) ** 2 if self.is_share else levels
+
+
+def _log_odds(share: float, count: float) -> float:
+    """Return the logarithm of the odds of a share, by Laplace's rule of succession."""
+    return math.log((share * count + 1) / ((1 - share) * count + 1))
+
+
+def _spread(values: Numbers) -> float:
+    """Return the standard deviation of values around 0, ignoring the largest quarter of them."""
+    place = len(values) * 3 // 4
+    return float(np.partition(np.abs(values), place)[place]) / _QUARTILE
+
+
+def _keep_better(new: _Span, kept: list[_Span]) -> list[_Span]:
+    """Return the spans with a new one in place of those that it overlaps, if it explains more."""
+    rivals = [each for each in kept if each.first < new.stop and new.first < each.stop]
+    rivals = [each for each in rivals if not each.stands_on(new)]
+    if new.gain <= sum(each.gain for each in rivals):
+        return kept
+    score = max([new.score, *(each.score for each in rivals)])
+    return [*(each for each in kept if each not in rivals), new._replace(score=score)]
+
+
+def _make_episode(series: Series, span: _Span) -> Episode:
+    margin = min(_EDGE * (span.stop - span.first), BASELINE)
+    return Episode(
+        series.signal,
+        series.service,
+        series.name,
+        start=float(series.first[span.first]),
+        end=float(series.last[span.stop - 1]),
+        observations=float(series.counts[span.first : span.stop].sum()),
+        level=span.level,
+        usual=span.usual,
+        rise=span.rise,
+        score=span.score,
+        has_edge=span.has_edge,
+        is_at_start=span.first <= margin,
+        is_at_end=span.stop >= len(series.counts) - margin,
+    )
+
+
+def _find_gaps(series: Series) -> Iterator[Episode]:
+    """Yield the gaps that are far longer than all others around them."""
+    starts, ends = series.last[:-1], series.first[1:]
+    gaps = ends - starts
+    if len(gaps) < FEWEST_BLOCKS:
+        return
+    is_long = gaps > series.signal.factor * np.median(gaps)
+    for first, stop in _runs(is_long):
+        start, end = float(starts[first]), float(ends[stop - 1])
+        length = end - start
+        begin = max(min(starts.searchsorted(start - 2 * length), first - _NEARBY_GAPS), 0)
+        finish = max(ends.searchsorted(end + 2 * length), stop + _NEARBY_GAPS)
+        nearby = np.concatenate([gaps[begin:first], gaps[stop:finish]])
+        is_at_edge = min(first, len(gaps) - stop) < _FEWEST_BEFORE
+        if is_at_edge or length < series.signal.factor * nearby.max():
+            continue
+        rate = series.counts[begin : first + 1].sum() / (start - series.first[begin])
+        missing = float(rate * length)
+        if missing >= _FEWEST_MISSING:
+            rise = math.log(length / nearby.max())
+            score = LEAST_SCORE * rise / series.signal.floor
+            yield Episode(*series[:3], start, end, missing, 1.0, 0.0, rise, score)
+
+
+def _runs(marks: Numbers) -> list[tuple[int, int]]:
+    """Return the first index and the one after the last of each run of true values."""
+    edges = np.flatnonzero(np.diff(marks, prepend=False, append=False)).tolist()
+    return list(zip(edges[::2], edges[1::2], strict=True))

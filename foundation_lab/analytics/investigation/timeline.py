@@ -1,0 +1,159 @@
+"""The changes that the search found as the frames of an `Investigation`, in words."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final
+
+import polars as pl
+
+from foundation_lab.analytics.investigation.search import signals
+from foundation_lab.analytics.wording import share_text
+from foundation_lab.recording.texts.secrets import without_secrets
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.investigation.search.episodes import Episode
+    from foundation_lab.analytics.investigation.search.incidents import Change
+    from foundation_lab.analytics.investigation.search.windows import Table
+    from foundation_lab.analytics.investigation.verdict import Verdict
+
+INCIDENTS: Final = {
+    "start": pl.Float64,
+    "end": pl.Float64,
+    "length": pl.Float64,
+    "symptom": pl.String,
+    "requests": pl.Int64,
+    "harm": pl.Float64,
+    "routes": pl.List(pl.String),
+    "service": pl.String,
+    "confidence": pl.String,
+    "cause_confidence": pl.String,
+    "evidence": pl.String,
+}
+"""The columns of `Investigation.incidents`."""
+
+OTHER_CHANGES: Final = {"start": float, "end": float, "kind": str, "text": str}
+"""The columns of `Investigation.other_changes`."""
+
+_NO_REQUEST, _NO_LINE = "no request was recorded", "nothing was logged"
+SILENCES: Final = (_NO_REQUEST, _NO_LINE)
+"""How the symptom of a silence begins."""
+
+_NEARLY_ALL: Final = 0.75
+"""Routes are named if they have this share of the harm, but not of the requests."""
+
+_MEANINGS: Final = {
+    "recurring": "this recurs every day",
+    "warm-up": "this is a warm-up, or began before the recording",
+    "drift": "this came and went gradually, as with the daily load",
+    "mix": "the mix of requests changed",
+}
+
+
+def describe_incident(
+    change: Change, verdict: Verdict | None, table: Table, weight: float
+) -> dict[str, object]:
+    """Return a row of `Investigation.incidents`.
+
+    Args:
+        change: The incident.
+        verdict: The verdict on its period. Without one, its heaviest witness is the suspect.
+        table: The series in which it was found.
+        weight: The number of requests that each one stands for.
+    """
+    if verdict is not None:
+        service, is_clear = verdict.service, verdict.is_clear
+    else:
+        suspects = change.suspects if table.has_several_services else []
+        service, is_clear = suspects[0].service if suspects else None, False
+    is_gap = change.lead.signal is signals.SILENCE
+    requests = change.lead.observations if is_gap else table.count_requests(change.period)
+    row: dict[str, object] = {
+        "start": change.start,
+        "end": change.end,
+        "length": change.end - change.start,
+        "symptom": describe_symptom(change, weight),
+        "requests": round(weight * requests),
+        "harm": weight * change.harm,
+        "routes": list_routes(change),
+        "confidence": "high" if change.is_sure else "low",
+    }
+    if service is not None:
+        row["service"] = service
+        row["cause_confidence"] = "high" if is_clear else "low"
+        row["evidence"] = "strong" if is_clear and change.is_sure else "weak"
+    return row
+
+
+def list_other_changes(changes: list[Change], weight: float) -> pl.DataFrame:
+    """Return `Investigation.other_changes`."""
+    rows = []
+    for change in changes:
+        if change.kind != "incident":
+            text = f"{describe_symptom(change, weight)}; {_meaning_of(change)}"
+            rows.append((change.start, change.end, change.kind, text))
+    return pl.DataFrame(rows, OTHER_CHANGES, orient="row").sort("start", "end")
+
+
+def describe_symptom(change: Change, weight: float) -> str:
+    """Return what users saw, or else what was seen within the system."""
+    texts = []
+    for signal in signals.SEEN_BY_USERS:
+        own = [each for each in change.episodes if each.signal is signal]
+        if own:
+            is_confined = bool(_confining_routes(own))
+            main = next((each for each in own if bool(each.name) == is_confined), own[0])
+            texts.append(_describe(main, weight))
+    return ", and ".join(texts) or _describe(change.lead, weight)
+
+
+def list_routes(change: Change) -> list[str]:
+    """Return the routes to which an incident was confined; none if it was not."""
+    if change.lead.signal not in signals.SEEN_BY_USERS:
+        return []
+    return _confining_routes([e for e in change.episodes if e.signal is change.lead.signal])
+
+
+def _confining_routes(episodes: list[Episode]) -> list[str]:
+    """Return the routes that have nearly all the excess of some episodes of one signal."""
+
+    def excess(own: list[Episode]) -> float:
+        return sum(each.observations * (each.level - each.usual) for each in own)
+
+    of_routes = [each for each in episodes if each.name]
+    of_all = [each for each in episodes if not each.name]
+    if of_all:
+        requests = sum(each.observations for each in of_all)
+        is_few = sum(each.observations for each in of_routes) < _NEARLY_ALL * requests
+        if not is_few or excess(of_routes) < _NEARLY_ALL * excess(of_all):
+            return []
+    return list(dict.fromkeys(without_secrets(each.name) for each in of_routes))
+
+
+def _meaning_of(change: Change) -> str:
+    if change.kind != "shift":
+        return _MEANINGS[change.kind]
+    if change.lead.is_at_start:
+        return "the system then became better for good"
+    return "this is a lasting shift, as after a release"
+
+
+def _describe(episode: Episode, weight: float) -> str:
+    service, name = episode.service, without_secrets(episode.name)
+    requests = f"requests for {name}" if name else "requests"
+    now, usual = share_text(episode.level), share_text(episode.usual)
+    times = f"{math.exp(episode.rise):,.1f} times as long"
+    missing = f"{weight * episode.observations:,.0f}"
+    place = "" if service is None else f" in {service}"
+    texts = {
+        signals.FAILURES: f"{now} of the {requests} failed instead of {usual}",
+        signals.LATENCY: f"{requests} took {times}",
+        signals.SILENCE: f"{_NO_REQUEST}, although about {missing} were due",
+        signals.LOG_SILENCE: f"{_NO_LINE}, although about {missing} lines were due",
+        signals.MIX: f"{name} had {now} of the requests instead of {usual}",
+        signals.OWN_FAILURES: f"{service} failed in {now} of its requests instead of {usual}",
+        signals.OWN_TIME: f"{f'calls from {name} to ' if name else ''}{service} took {times}",
+        signals.SHAPE: f"{service} made other calls than usual: {name}",
+        signals.LOGGED_ERROR: f'an error was logged more often{place}: "{name}"',
+    }
+    return texts.get(episode.signal, f"{name} was far worse than before")
