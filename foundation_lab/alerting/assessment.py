@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from foundation_lab.alerting.history import AlertHistory
 from foundation_lab.alerting.notifying.notifiers import Receiver
@@ -116,7 +116,7 @@ class Assessment:
 
 def assess(
     histories: AlertHistory | Mapping[str, AlertHistory],
-    incidents: Iterable[tuple[Moment, Moment] | tuple[Moment, Moment, str]],
+    incidents: Iterable[tuple[Moment, Moment] | tuple[Moment, Moment, str]] | pl.DataFrame,
     *,
     grace: float = GRACE,
 ) -> Assessment:
@@ -127,7 +127,8 @@ def assess(
             rules, a mapping from their names.
         incidents: Start, end and optionally the name of each incident, for instance from
             `known_faults`. Times are seconds or, if the recording has a date, dates or times of day
-            as in `Clock.seconds`.
+            as in `Clock.seconds`. Or a frame with the columns `start`, `end` and optionally `name`
+            or `symptom`, such as the `incidents` of `analytics.investigate`.
         grace: How long the effects of an incident may last, in seconds.
 
     Raises:
@@ -147,7 +148,7 @@ def assess(
     clock = next((history.clock for history in sets.values()), Clock())
     known = sorted(
         Incident(clock.seconds(each[0], "incident"), clock.seconds(each[1], "incident"), *each[2:])
-        for each in incidents
+        for each in _rows_of(incidents)
     )
     for each in known:
         if not reached(each.start, each.end):
@@ -180,6 +181,20 @@ def assess(
         _frame(of_alerts, _ALERTS),
         _frame(of_rules, _BY_RULE),
     )
+
+
+def _rows_of(incidents: Iterable[Sequence[Any]] | pl.DataFrame) -> Iterable[Sequence[Any]]:
+    """Return start, end and optionally the name of each incident."""
+    from foundation_lab.recording.dataframes import is_frame, to_polars  # noqa: PLC0415  (polars)
+
+    if not is_frame(incidents):
+        return cast("Iterable[Sequence[Any]]", incidents)
+    frame = to_polars(incidents)
+    if not {"start", "end"} <= set(frame.columns):
+        raise ValueError(f"the incidents need the columns start and end; they have {frame.columns}")
+    names = [each for each in ("name", "symptom") if each in frame.columns]
+    rows = frame.select("start", "end", *names[:1]).iter_rows()
+    return [(start, end, *map(str, filter(None, name))) for start, end, *name in rows]
 
 
 class _Alert(NamedTuple):

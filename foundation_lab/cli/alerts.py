@@ -63,9 +63,10 @@ def alerts(
     incidents: Annotated[
         str | None,
         typer.Option(
-            metavar="faults|FILE",
-            help="Show how well each rule finds incidents: the injected faults, or those in a "
-            "table with the columns start and end, as dates or in seconds of the recording.",
+            metavar="faults|found|FILE",
+            help="Show how well each rule finds incidents: the injected faults, those that are "
+            "found in the recording as in its report, or those in a table "
+            "with the columns start and end, as dates or in seconds of the recording.",
         ),
     ] = None,
     alertmanager: Annotated[
@@ -296,19 +297,34 @@ def _draw(found: Assessment, file: Path) -> None:
 
 
 def _incidents(recording: Recording | None, given: str, clock: Clock) -> list[Incident]:
-    """Return the injected faults, or the incidents in a table."""
+    """Return the injected faults, the incidents that are found, or those in a table."""
     from foundation_lab.alerting import known_faults
     from foundation_lab.errors import InvalidFile
     from foundation_lab.scenario.alerts.incidents import incidents_in
 
+    if given == "found":
+        return _find_incidents(recording)
     if given != "faults":
         return incidents_in(Path(given), clock, _note)
     if recording is None:
         refuse("a server has no injected faults; give a table of incidents: --incidents FILE")
     found = known_faults(recording)
     if not found:
-        message = (
-            "no fault was injected in this recording; give a table of incidents: --incidents FILE"
+        raise InvalidFile(
+            "no fault was injected in this recording; give a table of incidents: --incidents FILE, "
+            "or have them searched for: --incidents found"
         )
-        raise InvalidFile(message)
     return found
+
+
+def _find_incidents(recording: Recording | None) -> list[Incident]:
+    """Return the incidents of `analytics.investigate`."""
+    from foundation_lab.alerting import Incident
+    from foundation_lab.analytics import investigate
+
+    if recording is None:
+        refuse("a server is not searched for incidents; give a table of them: --incidents FILE")
+    found = investigate(recording)
+    if found.incidents.is_empty():
+        _note(f"no incident was found, so every alert counts as false. {found.sentences[0]}")
+    return [Incident(*row) for row in found.incidents.select("start", "end", "symptom").rows()]

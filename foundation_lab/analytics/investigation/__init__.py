@@ -1,11 +1,11 @@
 """What changed in a recording, which service explains it, and what happened at the same time.
 
-`traces` prepares the calls. `worst_period` finds periods in which requests as a whole were worse,
-and `clusters` those in which few of them were. `blame` ranks the services by times, errors and
-`shapes` of traces. `findings` chooses among the periods.
+`search` finds the incidents in a table of windows, which `inquiry` fills for a recording in memory,
+and `survey` for one that is too large to load.
 
-`sources` finds `clues` in logs, metrics and routes, and `verdict` weighs them against the traces.
-`inquiry` combines these steps, and `result` puts the answer into words. Start with `investigation`.
+For the `period` of each incident, `blame` ranks the services by the times, errors and `shapes` of
+their `traces`. `sources` finds `clues` in logs, metrics and routes, and `verdict` weighs them
+against the traces. `timeline` and `result` put the answer into words. Start with `investigation`.
 """
 
 from foundation_lab.analytics.investigation.blame import service_blame
