@@ -145,17 +145,19 @@ def _change(evidence: Evidence) -> str:
         parts.append(found.traffic)
     if found.confidence == "low":
         parts.append("this may be chance")
+    return f"{'; '.join([*parts, *_cause(found)])}."
+
+
+def _cause(found: Investigation) -> list[str]:
     if found.is_silence:
-        parts.append("the system or its logging was down, or nothing reached it")
-    elif found.has_one_service:
-        pass  # it is often named after its file, and what it calls is not recorded
-    elif not is_strong:
-        parts.append("the cause is unclear")
-    elif _has_alternatives(found):
-        parts.append(f"the cause is probably {found.service}")
-    elif not found.affected:  # the only service of a log is often named after its file
-        parts.append(f"the cause is in {found.service} or behind it")
-    return f"{'; '.join(parts)}."
+        return ["the system or its logging was down, or nothing reached it"]
+    if found.has_one_service:  # it is often named after its file, and its callees are not recorded
+        return []
+    if found.evidence != "strong":
+        return ["the cause is unclear"]
+    if _has_alternatives(found):
+        return [f"the cause is probably {found.service}"]
+    return [] if found.affected else [f"the cause is in {found.service} or behind it"]
 
 
 def _is_only_a_rise(evidence: Evidence) -> bool:
