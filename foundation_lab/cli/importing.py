@@ -24,7 +24,9 @@ ReadingOptions = Annotated[
         "--set",
         metavar="KEY=VALUE",
         help="For logs and tables: a column, such as time=timestamp, or how values are read, such "
-        "as unit=ms, time_zone=Europe/Berlin or client_errors=error; may be repeated.",
+        "as unit=ms, time_zone=Europe/Berlin or client_errors=error; may be repeated. For a log in "
+        "a layout of your own, format= takes the server's format, its file (nginx.conf:main), or a "
+        "pattern such as '{method} {path} {status} in {duration}ms'.",
     ),
 ]
 Start = Annotated[
@@ -59,6 +61,7 @@ _OWN_OPTIONS = {"path", "more", "period", "workers", "executor", "scratch"}
     "import",
     epilog=examples(
         "import access.log",
+        "import access.log --set format=/etc/nginx/nginx.conf:main",
         "import access.csv --set time=timestamp --set duration=ms",
         "import http://localhost:16686 --last 1h",
     ),

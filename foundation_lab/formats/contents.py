@@ -36,7 +36,7 @@ MOST: Final = 100
 _FILES_NAMED: Final = 3
 """A note on more files, such as those of a folder, names only the first."""
 
-_FIGURES: Final = re.compile(r"[\d.,]+")
+_FIGURES: Final = re.compile(r"[\d.,]+|A line seems to have .*")
 
 _SHOWN: Final = ("service", "client", "operation", "error")
 """The columns that reports show, and that may contain URLs."""
@@ -85,6 +85,7 @@ class Contents:
         self.after_spans: Callable[[], None] | None = None
         self._listed: list[str] = []
         self._notes: Counter[tuple[str, Path]] = Counter()
+        self._examples: dict[str, tuple[Path, str]] = {}
         self._parts: defaultdict[Key, GrowingPart] = defaultdict(GrowingPart)
 
     def add(
@@ -132,9 +133,21 @@ class Contents:
         for text in texts:
             self._notes.setdefault((_shown(text), path), 0)
 
+    def has_note(self, path: Path, beginnings: tuple[str, ...]) -> bool:
+        """Return whether a remark on a file begins with one of some texts."""
+        return any(own == path and text.startswith(beginnings) for text, own in self._notes)
+
     def doubt(self, path: Path, text: str) -> None:
         """Add a sign that a file was misread, with the remedy; the user gets a warning."""
         self.doubts.append(f"{path}: {without_secrets(text)}")
+
+    def show_example(self, path: Path, title: str, text: str) -> None:
+        """Add a remark that quotes a line; of all with one title, only the first is kept."""
+        self._examples.setdefault(title, (path, text))
+
+    def has_example(self, title: str) -> bool:
+        """Return whether there is an example with a title."""
+        return title in self._examples
 
     def count(self, path: Path, what: str, number: int) -> None:
         """Add to a number that the notes state unless it is 0."""
@@ -156,7 +169,9 @@ class Contents:
                 subject = f"{path} and {len(paths[text]) - 1:,} more files"
                 number = sum(self._notes[text, each] for each in paths[text])
             lines.append(f"{subject}: {text}: {number:,}" if number else f"{subject}: {text}")
-        return lines
+        return lines + [
+            f"{path}: {title}: {text}" for title, (path, text) in self._examples.items()
+        ]
 
     def skip(self, path: Path, position: str, reason: object, count: int = 1) -> None:
         """Add one or more parts that could not be read for the same reason."""
@@ -229,7 +244,9 @@ class Contents:
         self._listed += map(moved, other._listed[: MOST - len(self._listed)])
         for (text, own), number in other._notes.items():
             self._notes[text, path or own] += number
-        # Each part would raise the same doubt, with other figures.
+        for title, (own, text) in other._examples.items():
+            self.show_example(path or own, title, text)
+        # Each part would raise the same doubt, with other figures and another line.
         known = {_FIGURES.sub("", doubt) for doubt in self.doubts}
         doubts = map(moved, other.doubts)
         self.doubts += [doubt for doubt in doubts if _FIGURES.sub("", doubt) not in known]

@@ -11,6 +11,8 @@ from foundation_lab.tables.parse_options import DateOrder, Decimal, ParseOptions
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
+    from foundation_lab.formats.logs.layouts.compiling import LineFormat
+
 UnknownOutcome: TypeAlias = Literal[
     "ok", "error", "timeout", "rejected", "cancelled", "skip", "refuse"
 ]
@@ -48,6 +50,7 @@ class Options:
         client_errors: The outcome of a 4xx; by default the side that wrote the file decides.
         keep_fields: Fields that become attributes, even if they are private.
         drop_fields: Fields that do not become attributes.
+        formats: The formats that the argument `format` may stand for.
     """
 
     parsing: ParseOptions
@@ -59,6 +62,7 @@ class Options:
     client_errors: ClientErrors | None = None
     keep_fields: tuple[str, ...] = ()
     drop_fields: tuple[str, ...] = ()
+    formats: tuple[LineFormat, ...] = ()
 
     def __post_init__(self) -> None:
         for argument, value, choices in (

@@ -21,6 +21,7 @@ from foundation_lab.formats.contents import Contents, name_of
 from foundation_lab.formats.large.estimate import sizes_of
 from foundation_lab.formats.large.importing import LargeImport, needs_parts
 from foundation_lab.formats.large.workers import Execution
+from foundation_lab.formats.logs.layouts.configuration import read_formats
 from foundation_lab.formats.options import ClientErrors, Options, UnknownOutcome, field_names
 from foundation_lab.formats.pipes import Pipes
 from foundation_lab.formats.recognition import read_any_table
@@ -63,6 +64,7 @@ def read(
     last: float | str | None = None,
     metric: str | Sequence[str] = (),
     sample_rate: float | None = None,
+    format: str | Path | None = None,  # noqa: A002  (the servers' word)
     unit: str | None = None,
     unknown_outcome: UnknownOutcome | None = None,
     client_errors: ClientErrors | None = None,
@@ -171,6 +173,8 @@ def read(
         durations: median 2.62 s, longest 5.00 s
         ...shop.log: access log in common or combined format; columns: time=time (the end),
         duration=field_8 (s), operation=request, outcome=status
+        ...shop.log: the first call of the access log in common or combined format:
+        time=02/Mar/2026:12:00:01 +0000 | request=GET /cart | status=200 | field_8=0.250. If ...
     """
     parsing = ParseOptions(encoding, decimal, date_order, time_unit, time_zone)
     options = Options(
@@ -181,6 +185,7 @@ def read(
         client_errors=client_errors,
         keep_fields=field_names(keep_fields),
         drop_fields=field_names(drop_fields),
+        formats=read_formats(format),
     )
     execution = _execution(workers, executor, scratch)
     if is_url(path) and not more:
@@ -216,6 +221,7 @@ def read_calls(
     parent: str | None = None,
     period: tuple[Moment | None, Moment | None] = (None, None),
     sample_rate: float | None = None,
+    format: str | Path | None = None,  # noqa: A002  (the servers' word)
     unit: str | None = None,
     unknown_outcome: UnknownOutcome | None = None,
     client_errors: ClientErrors | None = None,
@@ -252,13 +258,14 @@ def read_calls(
     In **access logs**, the operation is the method and path, such as ``GET /cart``. A request
     without a duration counts for rates and failures; its `duration` is null. W3C's `time-taken` is
     in seconds if it has decimals or comes from CloudFront or Tomcat, else in milliseconds. In the
-    common and combined formats, the duration is an appended field. A list of nginx's attempts
+    common and combined formats, the duration is an appended field; give `format` to be sure.
+    A list of nginx's attempts
     (``0.401, 0.404``) is one field. Pass ``start="time"`` or ``time="time"`` to say whether the
     logged time is the request's start or end; otherwise the field's form decides:
 
     | field | read as | the logged time is |
     |---|---|---|
-    | `0.250`, `rt=0.250` | seconds; of several, the largest | the end, as in nginx |
+    | `0.250`, `rt=0.250` | seconds; of several, the longest in every line | the end, as in nginx |
     | `250ms` | its unit | what the order of the lines shows, else the start |
     | a whole number | refused without `unit` | likewise |
     | several whole numbers | no duration, until `duration="field_11"` chooses | likewise |
@@ -286,6 +293,13 @@ def read_calls(
         parent: The id of the call that made this one.
         period: The `start` and the `end` of `read`; either may be ``None``.
         sample_rate: As for `read`.
+        format: The format of a log in text. That of nginx, Apache, gunicorn, HAProxy or Envoy may
+            be pasted from the configuration, with or without its directive and its quotation marks.
+            Or give the file, as ``"nginx.conf:main"``; without a name, the format that fits the
+            lines is taken. For an application, give a pattern such as
+            ``"{method} {path} {status} in {duration}ms"``, in which ``{}`` skips a word and ``...``
+            any text, or a regular expression with named groups. Its fields are named as columns
+            are, and without ``{time}`` a line has the time of its log record.
         unit: The unit of durations (``s``, ``ms``, ``us``, ``ns``), if neither the heading nor the
             values name it.
         unknown_outcome: The outcome of calls whose status has no known meaning, such as ``000``;
@@ -348,6 +362,7 @@ def read_calls(
         client_errors=client_errors,
         keep_fields=field_names(keep_fields),
         drop_fields=field_names(drop_fields),
+        formats=read_formats(format),
     )
     execution = _execution(workers, executor, scratch)
     return _read([path, *more], options, AskedPeriod(*period, time_zone), sample_rate, execution)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import codecs
 import re
 from dataclasses import replace
-from itertools import chain
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
@@ -19,18 +19,37 @@ from foundation_lab.formats.agents.langfuse import (
 )
 from foundation_lab.formats.documents import BEGINNING, failure_of
 from foundation_lab.formats.logs.har import read_har
-from foundation_lab.formats.logs.lines import LINE, lines_of
+from foundation_lab.formats.logs.layouts.explaining import (
+    GIVE_FORMAT,
+    NAMES_REQUEST,
+    explain_misfit,
+    find_possible_durations,
+    has_time,
+    propose_format,
+)
+from foundation_lab.formats.logs.line_formats import COMMON
+from foundation_lab.formats.logs.lines import LINE, read_lines
 from foundation_lab.formats.logs.load_tests import read_gatling_binary, read_jmeter_xml
 from foundation_lab.formats.logs.logfmt import is_logfmt
 from foundation_lab.formats.logs.loki import read_loki
-from foundation_lab.formats.logs.plain_logs import is_plain_log, read_plain_log
+from foundation_lab.formats.logs.plain_logs import (
+    NO_TIMES,
+    has_more_than_calls,
+    is_plain_log,
+    read_plain_log,
+)
 from foundation_lab.formats.logs.structured_logs import (
     holds_messages,
     read_json_log,
     read_logfmt,
     read_messages,
 )
-from foundation_lab.formats.logs.text_logs import format_of, read_text_log
+from foundation_lab.formats.logs.text_logs import (
+    SAMPLE,
+    choose_given_format,
+    read_text_log,
+    recognise_format,
+)
 from foundation_lab.formats.logs.w3c import FIELDS, read_w3c
 from foundation_lab.formats.messages.log_tables import with_usual_headings
 from foundation_lab.formats.messages.records import MESSAGES
@@ -54,7 +73,7 @@ from foundation_lab.formats.traces.otlp import read_otlp
 from foundation_lab.formats.traces.otlp_protobuf import is_protobuf, read_otlp_protobuf
 from foundation_lab.formats.traces.xray import read_xray, read_xray_summaries
 from foundation_lab.formats.traces.zipkin import read_zipkin
-from foundation_lab.tables.agreement import head_of_file
+from foundation_lab.tables.agreement import agreed, head_of_file
 from foundation_lab.tables.encodings import unicode_encoding
 from foundation_lab.tables.files import (
     BINARY_TABLES,
@@ -63,7 +82,7 @@ from foundation_lab.tables.files import (
     read_parts,
     read_table,
 )
-from foundation_lab.tables.layout import Layout, find_layout
+from foundation_lab.tables.layout import MAX_LINES_ABOVE, Layout, find_layout, records
 from foundation_lab.tables.table import Table
 
 if TYPE_CHECKING:
@@ -197,6 +216,10 @@ _NOT_READ: Final = {
     rb"\A.{0,20}\x06Result.{0,200}BytesOut": (
         "binary results of vegeta; convert them with: vegeta encode --to json"
     ),
+    rb"\n# Query_time: [\d.]+ +Lock_time: ": (
+        "a slow query log of MySQL, which has several lines for each statement; set "
+        "log_output=TABLE, and export start_time and query_time of mysql.slow_log as CSV"
+    ),
     rb'"root_group"\s*:': "totals of k6, without the times of requests; use --out json=FILE",
     rb"(?i)\A\s*<(?:!doctype html|html)": (
         "a web page, perhaps of a login or an error, and not telemetry; check the URL and the "
@@ -210,6 +233,9 @@ _NOT_READ: Final = {
 
 _TYPE: Final = re.compile(r"(?:U?Int|Float|Date(?:Time)?)\d*|String|Bool|UUID|IPv[46]|\w+\(.*\)")
 """A type of ClickHouse."""
+
+_OBJECT: Final = r'^(?:\[?\{|"[^"]*"\s*:)'
+"""A line of JSON."""
 
 _UNKNOWN: Final = (
     "not a known format; give an access log, a log with a time on each line, JSON lines, logfmt, "
@@ -317,8 +343,63 @@ def _read_text(path: Path, head: bytes, options: Options, contents: Contents) ->
     text = head.decode(errors="replace")
     uncoloured = re.sub(r"\x1b\[[0-9;]*m", "", text).strip()
     filled = list(filter(None, uncoloured.replace("\r", "\n").split("\n")))  # faster than a pattern
-    lines = pl.Series(filled or [""]).str.strip_chars()
-    objects = lines.str.contains(r'^(?:\[?\{|"[^"]*"\s*:)')
+    lines = pl.Series(filled or [""]).str.strip_chars(" \ufeff")
+    if known := _below_text(head):
+        _read_documents(path, known, contents)
+    elif options.formats:
+        _read_in_given_format(path, head, lines, options, contents)
+    else:
+        _read_lines(path, head, lines.str.strip_chars(), options, contents)
+
+
+def _below_text(head: bytes) -> _Format | None:
+    """Return the format of traces that stand below other text, such as a collector's messages."""
+    beginnings = islice(BEGINNING.finditer(head), MAX_LINES_ABOVE)
+    found = (_by_beginning(head[each.start() : each.start() + 5000]) for each in beginnings)
+    return next(filter(None, found), None)
+
+
+def _read_in_given_format(
+    path: Path, head: bytes, lines: pl.Series, options: Options, contents: Contents
+) -> None:
+    """Read a text with the user's format, which may also be meant for other files of the import."""
+    lines = lines.filter(lines != "")
+    form = choose_given_format(path, lines.head(SAMPLE), options)
+    form = form or choose_given_format(path, lines, options)
+    are_objects = 2 * lines.str.contains(_OBJECT).sum() > len(lines)
+    requests = lines.filter(lines.str.contains(NAMES_REQUEST))
+    if form is not None and not (are_objects and form.is_searched):
+        if has_more_than_calls(lines, form):
+            read_plain_log(path, lines, options, contents)
+        else:
+            read_text_log(path, read_lines(path, options.parsing.encoding), form, options, contents)
+        return
+    # The lines may be wrapped in JSON or in a table, or come later in the file.
+    problem = "no line has the given format"
+    line = next(iter(requests), lines[0])
+    misfit = explain_misfit(options.formats, line)
+    is_access_log = not are_objects and 2 * len(requests) > len(lines)
+    timings = len(contents.all_timings)
+    names = tuple(each.dialect.name for each in options.formats)
+    try:
+        _read_lines(path, head, lines.str.strip_chars(), options, contents)
+    except InvalidFile:
+        if are_objects and not len(requests):
+            raise
+        raise InvalidFile(f"{path}: {problem}. {misfit}") from None
+    if agreed("has the format", contents.has_note(path, names), any):
+        return
+    if is_access_log:
+        raise InvalidFile(f"{path}: {problem}. {misfit}")
+    if len(contents.all_timings) > timings or not are_objects:
+        contents.doubt(path, f"{problem}, so the file was read without it. {misfit}")
+
+
+def _read_lines(
+    path: Path, head: bytes, lines: pl.Series, options: Options, contents: Contents
+) -> None:
+    text = head.decode(errors="replace")
+    objects = lines.str.contains(_OBJECT)
     wanted, json = _wanted(options), BEGINNING.search(head)
     layout = find_layout(text, wanted)
     known = set(map(letters, wanted)).intersection(map(letters, layout.headings))
@@ -335,18 +416,77 @@ def _read_text(path: Path, head: bytes, options: Options, contents: Contents) ->
         read_metric_table(table, replace(options, headings={"time": "Label"}), contents)
     elif not options.holds and not (known and _has_headings(layout)) and is_plain_log(lines):
         read_plain_log(path, lines, options, contents)
-    elif not is_table and (form := format_of(lines.filter(~objects), int(objects.sum()) // 10 + 1)):
-        read_text_log(path, lines_of(path, options.parsing.encoding), form, options, contents)
+    elif not is_table and (
+        form := recognise_format(lines.filter(~objects), int(objects.sum()) // 10 + 1)
+    ):
+        read_text_log(path, read_lines(path, options.parsing.encoding), form, options, contents)
+        if form is not COMMON:
+            _doubt_missing_durations(path, lines, options, contents)
     elif not is_table and (json or 2 * lines.str.contains(r' \{".*\}$').sum() > len(lines)):
         _read_json(path, head, options, contents)
+        _doubt_missing_durations(path, lines, options, contents)
     elif not is_table and is_logfmt(lines.head(1000)):
         read_logfmt(path, options, contents)
+        _doubt_missing_durations(path, lines, options, contents)
     else:
-        prose = len(layout.headings) < 2 or max(map(len, layout.headings)) > 60 or "\0" in text
-        is_other = lines[0].startswith(("[", "{", "<", "%PDF"))  # a log, or a document
-        if not options.holds and not known and (prose or is_other):
-            raise UnknownFormat(f"{path}: {_UNKNOWN}. It begins with {lines[0][:80]!r}")
+        _read_rest_as_table(path, (text, lines), layout, options, contents)
+
+
+def _read_rest_as_table(
+    path: Path, head: tuple[str, pl.Series], layout: Layout, options: Options, contents: Contents
+) -> None:
+    """Read a text in no other format, given its beginning as a whole and in lines."""
+    (text, lines), wanted = head, _wanted(options)
+    known = set(map(letters, wanted)).intersection(map(letters, layout.headings))
+    prose = len(layout.headings) < 2 or max(map(len, layout.headings)) > 60 or "\0" in text
+    is_other = lines[0].startswith(("[", "{", "<", "%PDF"))  # a log, or a document
+    if not options.holds and not known and (prose or is_other):
+        raise _unknown_format(path, lines)
+    try:
         read_any_table(read_table(path, wanted, options.parsing), options, contents)
+    except InvalidFile:
+        if len(known) > 1 or options.headings or not _is_rather_log(text, layout):
+            raise
+        raise _unknown_format(path, lines) from None
+
+
+def _is_rather_log(text: str, layout: Layout) -> bool:
+    """Return whether a text that could not be read as a table does not look like one."""
+    first = islice(records(text[layout.offset :], layout.separator), MAX_LINES_ABOVE)
+    widths = [len(record.values) for record in first]
+    is_ragged = 2 * widths.count(len(layout.headings)) <= len(widths) and len(set(widths[1:])) > 1
+    heading = " ".join(layout.headings)
+    is_sentence = re.search(r"(?:[^\W\d]+ ){3}.*\d", max(layout.headings, key=len, default=""))
+    return is_ragged or bool(is_sentence or re.search(NAMES_REQUEST, heading))
+
+
+def _unknown_format(path: Path, lines: pl.Series) -> UnknownFormat:
+    """Return the refusal of a text, with its cause if it is a log."""
+    requests = lines.filter(lines.str.contains(NAMES_REQUEST))
+    if requests.is_empty():
+        return UnknownFormat(f"{path}: {_UNKNOWN}. {propose_format(lines[0])}")
+    if not any(map(has_time, lines.head(SAMPLE))):
+        return UnknownFormat(f"{path}: a log without times; {NO_TIMES}")
+    problem = "not a known format, but its lines name requests"
+    return UnknownFormat(f"{path}: {problem}; {GIVE_FORMAT}. {propose_format(requests[0])}")
+
+
+def _doubt_missing_durations(
+    path: Path, lines: pl.Series, options: Options, contents: Contents
+) -> None:
+    """Warn if requests were read without durations, although some key may hold them."""
+    timings = [each for each in contents.all_timings if each.path == path]
+    is_timed = any(each.duration or (each.start and each.time) for each in timings)
+    names_requests = 2 * lines.head(SAMPLE).str.contains(NAMES_REQUEST).sum() > min(
+        len(lines), SAMPLE
+    )
+    if is_timed or "duration" in options.headings or not (timings or names_requests):
+        return
+    if keys := find_possible_durations(lines.head(100)):
+        remedy = f"set duration and unit, set duration={NO_COLUMN}, or {GIVE_FORMAT}"
+        contents.doubt(
+            path, f"no duration was read, but {' or '.join(keys[:5])} may be one; {remedy}"
+        )
 
 
 def _has_headings(layout: Layout) -> bool:

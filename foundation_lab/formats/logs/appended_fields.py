@@ -1,7 +1,8 @@
-"""Find the duration among the fields that servers append to the common or combined format.
+"""Read a log like the common or combined format, whose own format the user has not given.
 
-These fields have no headings. One that is written as ``rt=0.250`` has the name ``rt``; the others
-are named by their position, from ``field_8`` on.
+Its appended fields have no headings. One that is written as ``rt=0.250`` has the name ``rt``; the
+others are named by their position, from ``field_8`` on. A field is taken for the duration without a
+warning only if nothing else can be. Otherwise the import asks for the format.
 """
 
 from __future__ import annotations
@@ -12,9 +13,15 @@ from functools import partial
 from statistics import median
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-import polars as pl
-
 from foundation_lab.errors import InvalidFile
+from foundation_lab.formats.logs.layouts.compiling import add_up_attempts
+from foundation_lab.formats.logs.layouts.explaining import (
+    GIVE_FORMAT,
+    NAMES_REQUEST,
+    STATUSES,
+    propose_format,
+)
+from foundation_lab.formats.logs.layouts.variables import JOINT, NUMBER
 from foundation_lab.formats.logs.line_formats import COMMON, QUOTED, UNTIL_STATUS
 from foundation_lab.formats.options import NO_COLUMN
 from foundation_lab.tables.headings import named_unit
@@ -23,12 +30,14 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
+    import polars as pl
+
     from foundation_lab.formats.contents import Contents
-    from foundation_lab.formats.logs.line_formats import LineFormat
+    from foundation_lab.formats.logs.layouts.compiling import LineFormat
     from foundation_lab.formats.options import Options
 
 _SAMPLE: Final = 300
-"""The number of lines of a block that are examined."""
+"""The lines of a block that are examined; they include what 1 % of the lines have in 19 of 20."""
 
 _FIRST: Final = 8
 """The number of the first field after those of the common format."""
@@ -40,43 +49,40 @@ _DECIMALS_OF_SECONDS: Final = (3, 6, 9)
 """nginx and Tomcat write seconds with 3 decimals, gunicorn with 6. nginx's ratio of compression
 has 2, and a latitude mostly 4 or 5."""
 
-_ROUNDING: Final = 0.0011
-"""The seconds by which nginx may log an upstream server as slower than the whole request."""
-
-_NEGLIGIBLE: Final = 0.01
-"""The seconds that it takes to connect to a server nearby."""
+_ROUNDING: Final = 0.005
+"""The seconds by which nginx may log an upstream server as slower than the whole request. It times
+that server by a coarse clock, which advances every 4 ms in the default kernel of Linux."""
 
 _FAST: Final = 0.1
 """Nearly every server answers some requests within so many seconds, but hardly any within so many
 milliseconds."""
 
-_MANY: Final = 10
-_SLOW_MEDIAN: Final = 1
-"""Without fast answers, so many lines with such a median in seconds are suspicious."""
-
-_SLOW: Final = 300
-"""Without fast answers, even one success after so many seconds is suspicious."""
-
-_LONG: Final = 100
-_SHARE_LONG: Final = 0.25
-"""Suspicious is also this share of answers after so many seconds, in a log that is shorter."""
+_TIMEOUT: Final = 60
+"""The seconds after which nginx and Apache give up by default, so few requests take longer."""
 
 _WAITED: Final = ("101", "408", "499", "504")
 """The statuses of WebSockets and of timeouts, which are long for a reason."""
 
-_NUMBER = r"[0-9]+(?:\.[0-9]+)?"
-_JOINT = r"(?:,| :) "
-"""nginx writes a list into each ``$upstream_`` field if it tried several servers, or groups."""
+_MANY: Final = 10
+"""If every second request is fast, so many all miss that in one of a thousand logs."""
+
 _ITEM = r'(?:[^ "][^ ]*[^ ,]|[^ ":,])'
 _WORD = rf'(?:{QUOTED}|[^ "][^ ]*)'
-_WORD_OR_LIST = rf"(?:{QUOTED},?|{_ITEM}(?:{_JOINT}{_ITEM})*)"
-_NUMBERS = rf"(?:-{_JOINT})*{_NUMBER}(?:{_JOINT}(?:{_NUMBER}|-))*"
+_WORD_OR_LIST = rf"(?:{QUOTED},?|{_ITEM}(?:{JOINT}{_ITEM})*)"
+_NUMBERS = rf"(?:-{JOINT})*{NUMBER}(?:{JOINT}(?:{NUMBER}|-))*"
 _VALUE = re.compile(
     rf'"?(?:(?P<name>[A-Za-z_]+)[=:]"?)?[\[(]?(?P<numbers>{_NUMBERS})(?P<unit>[nuµm]?s)?[\])",]*'
 )
 _DURATION = re.compile(
     r"(rt|req(uest)?_?time|response_?time|duration|latency|elapsed|took)(_?[mun]?s)?"
 )
+_KNOWN_FIELDS: Final = (
+    rf'"([-0-9.,:/ ]*[mun]?s?)"|{QUOTED}(?: +"?[-0-9]+"? +[-0-9]+(?: |$))?'  # with status and size
+    r"|\S*[0-9]{2}:[0-9]{2}:[0-9]{2}\S*(?: [+-][0-9]{4})?|^(?:<[0-9]+>)?[A-Z][a-z]{2} +[0-9]+"
+    r"|\S*(?:[0-9]+\.){3}[0-9]+(?::[0-9]+)?(?:[ ,]|$)|\S*\[[0-9]+\]:|\S*[A-Za-z:]:[0-9:]+(?: |$)"
+)
+"""Texts, times, addresses and the prefix of syslog; the group is a quoted number, which stays."""
+_STRAY_NUMBER: Final = rf"(?:^|[^[:word:].-]){NUMBER}(?:[mun]?s|[^A-Za-z0-9.-]|$)|[0-9]\.[0-9]{{3}}"
 
 
 class _Field(NamedTuple):
@@ -85,8 +91,7 @@ class _Field(NamedTuple):
     Attributes:
         name: Its own name, or ``field_`` with its position.
         example: Its first value, as written.
-        values: The numbers; of a list, the sum.
-        statuses: The status in the line of each number.
+        values: The number in each line that has one, by the line's position; of a list, the sum.
         has_lists: Whether any value is a list.
         decimals: The most decimals that a value has.
         unit: The unit that its name or its values state; several are joined by ``/``.
@@ -94,16 +99,10 @@ class _Field(NamedTuple):
 
     name: str
     example: str
-    values: list[float]
-    statuses: list[str]
+    values: dict[int, float]
     has_lists: bool
     decimals: int
     unit: str | None
-
-    @property
-    def successes(self) -> list[float]:
-        pairs = zip(self.statuses, self.values, strict=True)
-        return [value for status, value in pairs if status.startswith(("2", "3"))]
 
     @property
     def is_named(self) -> bool:
@@ -113,11 +112,46 @@ class _Field(NamedTuple):
     def may_be_seconds(self) -> bool:
         has_other_decimals = self.decimals > min(_DECIMALS_OF_SECONDS)
         return self.decimals in _DECIMALS_OF_SECONDS or (
-            has_other_decimals and (self.is_named or min(self.values) < _SLOW_MEDIAN)
+            has_other_decimals and (self.is_named or min(self.values.values()) < 1)
+        )
+
+    @property
+    def is_of_upstream(self) -> bool:
+        """Whether it has lists or gaps, as nginx's times of upstream servers have."""
+        return self.has_lists or max(self.values) - min(self.values) >= len(self.values)
+
+    def includes(self, other: _Field) -> bool:
+        """Return whether it is at least as long as another field in every line."""
+        pairs = other.values.items()
+        return all(self.values.get(line, -1) + _ROUNDING >= value for line, value in pairs)
+
+
+def check_statuses(path: Path, lines: pl.Series, options: Options, contents: Contents) -> None:
+    """Doubt or refuse a log in which the field after the request does not seem to be the status.
+
+    Raises:
+        InvalidFile: Most requests have no status there.
+    """
+    sample = _take_sample(lines.filter(COMMON.matches(lines) | lines.str.contains(NAMES_REQUEST)))
+    rows = sample.str.extract_groups(rf"{UNTIL_STATUS}(?: (?<next>[^ ]+))?").struct.unnest()
+    status, following = rows["status"], rows["next"]
+    is_valid = status.is_in(STATUSES).fill_null(value=False)
+    if sample.is_empty() or options.unknown_outcome:
+        return
+    problem = "the field after the request does not seem to be the status"
+    if 2 * is_valid.sum() < len(sample):
+        raise InvalidFile(f"{path}: {problem}; {_ask_for_format(sample.filter(~is_valid)[0])}")
+    invalid = sample.filter(~is_valid & status.is_not_null())
+    has_two = following.is_in(STATUSES).all() and following.n_unique() > 1
+    if len(invalid) > max(1, len(sample) // _MANY) or (has_two and (following != status).any()):
+        contents.doubt(path, f"{problem}; {_ask_for_format(next(iter(invalid), sample[0]))}")
+    elif len(sample) >= _MANY and not rows["request"].str.contains("^[A-Z]+ ").any():
+        contents.doubt(
+            path, f"the field before the status is no request; {_ask_for_format(sample[0])}"
         )
 
 
-def with_duration(
+def find_duration(
     path: Path, lines: pl.Series, options: Options, contents: Contents
 ) -> LineFormat | None:
     """Return the format of a log in common format; ``None`` if these lines have no more numbers.
@@ -128,61 +162,74 @@ def with_duration(
     given = options.headings.get("duration")
     if given == NO_COLUMN:
         return COMMON
-    sample = lines.gather_every(len(lines) // _SAMPLE + 1)
-    beginnings = _beginnings(sample)
-    parts = sample.str.extract_groups(f"{beginnings[-1]}(?<rest>.*)").struct.unnest()
-    rests = parts.select("status", "rest").drop_nulls().rows()
-    texts = [rest for _, rest in rests]
-    has_commas = _commas_separate_fields(texts)
-    all_retried = has_commas and given is None and _may_be_attempts(texts)
-    has_lists = all_retried or not has_commas
-    fields = _numeric_fields(rests, has_lists=has_lists)
+    sample = _take_sample(lines)
+    sample = sample.filter(COMMON.matches(sample))
+    beginnings = _choose_beginnings(sample)
+    rows = sample.str.extract_groups(f"{beginnings[-1]}(?<rest>.*)").struct.unnest()
+    rests = rows["rest"].to_list()
+    has_lists = not _commas_separate_fields(rests)
+    fields = _find_numeric_fields(rests, has_lists=has_lists)
     listed = ", ".join(f"{each.name} ({each.example})" for each in fields) or "none"
-    likely = _likely(fields) if given is None else [each for each in fields if each.name == given]
+    likely = _narrow(fields) if given is None else [each for each in fields if each.name == given]
+    if given is not None and not likely:
+        raise InvalidFile(f"{path}: no field {given!r} with numbers; there are: {listed}")
     if not likely:
-        if given is not None:
-            raise InvalidFile(f"{path}: no field {given!r} with numbers; there are: {listed}")
-        if not fields:
+        # Where other fields follow than in the combined format, the "size" may be anything.
+        is_usual = all(re.match(rf" *$| {QUOTED}", rest) for rest in rests)
+        if not fields and is_usual and not _has_stray_numbers(sample):
             return None
-        remedy = f"if one is the duration, set duration and unit, else duration={NO_COLUMN}"
-        contents.skip(path, "all lines", f"{listed}; {remedy}")
+        choice = f"set duration and unit for one of {listed}, " if fields else ""
+        remedy = f"{choice}set duration={NO_COLUMN}, or {_ask_for_format(sample[0])}"
+        contents.doubt(
+            path, f"no duration was read, but a number in the lines may be one; {remedy}"
+        )
         return COMMON
-    field = _longest(likely)
+    # The time of the whole request includes those of the upstream servers.
+    whole = [each for each in likely if all(map(each.includes, likely))]
+    field = min(whole or likely, key=lambda each: each.is_of_upstream)
     unit = field.unit or ("s" if field.may_be_seconds else None)
+    line = sample[min(field.values)]
     if unit is None and options.unit is None:
-        message = (
+        raise InvalidFile(
             f"{path}: {field.example!r} in {field.name} may be a duration; set unit to us "
-            f"(Apache's %D), ms or s (%T), or set duration={NO_COLUMN}; on the command line, "
-            "write --set unit=us"
+            f"(Apache's %D), ms or s (%T), as in --set unit=us, set duration={NO_COLUMN}, or "
+            f"{_ask_for_format(line)}"
         )
-        raise InvalidFile(message)
-    if all_retried and field.has_lists:
-        contents.doubt(
-            path,
-            f"{field.example!r} was read as the attempts of nginx and added up, but every line has "
-            f"such a list; if these are separate fields, choose one, such as duration={field.name}",
-        )
-    is_guess = field.unit is None and options.unit is None and not _is_confirmed(field, likely)
-    if is_guess and (sign := _sign_of_milliseconds(field, sample, parts["time"])):
-        contents.doubt(
-            path,
-            f"{field.name} was read as seconds, as nginx writes them, but {sign}; set unit=ms (as "
-            f"for morgan) or unit=s, or choose with duration= among: {listed}",
-        )
-    return _format(beginnings, field, unit, has_lists=has_lists)
+    is_confirmed = bool(whole) and any(_is_near(field, each) for each in likely if each != field)
+    doubt = None
+    if len(likely) > 1 and not (whole and has_lists):  # with commas, they may be parts of a list
+        doubt = "several fields may be the duration"
+    elif given is None and field.is_of_upstream:
+        doubt = "it has lists or gaps, as the time of an upstream server has"
+    elif not (field.unit or options.unit or is_confirmed) and _seems_slow(field, rows, sample):
+        doubt = "as seconds, the requests seem too slow; set unit=ms (as for morgan) or unit=s"
+    if doubt:
+        remedy = f"choose with duration= among {listed}, or {_ask_for_format(line)}"
+        contents.doubt(path, f"{field.name} was read as the duration, but {doubt}; {remedy}")
+    return _build_format(beginnings, field, unit, has_lists=has_lists)
+
+
+def _take_sample(lines: pl.Series) -> pl.Series:
+    return lines.gather_every(len(lines) // _SAMPLE + 1)
+
+
+def _ask_for_format(line: str) -> str:
+    return f"{GIVE_FORMAT}. {propose_format(line)}"
 
 
 # -- The fields of a sample ------------------------------------------------------------------------
 
 
-def _beginnings(lines: pl.Series) -> tuple[str, ...]:
+def _choose_beginnings(lines: pl.Series) -> tuple[str, ...]:
     """Return the patterns of the text before the appended fields; the last is the most general.
 
     A number with decimals after the status is not the size, but the first of these fields.
     """
     parts = lines.str.extract_groups(rf"{UNTIL_STATUS}(?<rest>.*)")
     has_decimals = parts.struct["rest"].str.contains(r"^ [0-9]+\.[0-9]")
-    return (UNTIL_STATUS,) if 2 * has_decimals.sum() > len(lines) else COMMON.patterns
+    if 2 * has_decimals.sum() > len(lines):
+        return (UNTIL_STATUS,)
+    return (*COMMON.shortcuts, *COMMON.patterns)
 
 
 def _commas_separate_fields(rests: list[str]) -> bool:
@@ -191,78 +238,74 @@ def _commas_separate_fields(rests: list[str]) -> bool:
     Lists of nginx differ from line to line. If all requests were retried, most lines have several.
     """
     unquoted = [re.sub(QUOTED, "", rest) for rest in rests]
-    if len({len(re.findall(_JOINT, each)) for each in unquoted}) != 1:
+    joints = {len(re.findall(JOINT, each)) for each in unquoted}
+    if len(joints) != 1:
         return False
-    return sum(" " in each for each in re.findall(_WORD_OR_LIST, unquoted[0])) == 1
+    runs = [each for each in re.findall(_WORD_OR_LIST, unquoted[0]) if " " in each]
+    return len(runs) == 1
 
 
-def _may_be_attempts(rests: list[str]) -> bool:
-    """Return whether the one run of commas in each line may be a list of seconds all the same.
-
-    In a format with commas, the second largest time is that of the upstream server, which nearly
-    equals the largest, or that of connecting to it.
-    """
-    runs = [re.search(rf"{_NUMBER}(?:{_JOINT}{_NUMBER})+", re.sub(QUOTED, "", r)) for r in rests]
-    lists = [re.findall(_NUMBER, run[0]) for run in runs if run]
-    are_seconds = all(re.fullmatch(r"[0-9]+\.[0-9]{3}", n) for each in lists for n in each)
-    if len(lists) < len(rests) or not are_seconds:
-        return False
-    pairs = [sorted(map(float, each))[-2:] for each in lists]
-    difference = median(largest - second for second, largest in pairs)
-    return difference > 2 * _ROUNDING and median(second for second, _ in pairs) > _NEGLIGIBLE
-
-
-def _numeric_fields(rests: list[tuple[str, str]], *, has_lists: bool) -> list[_Field]:
-    """Return the fields with numbers, given the status and the appended text of some lines."""
-    found: dict[str, list[tuple[str, re.Match[str] | None]]] = defaultdict(list)
-    for status, rest in rests:
-        for name, value in _values(rest, has_lists=has_lists):
-            found[name].append((status, value))
+def _find_numeric_fields(rests: list[str], *, has_lists: bool) -> list[_Field]:
+    """Return the fields with numbers, given the appended text of some lines."""
+    by_name: dict[str, dict[int, re.Match[str] | None]] = defaultdict(dict)
+    for line, rest in enumerate(rests):
+        for name, value in _split(rest, has_lists=has_lists):
+            by_name[name][line] = value
     fields = []
-    for name, lines in found.items():
-        numeric = [(status, value) for status, value in lines if value and _sum(value) < _EPOCH]
-        if 2 * len(numeric) <= len(lines):
-            continue
-        texts = [value["numbers"] for _, value in numeric]
-        suffixes = sorted({value["unit"] for _, value in numeric if value["unit"]})
-        field = _Field(
-            name,
-            example=texts[0],
-            values=[_sum(value) for _, value in numeric],
-            statuses=[status for status, _ in numeric],
-            has_lists=any(" " in each for each in texts),
-            decimals=max(map(len, re.findall(r"\.([0-9]+)", " ".join(texts))), default=0),
-            unit="/".join(suffixes) or (name.rpartition("_")[2] if named_unit(name) else None),
-        )
-        fields.append(field)
+    for name, values in by_name.items():
+        numeric = {line: each for line, each in values.items() if each and _add_up(each) < _EPOCH}
+        if 2 * len(numeric) > len(values):
+            fields.append(_describe_field(name, numeric))
     return fields
 
 
-def _values(rest: str, *, has_lists: bool) -> Iterator[tuple[str, re.Match[str] | None]]:
+def _describe_field(name: str, values: dict[int, re.Match[str]]) -> _Field:
+    texts = [value["numbers"] for value in values.values()]
+    fractions = re.findall(r"\.([0-9]+)", " ".join(texts))
+    suffixes = {value["unit"] for value in values.values() if value["unit"]}
+    unit_in_name = name.rpartition("_")[2] if named_unit(name) else None
+    return _Field(
+        name,
+        example=texts[0],
+        values={line: _add_up(value) for line, value in values.items()},
+        has_lists=any(" " in each for each in texts),
+        decimals=max(map(len, fractions), default=0),
+        unit="/".join(sorted(suffixes)) or unit_in_name,
+    )
+
+
+def _split(rest: str, *, has_lists: bool) -> Iterator[tuple[str, re.Match[str] | None]]:
     """Yield the name of each field of a line, with its value if that is a number."""
-    by_position = _matches(re.findall(_WORD_OR_LIST if has_lists else _WORD, rest))
+    by_position = _match_values(re.findall(_WORD_OR_LIST if has_lists else _WORD, rest))
     for position, value in enumerate(by_position, _FIRST):
         if not (value and value["name"]):
             yield f"field_{position}", value
     # Named fields may be separated by commas in some lines and not in others.
-    for value in _matches(re.findall(_WORD, rest)):
+    for value in _match_values(re.findall(_WORD, rest)):
         if value and value["name"]:
             yield value["name"], value
 
 
-def _matches(texts: list[str]) -> Iterator[re.Match[str] | None]:
+def _match_values(texts: list[str]) -> Iterator[re.Match[str] | None]:
     for text, following in zip(texts, [*texts[1:], ""], strict=False):
-        yield _VALUE.fullmatch(text + following if following in {"us", "ms", "s"} else text)
+        unit = following if following in {"us", "ms", "s"} else ""
+        yield _VALUE.fullmatch(text + unit)
 
 
-def _sum(value: re.Match[str]) -> float:
-    return sum(map(float, re.findall(_NUMBER, value["numbers"])))
+def _add_up(value: re.Match[str]) -> float:
+    return sum(map(float, re.findall(NUMBER, value["numbers"])))
+
+
+def _has_stray_numbers(lines: pl.Series) -> bool:
+    """Return whether most lines have a number before the request, or in the midst of other text."""
+    unknown = lines.str.replace_all(_KNOWN_FIELDS, " ${1} ")
+    return 2 * unknown.str.contains(_STRAY_NUMBER).sum() > len(lines)
 
 
 # -- The choice ------------------------------------------------------------------------------------
 
 
-def _likely(fields: list[_Field]) -> list[_Field]:
+def _narrow(fields: list[_Field]) -> list[_Field]:
     """Return the fields with the strongest sign of a duration."""
     unnamed = [each for each in fields if not each.is_named]
     return (
@@ -273,54 +316,36 @@ def _likely(fields: list[_Field]) -> list[_Field]:
     )
 
 
-def _longest(fields: list[_Field]) -> _Field:
-    """Return the time of the whole request, which includes those of upstream servers.
-
-    Of fields that differ only by rounding, one with lists is that of upstream servers.
-    """
-    most_lines = max(len(each.values) for each in fields)
-    least = max(sum(each.values) for each in fields) - _ROUNDING * most_lines
-    longest = [each for each in fields if sum(each.values) >= least]
-    return next((each for each in longest if not each.has_lists), longest[0])
+def _is_near(field: _Field, other: _Field) -> bool:
+    """Return whether two fields are as alike as the times of a request and of its upstream."""
+    differences = (field.values[line] - value for line, value in other.values.items())
+    return median(differences) < _FAST
 
 
-def _is_confirmed(field: _Field, likely: list[_Field]) -> bool:
-    """Return whether nginx confirms a field with the time of the upstream server."""
-    others = [each for each in likely if each is not field]
-    return any(abs(median(each.values) - median(field.values)) < _FAST for each in others)
-
-
-def _sign_of_milliseconds(field: _Field, lines: pl.Series, times: pl.Series) -> str | None:
-    """Return why a field looks like milliseconds with decimals, or like another measurement."""
-    values = field.successes
-    if values and min(values) >= _FAST:
-        were_measured = len(values) >= _MANY and any(each % 1 for each in values)
-        is_slow = max(values) >= _SLOW or (were_measured and median(values) >= _SLOW_MEDIAN)
-        # Node.js listens on IPv6, and so logs addresses of IPv4 with this prefix.
-        if is_slow or lines.str.starts_with("::ffff:").any():
-            return f"then hardly any request took less than {min(values):g} s"
-    seconds = times.str.to_datetime("%d/%b/%Y:%H:%M:%S %z", strict=False).dt.epoch("s")
-    period = seconds.to_frame().select(pl.all().max() - pl.all().min()).item()
-    if period is None:
-        return None
-    pairs = zip(field.statuses, field.values, strict=True)
-    long = [
-        value for status, value in pairs if status not in _WAITED and value > max(period, _LONG)
-    ]
-    if len(long) >= _SHARE_LONG * len(field.values):
-        return f"then requests took up to {max(long):g} s, in lines that cover {period} s"
-    return None
+def _seems_slow(field: _Field, rows: pl.DataFrame, lines: pl.Series) -> bool:
+    """Return whether a field looks like milliseconds with decimals, or like another measurement."""
+    statuses = rows["status"].to_list()
+    answers = [(statuses[line], value) for line, value in field.values.items()]
+    overdue = sum(value > _TIMEOUT for status, value in answers if status not in _WAITED)
+    if 4 * overdue >= len(answers):  # more than long polls and downloads explain
+        return True
+    successes = [value for status, value in answers if status[0] in "23"]
+    if not successes:
+        return False
+    were_measured = len(successes) >= _MANY and any(each % 1 for each in successes)
+    is_of_node = lines.str.starts_with("::ffff:").any()  # Node.js listens on IPv6
+    return min(successes) >= _FAST and (is_of_node or (were_measured and median(successes) >= 1))
 
 
 # -- The format with the chosen field --------------------------------------------------------------
 
 
-def _format(
+def _build_format(
     beginnings: tuple[str, ...], field: _Field, unit: str | None, *, has_lists: bool
 ) -> LineFormat:
     suffix = "[nuµm]?s" if "/" in (unit or "") else ""
     opening = rf'"?[\[(]?(?<{field.name}>'
-    number = f"{opening}{_NUMBER}{suffix})"
+    number = f"{opening}{NUMBER}{suffix})"
     before = 0 if field.is_named else int(field.name.removeprefix("field_")) - _FIRST
     fast: tuple[str, ...] = ()
     if field.is_named:
@@ -338,17 +363,8 @@ def _format(
     dialect = COMMON.dialect._replace(columns=f"{role}=time duration={field.name}", unit=unit)
     return COMMON._replace(
         dialect=dialect,
-        patterns=(*fast, *(f"{each}(?:{rest})?" for each in beginnings)),
-        finish=partial(_with_sums, field.name),
+        shortcuts=fast,
+        patterns=tuple(f"{each}(?:{rest})?" for each in beginnings),
+        finish=partial(add_up_attempts, field.name),
         time_is_open=not field.decimals,
     )
-
-
-def _with_sums(name: str, rows: pl.DataFrame) -> pl.DataFrame:
-    """Replace each list in a column by its sum: the attempts of nginx follow each other."""
-    lists = rows[name].str.contains(" ", literal=True).arg_true()
-    if lists.is_empty():
-        return rows
-    numbers = rows[name].gather(lists).str.extract_all(_NUMBER).cast(pl.List(pl.Float64))
-    sums = [f"{each:.6f}" for each in numbers.list.sum()]
-    return rows.with_columns(rows[name].clone().scatter(lists, sums))

@@ -28,7 +28,7 @@ _PRODUCT: Final = r"^(?:-|[A-Za-z][^=/]*(?:/.*)?)$"
 _KEY: Final = r"[A-Za-z_][-A-Za-z0-9_.]*"
 
 
-def with_labels(lines: pl.DataFrame, dialect: Dialect, attributes: AttributeFilter) -> pl.DataFrame:
+def add_labels(lines: pl.DataFrame, dialect: Dialect, attributes: AttributeFilter) -> pl.DataFrame:
     """Return lines with a column for each field after the size that the import keeps.
 
     The user agent may be cut out of the text. It is half of a line, so the patterns of the format

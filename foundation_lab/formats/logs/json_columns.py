@@ -76,7 +76,7 @@ class JsonColumns:
         return pl.concat(frames, how="diagonal_relaxed") if frames else pl.DataFrame()
 
     def of_texts(self, lines: pl.DataFrame) -> pl.DataFrame:
-        """Return a row for each of some lines, as `lines_of` yields them, that has an object."""
+        """Return a row for each of some lines, as `read_lines` yields them, that has an object."""
         found = []
         for number, text in lines.select(LINE, "text").iter_rows():
             with suppress(ValueError, RecursionError):

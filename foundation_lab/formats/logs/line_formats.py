@@ -1,63 +1,71 @@
-"""Logs in which each line has the same fields in a fixed order.
+"""The formats of logs that are recognised without the argument `format`.
 
-The patterns are anchored and mostly decide at each character how to continue. polars matches such
-patterns several times as fast as others.
+Each is written as a user could give it: in the syntax of its server, or as a regular expression
+with named groups. Those are anchored and mostly decide at each character how to continue. polars
+matches such patterns several times as fast as others.
 """
 
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final, NamedTuple
+from itertools import product
+from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.formats.logs.layouts.compiling import ANY_PREFIX, LineFormat, compile_format
+from foundation_lab.formats.logs.layouts.variables import (
+    ENVOY,
+    HAPROXY,
+    ISO,
+    LOCAL,
+    REQUEST_OF_ENVOY,
+)
 from foundation_lab.formats.tabular.dialects import JMETER, Dialect
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Sequence
 
-
-class LineFormat(NamedTuple):
-    """The format of a log.
-
-    Attributes:
-        dialect: The meaning of the fields.
-        patterns: Patterns whose groups are the fields; the first group must not be optional. Later
-            patterns get the lines that are left.
-        finish: Derives further fields.
-        others: The pattern of the lines that belong to the format but are not calls.
-        is_csv: Whether it is CSV without headings. Such rows could be those of any table, so the
-            format applies only if the first line matches.
-        time_is_open: Whether some servers log the start as ``time`` and others the end; see
-            `start_or_end`.
-    """
-
-    dialect: Dialect
-    patterns: tuple[str, ...]
-    finish: Callable[[pl.DataFrame], pl.DataFrame] = lambda rows: rows
-    others: str = "^#"
-    is_csv: bool = False
-    time_is_open: bool = False
-
+    from foundation_lab.formats.logs.layouts.variables import Syntax
 
 QUOTED: Final = r'"(?:[^"\\]|\\.)*"'
-_DAY = r"[0-9]{1,2}/[A-Za-z]{3}/[0-9]{4}[: ][0-9]{2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]+)?"
-_LOCAL = rf"{_DAY}(?: [+-][0-9]{{4}})?"
-ISO: Final = r"[0-9]{4}-[0-9]{2}-[0-9]{2}[T ][0-9:.]{8,}(?:Z| ?[+-][0-9:]{4,5})?"
-_ANY_PREFIX = r"^(?:[-0-9:. TZ]+\t)?(?:[^\t]*? )??"
-"""What syslog, Docker, Grafana and others write before a line."""
 _CELL = r'(?:"(?:[^"]|"")*"|[^,"]*)'
 
 
-def _prefixed(pattern: str) -> tuple[str, str]:
-    return f"^{pattern}", _ANY_PREFIX + pattern
+def _compile_variants(
+    syntax: Syntax, name: str, *, detailed: Sequence[str], shortest: Sequence[str], kept: str
+) -> LineFormat:
+    """Return one format for the variants of a server's default.
+
+    Args:
+        syntax: That of the server.
+        name: What the notes call the format.
+        detailed: The variants with more fields, the longest first.
+        shortest: The variants that every line begins with.
+        kept: The fields without a role that are read.
+    """
+    longer = [compile_format(text, syntax, name) for text in detailed]
+    shorter = [compile_format(text, syntax, name) for text in shortest]
+    plain = [pattern for form in longer for pattern in form.shortcuts]
+    usual = [form.patterns[0] for form in longer]
+    unused = {field for form in longer + shorter for field in form.further} - set(kept.split())
+    merged = LineFormat(
+        longer[0].dialect,
+        patterns=tuple(form.patterns[0] for form in shorter),
+        shortcuts=(*plain, *usual),
+    )
+    return merged.without(unused)
 
 
-def _unquoted(*names: str) -> pl.Expr:
+def _allow_prefix(pattern: str) -> tuple[str, str]:
+    return f"^{pattern}", ANY_PREFIX + pattern
+
+
+def _unquote(*names: str) -> pl.Expr:
     return pl.col(*names).str.replace(r'^"(.*)"$', "$1").str.replace_all('""', '"')
 
 
-def _load_balancer(rows: pl.DataFrame) -> pl.DataFrame:
+def _finish_load_balancer(rows: pl.DataFrame) -> pl.DataFrame:
     """Add up the three processing times; they are -1 if no target answered."""
     parts = [
         pl.col(name).cast(pl.Float64, strict=False) for name in ("before", "upstream", "after")
@@ -73,17 +81,17 @@ def _load_balancer(rows: pl.DataFrame) -> pl.DataFrame:
     return rows.with_columns(processing_time=total, status=status)
 
 
-def _uwsgi(rows: pl.DataFrame) -> pl.DataFrame:
+def _finish_uwsgi(rows: pl.DataFrame) -> pl.DataFrame:
     per_ms = pl.when(pl.col("unit") == "micros").then(1000).otherwise(1)
     return rows.with_columns(pl.col("duration").cast(pl.Float64) / per_ms)
 
 
-def _gatling(rows: pl.DataFrame) -> pl.DataFrame:
+def _finish_gatling(rows: pl.DataFrame) -> pl.DataFrame:
     """Add the HTTP status, which Gatling writes only into the message of a failed check."""
     return rows.with_columns(status=pl.col("error").str.extract(r"^status\..*found ([0-9]{3})\s*$"))
 
 
-def _squid(rows: pl.DataFrame) -> pl.DataFrame:
+def _finish_squid(rows: pl.DataFrame) -> pl.DataFrame:
     """Take the outcome from the result code if the response was not completed.
 
     ``ABORTED`` does not say which side closed the connection; usually it was the client.
@@ -102,7 +110,7 @@ def _squid(rows: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def _ltsv(rows: pl.DataFrame) -> pl.DataFrame:
+def _split_labels(rows: pl.DataFrame) -> pl.DataFrame:
     """Add a column for each label of the first lines; labels may come in any order."""
     text = rows["labels"]
     found = text.head(100).str.extract_all(r"(?:^|\t)[\w.-]+:").explode().drop_nulls()
@@ -123,32 +131,35 @@ _AWS = (
     r" [^ ]+ (?<target>[^ ]+) (?<before>[-0-9.]+) (?<upstream>[-0-9.]+) (?<after>[-0-9.]+) "
     r'(?<status>[-0-9]+) [^ ]+ [-0-9]+ [-0-9]+ "(?<method>[^ ]+) (?<url>[^ ]+) [^"]*"'
 )
-_HAPROXY = rf"\[(?<accept_date>{_DAY})\] [^ ]+ (?<backend>[^ /]+)/(?<server>[^ ]+) [-0-9]+/[-0-9]+/"
-_HAPROXY_HTTP = (
-    rf"{_HAPROXY}[-0-9]+/[-0-9]+/\+?(?<total_time>[0-9]+) (?<status>[-0-9]+) [^ ]+ [^ ]+ [^ ]+ "
-    r'(?<state>[^ ]{4}) [^"]*(?:"(?<method>[^ "]+)(?: (?<url>[^ "]+))?)?'
+_ENVOY_BEGINNINGS = [
+    f'[%START_TIME%] "{REQUEST_OF_ENVOY}" %RESPONSE_CODE% %RESPONSE_FLAGS% {details}'
+    "%BYTES_RECEIVED% %BYTES_SENT% %DURATION% %RESP(X-ENVOY-UPSTREAM-SERVICE-TIME)%"
+    for details in ("", '..."%UPSTREAM_TRANSPORT_FAILURE_REASON%" ')  # Istio adds these
+]
+_ENVOY_HEADERS = (
+    ' "%REQ(X-FORWARDED-FOR)%" "%REQ(USER-AGENT)%" "%REQ(X-REQUEST-ID)%" "%REQ(:AUTHORITY)%"'
 )
-_ENVOY = (
-    r'\[(?<start_time>[0-9]{4}-[-0-9]{5}T[0-9:.]+Z)\] "(?<request>[^"]*)" (?<status>[0-9]+) '
-    r'(?<flags>[-A-Za-z,]+) (?:(?:[^ "0-9][^ ]* )*(?:"[^"]*" )+)?'  # Istio adds details here
-    r'[0-9]+ [0-9]+ (?<duration>[0-9]+|-) [-0-9]+(?: "[^"]*" "(?<user_agent>[^"]*)" '
-    r'"(?<request_id>[^"]*)" "(?<authority>[^"]*)"(?: "(?<upstream_host>[^"]*)")?)?'
-)
+_ENVOY_ENDS = (f'{_ENVOY_HEADERS} "%UPSTREAM_HOST%"...', f"{_ENVOY_HEADERS}...")
+_HAPROXY_HTTP = "[%t] %ft %b/%s %TR/%Tw/%Tc/%Tr/%Ta %ST %B %CC %CS %tsc "
+_HAPROXY_TCP = "[%t] %ft %b/%s %Tw/%Tc/%Ta %B %ts "  # it has %Tt, which goes to the same column
+
+_REQUEST = r'[^"]*|(?:[^"\\]|\\.)*|[A-Z]+ .*? HTTP/[0-9.]+'
+"""A request may have quotation marks, which not all servers escape."""
 
 UNTIL_STATUS: Final = (
-    rf'{_ANY_PREFIX}\[(?<time>{_LOCAL}|{ISO})\] +(?:[^ "]+ )*"(?<request>(?:[^"].*?)??)" +'
+    rf'{ANY_PREFIX}\[(?<time>{LOCAL}|{ISO})\] +(?:[^ "]+ )*"(?<request>{_REQUEST})" +'
     r'"?(?<status>[0-9]{1,3}\b|-)"?'
 )
 """The common format without its last field, the size of the response."""
 
 COMMON: Final = LineFormat(
     Dialect("access log in common or combined format"),
-    (
+    (f"{UNTIL_STATUS}(?: [-0-9]+)?",),
+    shortcuts=(
         (
             r"^[^\[\t]*\[(?<time>[0-9]{2}/[A-Za-z]{3}/[0-9]{4}(?::[0-9]{2}){3} [+-][0-9]{4})\] "
             r'"(?<request>[A-Z]+ [^ ?"]*)(?:\?[^ "]*)? HTTP/[0-9.]+" (?<status>[0-9]{3}) [-0-9]+'
         ),
-        f"{UNTIL_STATUS}(?: [-0-9]+)?",
     ),
 )
 """The fields after the size differ from server to server; see `appended_fields`."""
@@ -161,31 +172,26 @@ GATLING: Final = LineFormat(
             r"(?:[0-9]{13}\t[0-9]{13}\t)?(?<end>[0-9]{13})\t(?<success>OK|KO)\t?(?<error>[^\t]*)"
         ),
     ),
-    _gatling,
+    _finish_gatling,
     r"^(?:[^\t]*\t){0,2}(?:RUN|USER|GROUP|ASSERTION)\t",
 )
 
 FORMATS: Final = (
-    LineFormat(
-        Dialect(
-            "access log of Envoy",
-            columns="duration=duration service=authority flags=flags",
-            unit="ms",
-        ),
-        _prefixed(_ENVOY),
+    _compile_variants(
+        ENVOY,
+        "access log of Envoy",
+        detailed=[beginning + end for end, beginning in product(_ENVOY_ENDS, _ENVOY_BEGINNINGS)],
+        shortest=[f"{beginning}..." for beginning in _ENVOY_BEGINNINGS],
+        kept="user_agent upstream_host",
     ),
-    LineFormat(
-        Dialect(
-            "log of HAProxy",
-            columns="start=accept_date duration=total_time service=backend termination=state",
-            unit="ms",
-        ),
-        (
-            rf"^[^\[]*\[[0-9]+\]: [^ ]+ {_HAPROXY_HTTP}",
-            _HAPROXY_HTTP,
-            rf"{_HAPROXY}\+?(?<total_time>[0-9]+) [+0-9]+ (?<state>[^ ]{{2}}) ",
-        ),
-        others=r"^#|\[(?:NOTICE|WARNING|ALERT)\]|(?:^|: )(?:Proxy|Server|Stopping|backend) ",
+    _compile_variants(
+        HAPROXY,
+        "log of HAProxy",
+        detailed=[f'{client}{_HAPROXY_HTTP}..."%r...' for client in ("%ci:%cp ", "...")],
+        shortest=[f"...{_HAPROXY_HTTP}...", f"...{_HAPROXY_TCP}..."],
+        kept="server",
+    )._replace(
+        others=r"^#|\[(?:NOTICE|WARNING|ALERT)\]|(?:^|: )(?:Proxy|Server|Stopping|backend) "
     ),
     LineFormat(
         Dialect(
@@ -203,7 +209,7 @@ FORMATS: Final = (
             ),
             rf"^(?<type>[a-z0-9]+) (?<time>{ISO}) (?<elb>[^ ]+){_AWS}",
         ),
-        _load_balancer,
+        _finish_load_balancer,
     ),
     LineFormat(
         Dialect(
@@ -213,7 +219,7 @@ FORMATS: Final = (
             unit="s",
         ),
         (rf"^(?<time>[-0-9]{{10}}T[0-9:.]+Z) (?<elb>[^ ]+){_AWS}",),
-        _load_balancer,
+        _finish_load_balancer,
     ),
     LineFormat(
         Dialect(
@@ -221,7 +227,7 @@ FORMATS: Final = (
         ),
         (
             (
-                rf"^[^ ]+ (?<bucket>[^ ]+) \[(?<time>{_LOCAL})\] [^ ]+ [^ ]+ (?<request_id>[^ ]+) "
+                rf"^[^ ]+ (?<bucket>[^ ]+) \[(?<time>{LOCAL})\] [^ ]+ [^ ]+ (?<request_id>[^ ]+) "
                 r'(?<operation>[A-Z0-9]+\.[^ ]+) [^ ]+ (?:"[^"]*"|-) (?<status>[-0-9]+) '
                 r"(?<error>[^ ]+) [^ ]+ [^ ]+ (?<total_time>[0-9]+|-)"
             ),
@@ -237,7 +243,7 @@ FORMATS: Final = (
                 r".*?\(HTTP/[0-9.]+ (?<status>[0-9]+)\)"
             ),
         ),
-        _uwsgi,
+        _finish_uwsgi,
     ),
     LineFormat(
         Dialect("log of Gin", columns="time=time duration=duration", parts="day"),
@@ -252,8 +258,8 @@ FORMATS: Final = (
     ),
     LineFormat(
         Dialect("access log of Nginx Proxy Manager", columns="time=time service=host"),
-        _prefixed(
-            rf'\[(?<time>{_LOCAL})\] (?:[^"]* )?(?<status>[0-9]{{3}}) - (?<method>[^ ]+) https? '
+        _allow_prefix(
+            rf'\[(?<time>{LOCAL})\] (?:[^"]* )?(?<status>[0-9]{{3}}) - (?<method>[^ ]+) https? '
             r'(?<host>[^ ]+) "(?<url>[^"]*)" \[Client '
         ),
     ),
@@ -268,18 +274,18 @@ FORMATS: Final = (
             r"^(?<labels>(?:[\w.-]+:[^\t]*\t)+status:[0-9]{3}(?:\t.*)?)$",
             r"^(?<labels>status:[0-9]{3}(?:\t[\w.-]+:[^\t]*)+)$",
         ),
-        _ltsv,
+        _split_labels,
     ),
     GATLING,
     COMMON,
     LineFormat(
         Dialect("access log of Squid", columns="duration=duration", unit="ms"),
-        _prefixed(
+        _allow_prefix(
             r"(?<time>[0-9]{9,10}\.[0-9]{3}) +(?<duration>[0-9]+) [^ ]+ (?<result>[A-Z_]+)/"
             r"(?<status>[0-9]{3}) [0-9]+ (?<method>[^ ]+) "
             r"(?<url>[^ ]+)"
         ),
-        _squid,
+        _finish_squid,
     ),
     LineFormat(
         Dialect(
@@ -294,7 +300,7 @@ FORMATS: Final = (
                 rf"(?<error>{_CELL})(?:,[^,]*,{_CELL},[0-9]+,(?<method>[^,]*),(?<url>{_CELL}))?"
             ),
         ),
-        lambda rows: rows.with_columns(_unquoted("error", "url")),
+        lambda rows: rows.with_columns(_unquote("error", "url")),
         is_csv=True,
     ),
     LineFormat(
@@ -306,7 +312,7 @@ FORMATS: Final = (
                 rf"{_CELL},|(?:{_CELL},){{1,2}})(?<success>true|false)\b"
             ),
         ),
-        lambda rows: rows.with_columns(_unquoted("label", "responseCode", "responseMessage")),
+        lambda rows: rows.with_columns(_unquote("label", "responseCode", "responseMessage")),
         is_csv=True,
     ),
     LineFormat(

@@ -42,7 +42,7 @@ def blocks(path: Path, encoding: str | None, size: int = PART) -> Iterator[bytes
         yield b"".join(rest)
 
 
-def lines_of(
+def read_lines(
     path: Path, encoding: str | None, *, keep_spaces: bool = False
 ) -> Iterator[pl.DataFrame]:
     """Yield the lines that are not empty as frames with the columns `LINE` and ``text``.

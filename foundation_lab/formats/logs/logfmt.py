@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.formats.attributes import MAX_FIELDS, AttributeFilter
-from foundation_lab.formats.logs.line_formats import ISO, QUOTED
-from foundation_lab.formats.logs.lines import LINE, lines_of, skip_lines
+from foundation_lab.formats.logs.layouts.variables import ISO
+from foundation_lab.formats.logs.line_formats import QUOTED
+from foundation_lab.formats.logs.lines import LINE, read_lines, skip_lines
 from foundation_lab.formats.tabular.columns import HEADINGS, find, letters
 from foundation_lab.formats.tabular.further_columns import further_heading
 
@@ -40,7 +41,7 @@ def logfmt_columns(
     without pairs.
     """
     wanted, frames, first_keys = tuple(wanted), [], ""
-    for lines in lines_of(path, encoding):
+    for lines in read_lines(path, encoding):
         pairs = _pairs(lines)
         has_pairs = pl.col(LINE).is_in(pairs[LINE].implode())
         skip_lines(path, lines.filter(~has_pairs), "no pairs such as key=value", contents)
@@ -53,7 +54,7 @@ def logfmt_columns(
 def columns_of_pairs(
     lines: pl.DataFrame, wanted: Iterable[str], attributes: AttributeFilter
 ) -> pl.DataFrame:
-    """Return the rows of `logfmt_columns` for some lines, as `lines_of` yields them."""
+    """Return the rows of `logfmt_columns` for some lines, as `read_lines` yields them."""
     return _with_time(_rows(lines, _pairs(lines), wanted, attributes))
 
 

@@ -11,11 +11,16 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formats.logs.line_formats import ISO
-from foundation_lab.formats.logs.lines import LINE, lines_of, skip_lines, table_of
+from foundation_lab.formats.logs.application_calls import RAILS_STARTED
+from foundation_lab.formats.logs.layouts.variables import ISO
+from foundation_lab.formats.logs.lines import LINE, read_lines, skip_lines, table_of
 from foundation_lab.formats.logs.logfmt import ENDS_WITH_PAIRS, is_logfmt
-from foundation_lab.formats.logs.structured_logs import read_messages, without_requests
-from foundation_lab.formats.logs.text_logs import format_of, matching
+from foundation_lab.formats.logs.structured_logs import (
+    read_other_messages,
+    take_described_calls,
+    take_requests,
+)
+from foundation_lab.formats.logs.text_logs import SAMPLE, doubt_unknown_layout, recognise_format
 from foundation_lab.formats.messages.collectors import collector_of, pod_of_file, unwrapped
 from foundation_lab.formats.messages.continuations import INSIDE_TRACEBACK, joined
 from foundation_lab.formats.messages.line_times import completed
@@ -29,11 +34,10 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
+    from foundation_lab.formats.logs.layouts.compiling import LineFormat
     from foundation_lab.formats.messages.collectors import Collector
     from foundation_lab.formats.options import Options
 
-_SAMPLE: Final = 1000
-"""The number of lines by which a log is recognised."""
 _LEAST_SHARE: Final = 0.2
 """The share of lines with a header that makes a log; banners and dumps of data have none."""
 _USUAL_SHARE: Final = 0.9
@@ -48,15 +52,9 @@ _OF_CALLS: Final = (*HEADINGS["duration"], *HEADINGS["outcome"], r"\w*(?:status|
 _DURATION_WITH_UNIT: Final = r"(?:_(?:[mun]?s|seconds)=[0-9.]+|=[0-9.]+[mµun]?s)(?: |$)"
 _DETAILS: Final = ("DETAIL", "HINT", "QUERY", "CONTEXT", "LOCATION", "STATEMENT")
 """PostgreSQL repeats the header for the further lines of a message, with these words as levels."""
-_NO_TIMES: Final = (
+NO_TIMES: Final = (
     "log the time at the start of each line, or get the lines with the option --timestamps of "
     "kubectl logs, docker logs or docker compose logs"
-)
-
-_REQUEST: Final = r"\b(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)\b.{1,3}/"
-_UNKNOWN_ACCESS_LOG: Final = (
-    "most lines name a request, but in an unknown format, so they did not become calls; log "
-    "requests in the combined format or as JSON, or convert the lines to CSV with headings"
 )
 
 
@@ -65,17 +63,30 @@ def is_plain_log(lines: pl.Series) -> bool:
 
     A file in which one program writes one structured format is not; its own reader is faster.
     """
-    lines = lines.head(_SAMPLE)
+    lines = lines.head(SAMPLE)
     collector = collector_of(lines)
     if collector is None:
-        return _is_text(lines) and _has_headers(lines)
+        return _is_text(lines) and (_has_headers(lines) or lines.str.contains(RAILS_STARTED).any())
     rows = unwrapped(lines.to_frame("text"), collector).filter("has_prefix")
     texts = rows["text"]
-    names_services = "container" in rows or ("service" in rows and rows["service"].n_unique() > 1)
-    if not (names_services or _is_text(texts)):
+    if not (_names_services(rows) or _is_text(texts)):
         return False
     has_times = rows["time"].count() or texts.str.contains(_TIME_OF_KEY).any()
-    return bool(has_times) or _has_headers(texts) or format_of(texts) is not None
+    return bool(has_times) or _has_headers(texts) or recognise_format(texts) is not None
+
+
+def has_more_than_calls(lines: pl.Series, form: LineFormat) -> bool:
+    """Return whether a file with lines in the user's format also has services, times or records."""
+    lines = lines.head(SAMPLE)
+    if collector := collector_of(lines):
+        rows = unwrapped(lines.to_frame("text"), collector).filter("has_prefix")
+        # A format may itself begin like the prefix of a collector.
+        if form.matches(rows["text"]).any():
+            if form.borrows_time or _names_services(rows):
+                return True
+            lines = rows["text"]
+    others = lines.filter(~form.matches(lines) & ~lines.str.starts_with("#"))
+    return form.height == 1 and headers_of(others).drop_nulls(["time", "level"]).height > 0
 
 
 def read_plain_log(path: Path, head: pl.Series, options: Options, contents: Contents) -> None:
@@ -84,8 +95,8 @@ def read_plain_log(path: Path, head: pl.Series, options: Options, contents: Cont
     Raises:
         InvalidFile: The lines have no times, or a time is ambiguous.
     """
-    collector = collector_of(head.head(_SAMPLE))
-    lines = pl.concat(lines_of(path, options.parsing.encoding, keep_spaces=True))
+    collector = collector_of(head.head(SAMPLE))
+    lines = pl.concat(read_lines(path, options.parsing.encoding, keep_spaces=True))
     if collector:
         lines = _without_prefixes(path, lines, collector, contents)
     of_file = {name: pl.lit(each) for name, each in pod_of_file(path).items() if name not in lines}
@@ -96,18 +107,26 @@ def read_plain_log(path: Path, head: pl.Series, options: Options, contents: Cont
         rows, message = lines.with_columns(pl.col("time").forward_fill()), "line"
         skip_lines(path, rows.filter(pl.col("time").is_null()), "no time", contents)
         rows = rows.drop_nulls("time").rename({"text": message})
+        rows = take_described_calls(path, rows, ("time", message), options, contents)
     else:
-        lines = without_requests(path, lines.drop("time", strict=False), "text", options, contents)
+        lines = lines.drop("time", strict=False)
+        lines = take_described_calls(path, lines, (None, "text"), options, contents)
+        lines = take_requests(path, lines, "text", options, contents)
+        doubt_unknown_layout(path, lines["text"], contents)
         rows, message = _records(path, lines, contents), "message"
     if len(rows):
         times = completed(rows["time"], path, options.parsing.time_zone, contents)
         rows = rows.with_columns(times)
-        if "logger" in rows and not is_logfmt(head.head(_SAMPLE)):
+        if "logger" in rows and not is_logfmt(head.head(SAMPLE)):
             rows = _without_sentences(path, rows, options, contents)
-        read_messages(path, rows, ("time", message), options, contents)
+        read_other_messages(path, rows, ("time", message), options, contents)
 
 
 # -- Recognition -----------------------------------------------------------------------------------
+
+
+def _names_services(rows: pl.DataFrame) -> bool:
+    return "container" in rows or ("service" in rows and rows["service"].n_unique() > 1)
 
 
 def _is_text(lines: pl.Series) -> bool:
@@ -126,10 +145,10 @@ def _is_text(lines: pl.Series) -> bool:
         headers = headers_of(lines)
         is_structured = has_message | (has_keys & headers["level"].is_null())
         return 2 * (headers["time"].is_not_null() & ~is_structured).sum() > len(lines)
-    form = format_of(lines)
+    form = recognise_format(lines)
     if form is None:
         return True
-    others = lines.filter(~matching(lines, form) & ~lines.str.contains(form.others))
+    others = lines.filter(~form.matches(lines) & ~lines.str.contains(form.others))
     return headers_of(others)["level"].count() >= _LEAST_SHARE * len(lines)
 
 
@@ -178,8 +197,9 @@ def _records(path: Path, lines: pl.DataFrame, contents: Contents) -> pl.DataFram
     time, level, text = pl.col("time"), pl.col("level"), pl.col("text")
     is_detail = level.is_in(_DETAILS).fill_null(value=False)
     time_of_key = pl.when(time.is_null()).then(text).str.extract(_TIME_OF_KEY)
+    time_of_rails = pl.when(time.is_null()).then(text).str.extract(RAILS_STARTED, 3)
     lines = lines.with_columns(
-        time=pl.coalesce(time, time_of_key),
+        time=pl.coalesce(time, time_of_key, time_of_rails),
         message=pl.when(is_detail).then(level + ": " + pl.col("message")).otherwise("message"),
     )
     lines = _with_second_lines(lines)
@@ -193,9 +213,9 @@ def _records(path: Path, lines: pl.DataFrame, contents: Contents) -> pl.DataFram
         borrows_time=begins & time.is_null(),
     )
     if not lines["time"].count():
-        raise InvalidFile(f"{path}: a log without times; {_NO_TIMES}")
+        raise InvalidFile(f"{path}: a log without times; {NO_TIMES}")
     skip_lines(
-        path, lines.filter(time.is_null()), f"its program logs no time; {_NO_TIMES}", contents
+        path, lines.filter(time.is_null()), f"its program logs no time; {NO_TIMES}", contents
     )
     lines = lines.drop_nulls("time")
     _explain(path, lines.with_columns(has_begun=in_stream(pl.col("begins").cum_max())), contents)
@@ -256,11 +276,6 @@ def _explain(path: Path, lines: pl.DataFrame, contents: Contents) -> None:
     layouts = lines.filter("begins")["layout"].drop_nulls().unique(maintain_order=True)
     if len(layouts):
         contents.note(path, f"application log; headers: {', '.join(layouts)}")
-    # Applications name requests in their messages, too, but give those a level or pairs.
-    bare = lines.head(_SAMPLE).filter(pl.col("level").is_null())["text"]
-    names_request = bare.str.contains(_REQUEST) & ~bare.str.contains(ENDS_WITH_PAIRS)
-    if 2 * names_request.sum() > min(len(lines), _SAMPLE):
-        contents.note(path, _UNKNOWN_ACCESS_LOG)
     has_begun, begins = pl.col("has_begun"), pl.col("begins")
     for what, kind in (
         ("lines before the first record, left out", ~has_begun),

@@ -75,7 +75,7 @@ class StartOrEnd:
             ascend = (texts > texts.shift()).filter(differ)
             self._is_sorted_by_text |= len(ascend) >= _FEWEST_PAIRS and ascend.all()
 
-    def applied(self, dialect: Dialect, table: Table) -> Dialect:
+    def apply(self, dialect: Dialect, table: Table) -> Dialect:
         """Return the dialect for the next part of the file."""
         is_open = self._role is None or self._is_doubtful
         if is_open and self._options.headings.keys().isdisjoint(("start", "time")):

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import replace
-from functools import reduce
+from functools import partial, reduce
 from operator import and_, or_
 from typing import TYPE_CHECKING, Final
 
@@ -17,10 +17,17 @@ import polars as pl
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.contents import name_of
+from foundation_lab.formats.logs.application_calls import OF_APPLICATIONS, recognise_application
 from foundation_lab.formats.logs.json_columns import JsonColumns
 from foundation_lab.formats.logs.lines import LINE, table_of
 from foundation_lab.formats.logs.logfmt import ENDS_WITH_PAIRS, columns_of_pairs, logfmt_columns
-from foundation_lab.formats.logs.text_logs import format_of, matching, read_text_log
+from foundation_lab.formats.logs.text_logs import (
+    LOGGED,
+    choose_given_format,
+    point_out_calls,
+    read_text_log,
+    recognise_format,
+)
 from foundation_lab.formats.messages.records import (
     MESSAGES,
     OF_RECORDS,
@@ -39,10 +46,11 @@ from foundation_lab.formats.tabular.further_columns import further_heading, furt
 from foundation_lab.tables.agreement import from_earlier, with_all_columns
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
+    from foundation_lab.formats.logs.layouts.compiling import LineFormat
     from foundation_lab.formats.options import Options
     from foundation_lab.tables.table import Table
 
@@ -84,7 +92,7 @@ def holds_messages(table: Table, message: str, options: Options) -> bool:
     own = {role for role, heading in found.items() if find(table.headings, [heading])}
     if texts.dtype != pl.String or options.holds == "series" or own & {"start", "duration"}:
         return False
-    if format_of(texts) is not None:
+    if recognise_format(texts) is not None:
         return True
     if NO_COLUMN in options.headings.values() or own & {"outcome", "operation"}:
         return False  # calls without durations
@@ -104,6 +112,14 @@ def read_messages(
     `rows` has the column `LINE`, and `headings` are those of its times and its messages.
     """
     rows = _with_service(path, rows, contents)
+    rows = take_described_calls(path, rows, headings, options, contents)
+    read_other_messages(path, rows, headings, options, contents)
+
+
+def read_other_messages(
+    path: Path, rows: pl.DataFrame, headings: tuple[str, str], options: Options, contents: Contents
+) -> None:
+    """Read the rows that `take_described_calls` has left, as `read_messages` does."""
     rows = _with_whole_records(path, rows, headings, options, contents)
     texts = rows[headings[1]].cast(pl.String).str.strip_chars()
     objects = JsonColumns(_wanted(options), contents.attributes).of_texts(_numbered(texts, _OBJECT))
@@ -113,30 +129,72 @@ def read_messages(
     _read_unless_json(path, rows, headings, options, contents)
 
 
-def without_requests(
+def take_described_calls(
+    path: Path,
+    rows: pl.DataFrame,
+    headings: tuple[str | None, str],
+    options: Options,
+    contents: Contents,
+) -> pl.DataFrame:
+    """Read the messages that have the user's format as calls, and return the other rows.
+
+    The lines of known applications become calls as well, but remain among the rows: they say more
+    than their calls do. `headings` are those of the times, if there are any, and of the messages.
+    """
+    if options.formats:
+        choose_given = partial(choose_given_format, path, options=options)
+        rows = _take_calls(path, rows, headings, choose_given, options=options, contents=contents)
+    if rows[headings[1]].cast(pl.String).str.contains(OF_APPLICATIONS).any():
+        # The user's headings and unit are meant for other lines.
+        defaults = replace(options, headings={}, unit=None)
+        _take_calls(
+            path, rows, headings, recognise_application, options=defaults, contents=contents
+        )
+    return rows
+
+
+def take_requests(
     path: Path, rows: pl.DataFrame, message: str, options: Options, contents: Contents
 ) -> pl.DataFrame:
     """Read the messages that are lines of an access log as calls, and return the other rows."""
+
+    def recognise(texts: pl.Series) -> LineFormat | None:
+        return recognise_format(texts.head(_SAMPLE))
+
+    return _take_calls(path, rows, (None, message), recognise, options=options, contents=contents)
+
+
+# -- Private ---------------------------------------------------------------------------------------
+
+
+def _take_calls(
+    path: Path,
+    rows: pl.DataFrame,
+    headings: tuple[str | None, str],
+    recognise: Callable[[pl.Series], LineFormat | None],
+    *,
+    options: Options,
+    contents: Contents,
+) -> pl.DataFrame:
+    """Read the messages of each service in the format that they have, and return the other rows."""
+    time, message = headings
     service = find(rows.columns, HEADINGS["service"])
     services = rows[service] if service else pl.repeat(None, len(rows), eager=True)
     labels = [pl.col(heading) for heading in further_headings(rows)]  # those of a collector
     if pod := pod_heading(rows):
         labels.append(pl.col(pod).alias(further_heading(pod)))
-    lines = rows.select(
-        LINE, *labels, service=services.cast(pl.String), text=pl.col(message).cast(pl.String)
-    )
-    is_request = pl.repeat(value=False, n=len(rows), eager=True)
+    if time:
+        labels.append(pl.col(time).alias(LOGGED))
+    text = pl.col(message).cast(pl.String).str.strip_chars()
+    lines = rows.select(LINE, *labels, service=services.cast(pl.String), text=text)
+    is_call = pl.repeat(value=False, n=len(rows), eager=True)
     for (name,), own in lines.with_row_index().group_by("service", maintain_order=True):
-        if form := format_of(own["text"].drop_nulls().head(_SAMPLE)):
-            requests = own.filter(matching(own["text"], form))
-            texts = requests.drop("index", "service").with_columns(pl.col("text").str.strip_chars())
+        if form := recognise(own["text"].drop_nulls()):
+            calls = own.filter(form.matches(own["text"]))
             with contents.of_service(path, name or name_of(path)):
-                read_text_log(path, [texts], form, options, contents)
-            is_request = is_request.scatter(requests["index"], values=True)
-    return rows.filter(~is_request)
-
-
-# -- Private ---------------------------------------------------------------------------------------
+                read_text_log(path, [calls.drop("index", "service")], form, options, contents)
+            is_call = is_call.scatter(calls["index"], values=True)
+    return rows.filter(~is_call)
 
 
 def _wanted(options: Options) -> tuple[str, ...]:
@@ -185,12 +243,20 @@ def _read_objects(
     time = find(rows.columns, [found.get("time", ""), *HEADINGS["time"]])
     if message is None or time is None:
         contents.skip_rows(table, ~is_call, lambda _: "no duration, status or message")
-    elif is_call.any():  # pairs in the other messages would describe the same calls again
-        rows = _with_whole_records(path, rows.filter(~is_call), (time, message), options, contents)
-        _read_texts(path, rows, (time, message), options, contents)
+        return
+    rows, headings = rows.filter(~is_call), (time, message)
+    if is_call.any():  # the other messages would describe the same calls again
+        _read_texts(
+            path,
+            _with_whole_records(path, rows, headings, options, contents),
+            headings,
+            options,
+            contents,
+        )
     else:
-        rows = _with_whole_records(path, rows, (time, message), options, contents)
-        _read_unless_json(path, rows, (time, message), options, contents)
+        rows = take_described_calls(path, rows, headings, options, contents)
+        rows = _with_whole_records(path, rows, headings, options, contents)
+        _read_unless_json(path, rows, headings, options, contents)
 
 
 def _missing_key(rows: pl.DataFrame, options: Options) -> str | None:
@@ -322,8 +388,10 @@ def _read_unless_json(
     """Read messages in logfmt, lines of access logs and plain messages."""
     texts = rows[headings[1]].cast(pl.String).str.strip_chars()
     lines = _numbered(texts, ENDS_WITH_PAIRS)
-    if len(lines) and (form := format_of(lines["text"].head(_SAMPLE))):  # nginx may append pairs
-        lines = lines.filter(~matching(lines["text"], form))
+    if len(lines) and (
+        form := recognise_format(lines["text"].head(_SAMPLE))
+    ):  # nginx may append pairs
+        lines = lines.filter(~form.matches(lines["text"]))
     if len(lines):
         pairs = columns_of_pairs(lines, _wanted(options), contents.attributes)
         rows = _without_wrapped(
@@ -384,6 +452,9 @@ def _read_texts(
 ) -> None:
     """Read messages that are lines of an access log as calls, and the others as log records."""
     time, message = headings
-    rows = without_requests(path, rows, message, options, contents)
+    rows = take_requests(path, rows, message, options, contents)
     table = without_gaps(table_of(path, rows, options), {"time": time}, contents)
+    has_calls = any(timing.path == path for timing in contents.all_timings)
+    if options.formats or not has_calls:
+        point_out_calls(path, rows[message], contents)
     read_records(table, time, contents)

@@ -8,52 +8,89 @@ import polars as pl
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.contents import Contents
-from foundation_lab.formats.logs.appended_fields import with_duration
-from foundation_lab.formats.logs.appended_labels import with_labels
+from foundation_lab.formats.logs.appended_fields import check_statuses, find_duration
+from foundation_lab.formats.logs.appended_labels import add_labels
+from foundation_lab.formats.logs.layouts.explaining import (
+    GIVE_FORMAT,
+    HAS_DURATION,
+    NAMES_REQUEST,
+    propose_format,
+    show_fields,
+)
 from foundation_lab.formats.logs.line_formats import COMMON, FORMATS
 from foundation_lab.formats.logs.lines import LINE, skip_lines, table_of
+from foundation_lab.formats.logs.logfmt import ENDS_WITH_PAIRS
 from foundation_lab.formats.logs.start_or_end import StartOrEnd
+from foundation_lab.formats.messages.line_times import completed
 from foundation_lab.formats.tabular.call_tables import read_call_table
+from foundation_lab.formats.tabular.columns import choose
+from foundation_lab.formats.tabular.further_columns import further_heading, further_headings
+from foundation_lab.recording.texts.headers import headers_of
 from foundation_lab.tables.agreement import deciding_lines
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
     from pathlib import Path
 
-    from foundation_lab.formats.logs.line_formats import LineFormat
+    from foundation_lab.formats.logs.layouts.compiling import LineFormat
     from foundation_lab.formats.options import Options
+
+LOGGED: Final = "time of the record"
+"""The column with the time that a collector or a log in JSON has beside a line."""
+
+SAMPLE: Final = 1000
+"""The lines by which a log is recognised; more than the banner of a program that starts."""
 
 _AT_ONCE: Final = 200_000
 """The number of lines whose fields wait as text before they are converted."""
 
 _NO_DURATIONS: Final = (
     "no durations were found, so latency is unknown; end the log's format with one, such as "
-    "$request_time (nginx) or %D (Apache)"
+    "$request_time (nginx) or %D (Apache), or, if it has one, set format or duration"
 )
 
 
-def format_of(lines: pl.Series, least: int = 1) -> LineFormat | None:
-    """Return the format that most lines have, if there are at least so many."""
+def recognise_format(lines: pl.Series, least: int = 1) -> LineFormat | None:
+    """Return the built-in format that most lines have, if there are at least so many."""
     for each in FORMATS:
-        if each.is_csv and matching(lines.head(1), each).any():
+        if each.is_csv and each.matches(lines.head(1)).any():
             return each
     counts = {
-        each: int(matching(lines, each).sum())
+        each: int(each.matches(lines).sum())
         for each in FORMATS
         if not each.is_csv and each is not COMMON
     }
     best = max(counts, key=counts.__getitem__)
     # The common format is loose. It also matches the lines of several others, even damaged ones.
-    only_common = int(matching(lines, COMMON).sum()) - counts[best]
+    only_common = int(COMMON.matches(lines).sum()) - counts[best]
     if only_common > counts[best]:
         return COMMON if only_common >= least else None
     return best if counts[best] >= least else None
 
 
-def matching(lines: pl.Series, form: LineFormat) -> pl.Series:
-    """Return which lines are calls in a format."""
-    found = pl.any_horizontal(lines.str.contains(pattern) for pattern in form.patterns)
-    return pl.select(found.fill_null(value=False)).to_series()
+def choose_given_format(path: Path, lines: pl.Series, options: Options) -> LineFormat | None:
+    """Return that of the user's formats which fits some lines best, if any fits.
+
+    Raises:
+        InvalidFile: Several formats of a configuration fit equally well, and differ in meaning.
+    """
+
+    def rate_fit(form: LineFormat) -> tuple[int, ...]:
+        """Return the number of lines that fit, of those that fit plainly, and of the pieces."""
+        texts = _join_following(lines, form.height)
+        strict = form._replace(patterns=form.shortcuts or form.patterns[:1])
+        return int(form.matches(texts).sum()), int(strict.matches(texts).sum()), len(form.steps)
+
+    counts = [rate_fit(form) for form in options.formats]
+    most = max(counts, default=(0,))
+    best = [form for form, count in zip(options.formats, counts, strict=True) if count == most]
+    if not most[0]:
+        return None
+    names = dict.fromkeys(form.dialect.name for form in best)
+    if len(names) > 1 and len({form.patterns for form in best}) > 1:
+        remedy = "add the name of one to that of the file, as in nginx.conf:main"
+        raise InvalidFile(f"{path}: it may be a {' or a '.join(names)}; {remedy}")
+    return best[0]
 
 
 def read_text_log(
@@ -63,69 +100,224 @@ def read_text_log(
     options: Options,
     contents: Contents,
 ) -> None:
-    """Read the calls in blocks of lines, as `lines_of` yields them."""
+    """Read the calls in blocks of lines, as `read_lines` yields them."""
     waiting: list[pl.DataFrame] = []
     start_or_end = StartOrEnd(options)
-
-    def convert() -> None:
-        if waiting:
-            table = table_of(path, pl.concat(waiting, how="diagonal"), options)
-            dialect = form.dialect
-            if form.time_is_open:
-                dialect = start_or_end.applied(dialect, table)
-            read_call_table(table, dialect, options, contents)
-            waiting.clear()
-
     # The duration may have been added to the server's format later, so each block is searched.
-    is_common = seeks_duration = form is COMMON
-    for lines in blocks:
-        if seeks_duration and (found := _with_duration(path, lines["text"], options, contents)):
+    is_guessed = seeks_duration = form is COMMON
+    for number, lines in enumerate(_join_records(blocks, form)):
+        if is_guessed and number == 0:
+            check_statuses(path, lines["text"].head(_AT_ONCE // 10), options, contents)
+        if seeks_duration and (found := _agree_on_duration(path, lines["text"], options, contents)):
             form, seeks_duration = found, False
         if form.time_is_open:
             start_or_end.compare(lines["text"])
-        labelled = with_labels(lines, form.dialect, contents.attributes) if is_common else lines
-        rows, left = _fields(labelled, form)
-        if is_common and len(left):  # messages quote the lines as they were written
-            left = lines.join(left, on=LINE, how="semi", maintain_order="left")
-        wrong = left.filter(~pl.col("text").str.contains(form.others))
-        skip_lines(path, wrong, "not a request in the format of the others", contents)
-        others = len(left) - len(wrong)
-        contents.count(path, "lines left out because they are comments or other messages", others)
-        waiting.append(form.finish(rows))
-        # Only the order of all rows shows which of two repeated hours a local time is in.
-        if options.parsing.time_zone is None and sum(map(len, waiting)) > _AT_ONCE:
-            convert()
-    convert()
+        rows = _extract_calls(path, lines, form, options, contents, is_guessed=is_guessed)
+        waiting.append(rows)
+        # Only the order of all rows shows their years, and which of two repeated hours they are in.
+        needs_all = options.parsing.time_zone is not None or form.has_free_times
+        if not needs_all and sum(map(len, waiting)) > _AT_ONCE:
+            _convert(path, waiting, form, start_or_end, options=options, contents=contents)
+            waiting = []
+    if waiting:
+        _convert(path, waiting, form, start_or_end, options=options, contents=contents)
     start_or_end.explain(path, contents)
-    if seeks_duration:
+    timings = (each for each in contents.all_timings if each.path == path)
+    is_timed = any(each.duration or (each.start and each.time) for each in timings)
+    if seeks_duration or (form in options.formats and not is_timed):
         contents.note(path, _NO_DURATIONS)
 
 
-def _with_duration(
+def point_out_calls(path: Path, messages: pl.Series, contents: Contents) -> None:
+    """Show the format that would read them, if some messages seem to describe calls."""
+    sample = messages.drop_nulls().cast(pl.String).head(SAMPLE).str.extract("^(.*)")
+    names_request = sample.str.contains(NAMES_REQUEST)
+    has_status = sample.str.contains(r"\b[1-5][0-9]{2}(?:[^0-9.]|$)")
+    has_duration = sample.str.contains(HAS_DURATION)
+    requests = sample.filter(names_request & (has_status | has_duration))
+    timed = sample.filter(has_duration)
+    if len(requests):
+        text = "some records seem to describe requests, but did not become calls"
+        contents.show_example(path, text, propose_format(requests[0]))
+    elif 2 * len(timed) > len(sample):
+        text = "most records state a duration, but did not become calls"
+        contents.show_example(path, text, propose_format(timed[0]))
+
+
+def doubt_unknown_layout(path: Path, lines: pl.Series, contents: Contents) -> None:
+    """Warn if most lines are requests; those of applications have a level or pairs."""
+    sample = lines.head(SAMPLE)
+    has_level = headers_of(sample)["level"].is_not_null()
+    is_sentence = (has_level & ~sample.str.contains(" HTTP/[0-9]")) | sample.str.contains(
+        ENDS_WITH_PAIRS
+    )
+    requests = sample.filter(sample.str.contains(NAMES_REQUEST) & ~is_sentence)
+    if 2 * len(requests) > len(sample):
+        problem = (
+            "most lines name a request, but in an unknown format, so they did not become calls"
+        )
+        contents.doubt(path, f"{problem}; {GIVE_FORMAT}. {propose_format(requests[0])}")
+
+
+# -- Private ---------------------------------------------------------------------------------------
+
+
+def _agree_on_duration(
     path: Path, lines: pl.Series, options: Options, contents: Contents
 ) -> LineFormat | None:
-    """Return `with_duration`; all parts of a large file get the same format."""
+    """Return `find_duration`; all parts of a large file get the same format."""
 
     def outline(sample: pl.Series) -> object:
         try:
-            form = with_duration(path, sample, options, Contents())
+            form = find_duration(path, sample, options, Contents())
         except InvalidFile:
             return "refused"
         return form and (form.patterns, form.dialect.columns, form.dialect.unit)
 
-    return with_duration(path, deciding_lines("duration", lines, outline), options, contents)
+    return find_duration(path, deciding_lines("duration", lines, outline), options, contents)
 
 
-def _fields(lines: pl.DataFrame, form: LineFormat) -> tuple[pl.DataFrame, pl.DataFrame]:
+def _join_following(lines: pl.Series, height: int) -> pl.Series:
+    """Return each line together with the following ones, so that it has so many."""
+    if height == 1:
+        return lines
+    shifted = (pl.lit(lines.shift(-distance)) for distance in range(height))
+    return pl.select(text=pl.concat_str(shifted, separator="\n")).to_series()
+
+
+def _join_records(blocks: Iterable[pl.DataFrame], form: LineFormat) -> Iterator[pl.DataFrame]:
+    """Yield the blocks; if the format has line breaks, one block with a row for each call."""
+    if form.height == 1:
+        yield from blocks
+        return
+    lines = pl.concat(blocks)
+    joined = _join_following(lines["text"], form.height)
+    begins = form.matches(joined)
+    continues = pl.any_horizontal(begins.shift(distance) for distance in range(1, form.height))
+    lines = lines.with_columns(text=joined.zip_with(begins, lines["text"]))
+    yield lines.filter(~continues.fill_null(value=False))
+
+
+def _extract_calls(
+    path: Path,
+    lines: pl.DataFrame,
+    form: LineFormat,
+    options: Options,
+    contents: Contents,
+    *,
+    is_guessed: bool,
+) -> pl.DataFrame:
+    """Return the fields of the lines that are calls; `contents` receives the other lines."""
+    named = options.headings.values()
+    further = [name for name in form.further if name not in named]
+    unwanted = [name for name in further if not contents.attributes.wants_field(name)]
+    prepared = add_labels(lines, form.dialect, contents.attributes) if is_guessed else lines
+    if form.borrows_time:
+        prepared = _borrow_times(prepared)
+    rows, left = _split(prepared.drop(LOGGED, strict=False), form.without(unwanted))
+    if is_guessed and len(left):  # messages quote the lines as they were written
+        left = lines.join(left, on=LINE, how="semi", maintain_order="left")
+    wrong = left.filter(~pl.col("text").str.contains(form.others))
+    skip_lines(path, wrong, "not a request in the format of the others", contents)
+    others = len(left) - len(wrong)
+    contents.count(path, "lines left out because they are comments or other messages", others)
+    if others and form in options.formats:
+        point_out_calls(path, left["text"], contents)
+    labels = [name for name in further if name in rows]
+    rows = form.finish(rows)
+    if len(rows) and not contents.has_example(_example_title(form)):
+        first = lines.filter(pl.col(LINE) == rows[LINE][0])
+        _show_line(path, first, rows.head(1), form, options, contents=contents)
+    rows = rows.with_columns(pl.col(labels).replace(["", "-"], None)) if labels else rows
+    # A collector's label gives way to a field of the same name.
+    headings = {name: further_heading(name) for name in labels}
+    return rows.drop(headings.values(), strict=False).rename(headings)
+
+
+def _borrow_times(lines: pl.DataFrame) -> pl.DataFrame:
+    """Add the time of each line's record, or else that with which the line begins."""
+    if LOGGED in lines:
+        return lines.with_columns(time=pl.col(LOGGED).cast(pl.String))
+    return lines.with_columns(headers_of(lines["text"])["time"])
+
+
+def _split(lines: pl.DataFrame, form: LineFormat) -> tuple[pl.DataFrame, pl.DataFrame]:
     """Return the fields of the lines that match, with their other columns, and the other lines."""
     parts = []
-    for pattern in form.patterns:
+    for pattern in (*form.shortcuts, *form.patterns):
         fields = lines["text"].str.extract_groups(pattern).struct.unnest()
-        found = fields.to_series().is_not_null()
-        parts.append(
-            fields.with_columns(lines.drop("text", *fields.columns, strict=False)).filter(found)
-        )
+        found = fields.select(pl.any_horizontal(pl.all().is_not_null())).to_series()
+        other_columns = lines.drop("text", *fields.columns, strict=False)
+        parts.append(fields.with_columns(other_columns).filter(found))
         lines = lines.filter(~found)
         if lines.is_empty():
             break
-    return parts[0] if len(parts) == 1 else pl.concat(parts, how="diagonal").sort(LINE), lines
+    rows = parts[0] if len(parts) == 1 else pl.concat(parts, how="diagonal").sort(LINE)
+    return rows, lines
+
+
+def _example_title(form: LineFormat) -> str:
+    return f"the first call of the {form.dialect.name}"
+
+
+def _show_line(
+    path: Path,
+    line: pl.DataFrame,
+    row: pl.DataFrame,
+    form: LineFormat,
+    options: Options,
+    *,
+    contents: Contents,
+) -> None:
+    """Note how a line was split; `row` has the fields that were read from it."""
+    all_fields, _ = _split(line.select(LINE, "text"), form)
+    fields = all_fields.row(0, named=True) | row.drop(further_headings(row)).row(0, named=True)
+    shown = {name: str(value) for name, value in fields.items() if value and name != LINE}
+    chosen = choose(
+        [name for name in shown if name not in form.further], form.dialect, options.headings
+    )
+    public = [heading for role, heading in chosen.items() if role != "client"]
+    text = show_fields(shown, public)
+    if form.dialect.name == COMMON.dialect.name:
+        text += f". If that is wrong, {GIVE_FORMAT}"
+    contents.show_example(path, _example_title(form), text)
+
+
+def _convert(
+    path: Path,
+    parts: list[pl.DataFrame],
+    form: LineFormat,
+    start_or_end: StartOrEnd,
+    *,
+    options: Options,
+    contents: Contents,
+) -> None:
+    """Add the calls whose fields are still text."""
+    rows = pl.concat(parts, how="diagonal")
+    if form.has_free_times and len(rows):
+        rows = _complete_times(path, rows, form, options, contents)
+    table = table_of(path, rows, options)
+    dialect = start_or_end.apply(form.dialect, table) if form.time_is_open else form.dialect
+    read_call_table(table, dialect, options, contents)
+
+
+def _complete_times(
+    path: Path, rows: pl.DataFrame, form: LineFormat, options: Options, contents: Contents
+) -> pl.DataFrame:
+    """Return rows whose times have a year and a date.
+
+    Raises:
+        InvalidFile: The lines have no times.
+    """
+    chosen = choose(rows.columns, form.dialect, options.headings)
+    for heading in (chosen[role] for role in ("start", "time") if role in chosen):
+        if heading not in rows:  # reading the table names the headings that there are
+            continue
+        if not rows[heading].count():
+            raise InvalidFile(
+                f"{path}: the format has no time, and the lines do not begin with one; add the "
+                "server's variable for it, or {time}"
+            )
+        times = completed(rows[heading], path, options.parsing.time_zone, contents)
+        rows = rows.with_columns(times.alias(heading))
+    return rows

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.formats.logs.lines import LINE, lines_of, skip_lines, table_of
+from foundation_lab.formats.logs.lines import LINE, read_lines, skip_lines, table_of
 from foundation_lab.formats.logs.start_or_end import StartOrEnd
 from foundation_lab.formats.tabular.call_tables import read_call_table
 from foundation_lab.formats.tabular.columns import choose
@@ -60,7 +60,7 @@ class _Directives:
 def read_w3c(path: Path, options: Options, contents: Contents) -> None:
     """Read the calls in a log; its fields may change whenever the server restarts."""
     directives, start_or_end = _Directives(), StartOrEnd(options)
-    for lines in lines_of(path, options.parsing.encoding):
+    for lines in read_lines(path, options.parsing.encoding):
         positions = lines["text"].str.starts_with("#").arg_true()
         for above, below in pairwise((-1, *positions, len(lines))):
             if above >= 0:
@@ -73,7 +73,7 @@ def read_w3c(path: Path, options: Options, contents: Contents) -> None:
             table = table_of(path, _with_dates(rows, directives.date, options), options)
             dialect = _dialect(rows, directives.tomcat)
             if directives.tomcat is not None:
-                dialect = start_or_end.applied(dialect, table)
+                dialect = start_or_end.apply(dialect, table)
             read_call_table(table, dialect, options, contents)
     start_or_end.explain(path, contents)
 

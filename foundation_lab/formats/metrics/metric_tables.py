@@ -25,7 +25,7 @@ from foundation_lab.formats.tabular.call_tables import (
 from foundation_lab.formats.tabular.columns import HEADINGS, TIMES, choose, find, letters
 from foundation_lab.formats.tabular.dialects import TABLE
 from foundation_lab.recording.texts.secrets import without_secrets
-from foundation_lab.tables.headings import DATES
+from foundation_lab.tables.headings import DATES, words
 
 if TYPE_CHECKING:
     from foundation_lab.formats.contents import Contents
@@ -36,6 +36,8 @@ TIME_HEADINGS: Final = (*HEADINGS["time"], "date", "time (utc)", "timebucket")
 
 _NAMES = ("__name__", "metric", "metric_name", "series")
 _VALUES = ("value", "metric_value")
+_RUNS = ("run", "runnumber", "runno", "replication", "rep", "seed")
+_EVENTS = ("event", "activity", "event_name", "event_type", "concept:name")
 _NO_VALUE = r"(?i)^(?:n/a|#n/a|na|nan|null|none|undefined|no data|[+-]?inf(?:inity)?)$"
 _NUMBER = r"^([+-]?[.,]?\d[\d.,'\u2019\s]*?(?:[eE][+-]?\d+)?)\s*((?:[KM] )?[%°\p{L}][\p{L}/]*)?$"
 _PREFIX = r"^(?:([KMGT]i|[kKMGT])([Bb](?:/s)?)|(K|M|Mil|Bil)(?: (.*))?)$"
@@ -89,6 +91,14 @@ def read_metric_table(table: Table, options: Options, contents: Contents) -> Non
         for heading in others
         if heading == value or (_is_numeric(texts[heading]) and not (value and _is_code(heading)))
     ]
+    ids = [] if options.holds else _find_ids(texts, [each for each in numeric if each != value])
+    numeric = [heading for heading in numeric if heading not in ids]
+    if ids and not numeric:
+        raise InvalidFile(
+            f"{table.path}: a log of events: its only numbers are ids ({', '.join(ids)}). For "
+            "calls, give a row for each with its start and its end; for metrics, use read_series "
+            "or import --series"
+        )
     if not numeric:
         message = "no column with durations of calls or values of a metric. There are"
         raise InvalidFile(f"{table.path}: {message}: {', '.join(table.headings)}")
@@ -130,6 +140,22 @@ def _texts(table: Table, heading: str) -> pl.Series:
 
 def _is_code(heading: str) -> bool:
     return letters(heading) in {"le", "quantile", "code", "status", "statuscode", "id", "port"}
+
+
+def _find_ids(columns: dict[str, pl.Series], numeric: list[str]) -> list[str]:
+    """Return the columns of numbers that identify something, such as a run or a patient."""
+    ids = [each for each in numeric if words(each)[-1:] == ["id"] or letters(each) in _RUNS]
+    event = find(list(columns), _EVENTS)
+    if event is None or event in numeric or columns[event].has_nulls():
+        return ids
+    # In a log of events, an entity has several rows, but most events happen to it only once.
+    for heading in (each for each in numeric if each not in ids):
+        column = columns[heading]
+        steps = pl.DataFrame({each: columns[each] for each in (heading, event, *ids)})
+        is_whole = column.cast(pl.String).str.contains(r"^\d+(?:\.0)?$").all()
+        if is_whole and 2 * column.n_unique() <= len(column) < 2 * steps.n_unique():
+            ids.append(heading)
+    return [heading for heading in numeric if heading in ids]
 
 
 def _is_numeric(column: pl.Series) -> bool:

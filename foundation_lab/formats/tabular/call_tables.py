@@ -265,7 +265,8 @@ def _require_times(table: Table, found: Mapping[str, str], *, timed: bool) -> No
     if "start" not in found and "time" not in found:
         missing = "times; name it with time= or start="
     elif timed and sum(role in found for role in TIMES) < 2:
-        missing = f"durations; name it with duration= or start=, or set duration={NO_COLUMN}"
+        other = "the ends with time=" if "start" in found else "the starts with start="
+        missing = f"durations; name it with duration=, or {other}, or set duration={NO_COLUMN}"
     else:
         return
     headings = ", ".join(table.headings)[:1000]
@@ -276,6 +277,7 @@ def _require_times(table: Table, found: Mapping[str, str], *, timed: bool) -> No
         )
     if found.keys().isdisjoint(TIMES) and re.match(r"\d{4}", headings):
         remedy = f"write the headings above the first row, which is {headings[:80]}"
+        remedy += "; if this is a log, set format"
         raise InvalidFile(f"{table.path}: no column with times; {remedy}")
     raise InvalidFile(
         f"{table.path}: no column with {missing}. There are: {headings}. {_IF_METRICS}"
@@ -504,7 +506,11 @@ def _with_names(
     if "attempt" in found:
         changed["attempt"] = pl.col("attempt").cast(pl.Int64, strict=False)
     if urls and found.get("operation") == "request":  # the request line, which has the method
-        changed["operation"] = pl.col("operation").str.replace(r"\?.*| HTTP/.*", "")
+        request = pl.col("operation").str.replace(r"\?.*| HTTP/.*", "")
+        if "method" in found:  # some logs have only the path under this heading
+            with_method = pl.coalesce(pl.col("method") + " " + request, request)
+            request = pl.when(request.str.starts_with("/")).then(with_method).otherwise(request)
+        changed["operation"] = request
     elif "operation" in found and "method" in found:
         path = pl.col("operation").str.splitn("?", 2).struct[0]
         if not rows["operation"].str.starts_with("/").all():

@@ -141,6 +141,8 @@ def _usual(headings: Sequence[str]) -> dict[str, str]:
     if find(headings, ["trace"]) and find(headings, ["span"]):
         names["correlation_id"].append("trace")
         names["id"].append("span")
+    if find(headings, ["trace_id"]) and find(headings, names["parent"]):
+        names["id"].append("id")
     found = {role: find(headings, each) for role, each in names.items()}
     if found["duration"] and not (found["start"] or found["time"]):
         found["time"] = find(headings, ["date"])

@@ -31,7 +31,8 @@ _DATED = (
     rf"{_DATE}(?:T|,? | - |:){CLOCK}{_ZONE}|[0-9]{{2}}-[0-9]{{2}} {CLOCK}"
     rf"|(?:[A-Z][a-z]{{2}} )?{_MONTH} +[0-9]{{1,2}} {CLOCK}(?:{_ZONE} (?:19|20)[0-9]{{2}}(?-u:\b))?"
 )
-_TIME = rf"(?<time>{_DATED}|{CLOCK})"
+ANY_TIME: Final = f"{_DATED}|{CLOCK}"
+_TIME = f"(?<time>{ANY_TIME})"
 
 _WORDS = "|".join(word for words in SPELLINGS.values() for word in words)
 _GAP = r"[ \t|:,-]"

@@ -39,12 +39,16 @@ ATTRIBUTES: Final = (*_TEMPLATES, *_METHODS, *_PATHS)
 
 _METHOD: Final = "^(?:HTTP )?(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS|CONNECT|TRACE)"
 _WORD: Final = re.compile(r"[^\s/:=,()]+")
-_ID: Final = r"/(?:\d+|[0-9a-fA-F-]{16,})\b"
+_LONG_ID: Final = r"/[0-9a-fA-F-]{16,}\b"
+_NUMBER: Final = r"/\d+((?:\.[A-Za-z]\w*)*(?:[^\w.-]|$))"
+"""A segment that is a number, perhaps with the ending of a file; not a version or a date."""
 
 
 def without_ids(operation: pl.Expr) -> pl.Expr:
     """Return operations without query strings, and with ``{id}`` for numbers and long ids."""
-    return operation.str.replace(r"\?\w+=.*", "").str.replace_all(_ID, "/{id}")
+    route = operation.str.replace(r"\?\w+=.*", "").str.replace_all(_LONG_ID, "/{id}")
+    # A match includes the slash before the next segment, so one pass finds only every other number.
+    return route.str.replace_all(_NUMBER, "/{id}${1}").str.replace_all(_NUMBER, "/{id}${1}")
 
 
 def stated_route(columns: list[str]) -> pl.Expr:

@@ -35,6 +35,7 @@ class Request:
     arrived: float | None = None
     held: float = 0.0
     attempts: int = 0
+    status: int | None = None
 
 
 class Backend(ThreadingHTTPServer):
@@ -43,14 +44,16 @@ class Backend(ThreadingHTTPServer):
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
         self.requests: dict[str, Request] = {}
+        self.headers: dict[str, dict[str, str]] = {}  # those that the client sends for a path
 
     def ask(self, port: int, path: str) -> bool:
         """Send a request through the server on a port; return whether that listens yet."""
         self.requests[path] = Request(sent=time.time())
         connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)
         try:
-            connection.request("GET", f"{path}?key=s3cret")
+            connection.request("GET", f"{path}?key=s3cret", headers=self.headers.get(path, {}))
             with connection.getresponse() as response, suppress(http.client.IncompleteRead):
+                self.requests[path].status = response.status
                 response.read()
         except ConnectionRefusedError:
             return False

@@ -36,17 +36,12 @@ def small_blocks(monkeypatch):
         ("0.101 0.100 121", "0.805 0.401 : 0.404 121"),
         ("200 0.101", "502, 502 : 200 0.805"),
         ("[::1]:80 0.100 0.101", "[::1]:80, unix:/run/a : shop 0.200, -, 0.100 0.805"),
-        ("0.101", "0.401, - : 0.404"),
-        ('"0.101"', '"0.401, 0.404"'),
         ("us=200 rt=0.101", "us=502, 200 rt=0.805"),
         ("rt=0.101, urt=0.100", "rt=0.805, urt=0.401, 0.404"),
         ("0.101, 200", "0.805, 502"),
         ("- 0.101 -", "-, - 0.805 -, -"),
         ("0.100 0.101", "0.401, 0.404 0.805"),
         ("0.102 0.101", "0.401, 0.404 0.805"),
-        ("0.101", "-, 0.805"),
-        ("0.101, 0.100", "0.805, 0.804"),
-        ("0.101, 0.001", "0.805, 0.002"),
     ],
 )
 def test_list_of_nginx_is_one_field(read_lines, usual, retried):
@@ -63,12 +58,63 @@ def test_lists_are_recognised_if_all_examined_requests_were_retried(read_lines, 
     assert durations(read_lines(log)) == [0.812] * 20 + [0.101]
 
 
-@pytest.mark.parametrize("attempts", ["0.401, 0.404", "0.705, 0.100"])
-def test_only_field_may_be_a_list_in_every_line(read_lines, attempts):
-    log = lines(attempts, attempts)
-    with pytest.warns(formats.DoesNotFit, match="attempts of nginx.*duration=field_10"):
-        assert durations(read_lines(log)) == [0.805] * 2
-    assert durations(read_lines(log, duration="field_10")) == [float(attempts[:5])] * 2
+@pytest.mark.parametrize("retried", ["0.401, - : 0.404", '"0.401, 0.404"', "-, 0.805"])
+def test_only_field_is_doubted_if_it_has_the_lists_of_upstream_servers(read_lines, retried):
+    with pytest.warns(formats.DoesNotFit, match="time of an upstream server.*server's format"):
+        assert durations(read_lines(lines("0.101", "0.101", retried))) == [0.101, 0.101, 0.805]
+
+
+@pytest.mark.parametrize("rests", [["0.401, 0.404"] * 2, ["0.401 0.100", "0.100 0.404"]])
+def test_several_fields_that_may_be_the_duration_are_doubted(read_lines, rests):
+    with pytest.warns(formats.DoesNotFit, match=r"several fields.*--set format=.\{time\}"):
+        read_lines(lines(*rests))
+    assert durations(read_lines(lines(*rests), duration="field_11"))[-1] == 0.404
+
+
+def test_time_of_the_upstream_server_may_come_first(read_lines):
+    log = lines("0.101 0.101", "- 0.000", "0.205 0.204")
+    assert durations(read_lines(log)) == [0.101, 0, 0.204]
+
+
+@pytest.mark.parametrize(
+    "log",
+    [
+        [f"0.25{n} {each}" for n, each in enumerate(lines("-", "-"))],
+        [each.replace('] "', '] 1234 "') for each in lines("-", "-")],
+        lines("0/1234", "1/1000234"),
+        lines("0.2500.249", "0.1200.119"),
+        ['{"time": "2026-03-02T12:00:00Z", "uri": "/a", "status": 200, "rt": "0.250"}'] * 2,
+        [
+            f'{{"time": "2026-03-02T12:00:00Z", "uri": "/a", "status": 200, "a": {n}}}'
+            for n in (7, 8)
+        ],
+        ["time=2026-03-02T12:00:00Z path=/a status=200 upstream=0.250"] * 2,
+    ],
+)
+def test_duration_in_an_unusual_place_is_not_lost_silently(read_lines, log):
+    with pytest.warns(formats.DoesNotFit, match="no duration was read.*server's format"):
+        read_lines(log)
+    read_lines(log, duration="none")
+
+
+@pytest.mark.parametrize(
+    "rest", ["10.0.0.7:80 TLSv1.3", '"10.0.0.7, 2001:db8::1"', "shop.test:443"]
+)
+def test_addresses_are_not_possible_durations(read_lines, rest):
+    assert durations(read_lines(lines(rest, rest))) == [None, None]
+
+
+@pytest.mark.parametrize("before", ["shop.test", "0.250", "612", '"shop.test"', "-"])
+def test_field_between_request_and_status_is_refused(read_lines, before):
+    log = [line(n, "- - 0.250", f"{before} 200") for n in range(5)]
+    with pytest.raises(InvalidFile, match=r"server's format.*status=200"):
+        read_lines(log)
+
+
+def test_two_statuses_that_differ_are_doubted(read_lines):
+    log = [line(0, "", "200 200"), line(1, "", "502 504")]
+    with pytest.warns(formats.DoesNotFit, match="does not seem to be the status"):
+        read_lines(log, duration="none")
 
 
 def test_duration_may_first_occur_in_a_later_block(read_lines, small_blocks):
@@ -76,8 +122,9 @@ def test_duration_may_first_occur_in_a_later_block(read_lines, small_blocks):
 
 
 def test_unclear_fields_are_listed_once(read_lines, small_blocks):
-    with pytest.warns(formats.NotAllRead, match="read: 1;.*else duration=none"):
+    with pytest.warns(formats.DoesNotFit, match="field_10 .7., field_11 .8.") as seen:
         read_lines(lines(*["7 8"] * 20))
+    assert len(seen) == 1
 
 
 @pytest.mark.parametrize(
@@ -110,7 +157,7 @@ def test_each_value_may_have_its_own_unit(read_lines):
 
 @pytest.mark.parametrize("rests", [["0.812", "300.123"], ["1.234"] * 10, ["52.520 0.020"] * 10])
 def test_seconds_are_doubted_if_no_request_is_fast(read_lines, rests):
-    with pytest.warns(formats.DoesNotFit, match="field_10 was read as seconds.*set unit=ms"):
+    with pytest.warns(formats.DoesNotFit, match="field_10 was read as the duration.*set unit=ms"):
         read_lines(lines(*rests))
     expected = float(rests[-1].split()[0]) / 1000
     assert durations(read_lines(lines(*rests), unit="ms"))[-1] == pytest.approx(expected)
@@ -142,7 +189,6 @@ def test_milliseconds_of_morgan_are_doubted(read_lines, log):
         lines(*["1.234 1.230"] * 10),
         lines(*["1.234s"] * 10),
         lines(*["0.020"] * 9, "400.123"),
-        [line(0, "0.020"), line(200, "120.123")],
         [line(0, "0.250"), line(1, "900.001", 101), line(2, "600.001", 504)],
     ],
 )

@@ -3,6 +3,7 @@
 import gzip
 import json
 import struct
+from contextlib import nullcontext
 
 import polars as pl
 import pytest
@@ -11,7 +12,6 @@ from foundation_lab import formats
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.logs import json_columns
 from foundation_lab.formats.logs.line_formats import COMMON, FORMATS
-from foundation_lab.formats.logs.text_logs import matching
 from foundation_lab.tables import files
 
 T = 1_772_452_800
@@ -323,7 +323,7 @@ LOGS = {
 
 def test_no_line_matches_two_formats():
     lines = pl.Series("\n".join(LOGS.values()).splitlines()).str.strip_chars()
-    matches = sum(matching(lines, each).cast(pl.Int8) for each in FORMATS if each is not COMMON)
+    matches = sum(each.matches(lines).cast(pl.Int8) for each in FORMATS if each is not COMMON)
     assert lines.filter(matches > 1).to_list() == []
 
 
@@ -506,9 +506,9 @@ def test_numbers_after_the_user_agent_are_not_taken_for_status_and_duration(read
 def test_access_log_in_an_unknown_format_gets_a_remedy(tmp_path, line, is_access_log):
     path = tmp_path / "shop.log"
     path.write_text("".join(f"2026-03-09T10:00:0{n}+01:00 {line}\n" for n in range(3)))
-    recording = formats.read(path)
-    assert recording.frame("log.record").height == 3
-    assert ("did not become calls" in recording.describe()) is is_access_log
+    expected = pytest.warns(formats.DoesNotFit, match="did not become calls.*--set format=")
+    with expected if is_access_log else nullcontext():
+        assert formats.read(path).frame("log.record").height == 3
 
 
 def test_whole_number_after_the_combined_format_needs_a_unit(read):
@@ -521,7 +521,7 @@ def test_whole_number_after_the_combined_format_needs_a_unit(read):
 
 def test_user_chooses_among_several_whole_numbers(read):
     text = log(APACHE + " 77 {s}000")
-    with pytest.warns(formats.NotAllRead, match=r"field_10 \(77\), field_11 \(2000\)"):
+    with pytest.warns(formats.DoesNotFit, match=r"field_10 \(77\), field_11 \(2000\)"):
         read(text)
     assert_both_requests(read(text, duration="field_11", unit="ms"))
     with pytest.raises(InvalidFile, match="no field 'x' with numbers; there are: field_10"):
@@ -646,3 +646,12 @@ def test_wrong_arguments_are_named(read):
         read(LOGS["nginx"], encoding="zip")
     with pytest.raises(ValueError, match="time_zone='Berlin' is unknown"):
         read(LOGS["nginx"], time_zone="Berlin")
+
+
+def test_message_of_a_collector_may_stand_above_its_spans(tmp_path):
+    times = {"startTimeUnixNano": f"{T}000000000", "endTimeUnixNano": f"{T + 2}000000000"}
+    span = {"traceId": "5b" * 16, "spanId": "ee" * 8, "name": "GET", **times}
+    document = {"resourceSpans": [{"scopeSpans": [{"spans": [span]}]}]}
+    path = tmp_path / "collector.log"
+    path.write_text(f"{NOON} info The collector is ready.\n{json.dumps(document)}\n")
+    assert formats.read(path).calls["duration"].to_list() == [2]

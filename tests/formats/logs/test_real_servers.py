@@ -56,8 +56,10 @@ def exercise():
 def test_nginx_with_a_retry(exercise):
     check = exercise(servers.NGINX, OUTCOMES | {"/retry": "ok"})
     assert check.backend.requests["/retry"].attempts == 2
-    for log in ("first.log", "last.log", "upstream.log", "ltsv.log"):
+    for log in ("first.log", "last.log", "ltsv.log"):
         check(log, time_step=1)
+    with pytest.warns(formats.DoesNotFit, match="the time of an upstream server"):
+        check("upstream.log", time_step=1)
 
 
 @pytest.mark.server

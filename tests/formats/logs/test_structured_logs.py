@@ -247,3 +247,9 @@ def test_table_of_calls_may_have_messages():
     assert len(formats.read(rows.with_columns(duration_ms=5)).calls) == 1
     with pytest.raises(InvalidFile, match="no column with durations"):
         formats.read(rows.with_columns(status=200))
+
+
+def test_key_request_gets_the_method_if_it_has_only_the_path(read_lines):
+    line = '{{"time": "2026-03-02T12:00:00Z", "method": "GET", "request": "{}", "status": 200}}'
+    calls = read_lines(map(line.format, ("/a?b=1", "GET /a HTTP/1.1"))).calls
+    assert calls["operation"].to_list() == ["GET /a"] * 2

@@ -172,3 +172,17 @@ def test_metric_of_cloudwatch_with_its_own_label_has_no_id(read):
 
 def test_only_answer_of_grafana_is_not_named_after_its_query(read):
     assert read({"results": {"A": unnamed("A", [1, 2])}}).names == ["cpu"]
+
+
+def test_ids_and_runs_are_labels():
+    rows = pl.DataFrame({"time": [0, 0], "run": [1, 2], "wardId": [7, 7], "tests_run": [3, 4]})
+    assert formats.read(rows).frame("metric.sample")["metric"].to_list() == ["tests_run"] * 2
+
+
+def test_log_of_events_is_refused_unless_it_is_read_as_series():
+    steps = [(n * 9 + k, n, event) for n in range(5) for k, event in enumerate(("in", "out"))]
+    rows = pl.DataFrame(steps, ["time", "patient", "event"], orient="row")
+    with pytest.raises(InvalidFile, match=r"a log of events: its only numbers are ids \(patient\)"):
+        formats.read(rows)
+    assert len(formats.read_series(rows)) == 10
+    assert len(formats.read(rows.with_columns(patient=pl.col("time") % 2))) == 10

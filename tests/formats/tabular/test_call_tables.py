@@ -134,7 +134,7 @@ def test_table_without_times_is_refused(tmp_path):
 
 def test_log_without_durations_is_refused(tmp_path):
     path = write(tmp_path / "log.csv", "time,status\n1,200\n2,500\n")
-    with pytest.raises(InvalidFile, match="no column with durations; name it with duration= or"):
+    with pytest.raises(InvalidFile, match="no column with durations; name it with duration=, or"):
         formats.read(path)
 
 
@@ -276,3 +276,16 @@ def test_lines_of_text_are_not_blamed_for_a_missing_column(tmp_path, line):
     path.write_text(f"{line}\n" * 3)
     with pytest.raises(InvalidFile, match="not a known format"):
         formats.read(path)
+
+
+def test_table_with_only_a_known_start_is_asked_for_its_end():
+    rows = pl.DataFrame({"start": [1], "complete": [3]})
+    with pytest.raises(InvalidFile, match="or the ends with time="):
+        formats.read_calls(rows)
+    assert formats.read_calls(rows, time="complete").calls["duration"].to_list() == [2]
+
+
+def test_id_beside_those_of_trace_and_parent_is_that_of_a_span():
+    spans = {"trace.id": "t", "id": ["a", "b"], "parent.id": [None, "a"], "duration.ms": [900, 200]}
+    rows = pl.DataFrame(spans | {"timestamp": [1_772_452_800_000, 1_772_452_800_300]})
+    assert formats.read(rows).calls["start"].sort().to_list() == [0, 0.3]

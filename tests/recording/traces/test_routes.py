@@ -80,3 +80,14 @@ def test_attributes_become_typed_columns_of_the_requests_or_of_the_given_calls(t
     inner = recording.with_attributes(recording.calls.filter(operation="inner"))
     assert inner.select("route", "table").rows() == [("inner", "orders")]
     assert recording.with_attributes(recording.calls.clear()).is_empty()
+
+
+def test_only_whole_segments_of_digits_are_ids():
+    routes = {
+        "GET /a/1/2/3": "GET /a/{id}/{id}/{id}",
+        "GET /a/17.json": "GET /a/{id}.json",
+        "GET /1.11.2/a.js": "GET /1.11.2/a.js",
+        "GET /2026-06/2fa": "GET /2026-06/2fa",
+    }
+    calls = pl.DataFrame({"service": "shop", "operation": list(routes)})
+    assert routes_of(calls).to_list() == list(routes.values())
