@@ -20,6 +20,7 @@ COUNT = 360
 
 NOON = datetime(2026, 3, 12, 12, tzinfo=UTC)
 BERLIN = {"time_zone": "Europe/Berlin"}
+SENTENCE = "{method} {path} responded {status} in {duration} ms"
 KINDS = {}
 
 
@@ -216,6 +217,44 @@ def requests_in_two_lines():
         lines.append(json.dumps(common | began | {"msg": "incoming request"}))
         lines += [json.dumps(common | ended | {"msg": "request completed"})] * (n >= 3)
     return lines
+
+
+@kind(format='$request_time [$time_local] "$request" $status $upstream_response_time')
+def given_format_with_a_stretch_of_other_lines():
+    lines = [
+        f'0.{n:03} [{at:%d/%b/%Y:%H:%M:%S} +0000] "GET /cart HTTP/1.1" 200 0.001'
+        for n, at in moments()
+    ]
+    return [
+        *lines[:100],
+        *["the proxy is being restarted and will be back soon, please wait"] * 200,
+        *lines[100:],
+    ]
+
+
+def sentences(is_call, clock="%Y-%m-%d %H:%M:%S"):
+    texts = (
+        f"GET /cart responded 200 in {n} ms" if is_call(n) else f"sold item {n}"
+        for n in range(COUNT)
+    )
+    return [
+        f"{at:{clock}} INFO shop: {text}" for (_, at), text in zip(moments(130), texts, strict=True)
+    ]
+
+
+@kind(format=SENTENCE)
+def given_sentence_that_pauses():
+    return sentences(lambda n: n % 2 and not 100 < n < 260)
+
+
+@kind(format=SENTENCE)
+def given_sentence_that_begins_late():
+    return sentences(lambda n: n > 250)
+
+
+@kind(format=SENTENCE)
+def given_sentence_without_dates():
+    return sentences(lambda n: n % 2, "%H:%M:%S.000")
 
 
 @pytest.fixture
