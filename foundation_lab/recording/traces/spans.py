@@ -18,6 +18,7 @@ from foundation_lab.recording.traces.attributes import attribute_values
 from foundation_lab.recording.traces.missing_spans import usual_target
 from foundation_lab.recording.traces.peers import PEERS
 from foundation_lab.recording.traces.routes import without_ids
+from foundation_lab.recording.traces.ticks import TICK, find_delays
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, codes_of, rows_of
 
 if TYPE_CHECKING:
@@ -38,7 +39,6 @@ _NEARLY_ALWAYS: Final = 0.9
 """The share of a server's spans that wrap another one if a sidecar or middleware records them."""
 
 _OUTLASTING: Final = 1.5
-_COARSEST_TICK: Final = 1_000_000
 """A span outlasts its client's if it is so many times as long, and a tick longer still."""
 
 _UNNAMED: Final = "request"
@@ -63,7 +63,7 @@ def requests_among(recording: Recording, calls: pl.DataFrame) -> tuple[pl.DataFr
     trees = Trees(rows_of(calls["parent"].fill_null(-1).to_numpy(), calls["sequence"].to_numpy()))
     spans = _spans(recording, calls, trees)
     if recording.facts.files:
-        spans = _unwrapped(spans, trees)
+        spans = _unwrapped(_correct_ticks(spans, trees), trees)
     notes = _unhandled_messages(spans, kinds_with_role(recording, "queue"))
     return _requests(_with_targets(spans), trees), notes
 
@@ -111,6 +111,13 @@ def _origins(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
         .select("process", "peer", instance=pl.coalesce("pod", "node"))
         .collect()
     )
+
+
+def _correct_ticks(spans: pl.DataFrame, trees: Trees) -> pl.DataFrame:
+    clocks = _values(spans, pl.struct("service", "instance", "process").rank("dense"))
+    starts, ends = spans["start"].to_numpy(), spans["time"].to_numpy()
+    delays = find_delays(starts, ends, trees.parents, clocks)
+    return spans.with_columns(start=starts + delays, time=ends + delays)
 
 
 def _unwrapped(spans: pl.DataFrame, trees: Trees) -> pl.DataFrame:
@@ -232,7 +239,7 @@ def _requests(spans: pl.DataFrame, trees: Trees) -> pl.DataFrame:
     sent, received = pl.col("start").gather(seen), pl.col("time").gather(seen)
     is_answered = pl.col("outcome").eq_missing("ok").gather(seen)
     length = (pl.col("time") - pl.col("start")).gather(order)
-    outlasts = length > _OUTLASTING * (received - sent) + _COARSEST_TICK
+    outlasts = length > _OUTLASTING * (received - sent) + TICK
     is_message = pl.col("is_queued").gather(order) | (_KIND == "producer").gather(seen)
     answering = pl.when(is_answered).then(order).otherwise(seen)
     columns = {
