@@ -99,6 +99,13 @@ def import_files(
             help="For the URL of Prometheus: series, such as 'up{job=\"shop\"}'; may be repeated.",
         ),
     ] = None,
+    service: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="NAME",
+            help="For the URL of Jaeger: only traces through this service; may be repeated.",
+        ),
+    ] = None,
     sample_rate: SampleRate = None,
     workers: Workers = None,
     scheduler: Scheduler = None,
@@ -133,6 +140,7 @@ def import_files(
                 period=(start, end),
                 last=last,
                 metric=metric or None,
+                service=service or None,
                 sample_rate=sample_rate,
                 workers=workers,
                 executor=scheduler and context.with_resource(dask_client(scheduler)),
@@ -178,8 +186,9 @@ def read_files(
 
     reader: Callable[..., Recording] = formats.read_series if series else formats.read_calls
     keys = inspect.signature(reader).parameters.keys() - _OWN_OPTIONS
+    is_server = any(map(is_url, files))
     # Commands without --last, such as compare, take the period of a server in this way.
-    settings = _settings(options, keys | {"last"} if any(map(is_url, files)) else keys)
+    settings = _settings(options, keys | {"last"} if is_server else keys)
     arguments = {name: value for name, value in arguments.items() if value is not None}
     if series:
         if any(period) or "last" in settings or arguments.keys() - {"scratch"}:
@@ -192,11 +201,11 @@ def read_files(
         refuse(
             re.sub(r"\b(start|end|sample_rate)=", r"--\1 ", str(error)).replace("_rate", "-rate")
         )
-    # To `read`, start is a time and not a column.
-    if settings.keys() <= inspect.signature(formats.read).parameters.keys() - {"start"}:
+    columns = {"start"} if is_server else {"start", "service"}  # `read` has other meanings for them
+    if settings.keys() <= inspect.signature(formats.read).parameters.keys() - columns:
         return formats.read(*files, start=start, end=end, **(settings | arguments))
-    if (settings | arguments).keys() & {"last", "metric"}:
-        refuse("--last and --metric apply to the URL of a server, which has no columns to set")
+    if "last" in settings or arguments.keys() & {"last", "metric", "service"}:
+        refuse("--last, --metric and --service apply to a server, which has no columns to set")
     return reader(*files, period=(start, end), **(settings | arguments))
 
 
@@ -210,6 +219,6 @@ def _settings(options: list[str], known: set[str]) -> dict[str, Any]:
             raise UnknownName.among("key", key, sorted(known))
         if not value:
             refuse(f"--set {option!r}: write KEY=VALUE, such as time=timestamp")
-        is_list = key in {"keep_fields", "drop_fields"} and key in settings
+        is_list = key in {"keep_fields", "drop_fields", "service"} and key in settings
         settings[key] = f"{settings[key]},{value}" if is_list else value
     return settings

@@ -223,6 +223,8 @@ def failure_of(answer: Mapping[str, Any]) -> str | None:
         return str(answer["error"])
     if answer.get("errors") and answer.get("data", True) is None:
         return "; ".join(_texts(answer["errors"]))
+    if isinstance(error := answer.get("error"), dict) and "httpCode" in error:  # Jaeger's API v3
+        return str(error.get("message"))
     return None
 
 

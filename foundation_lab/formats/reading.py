@@ -63,6 +63,7 @@ def read(
     end: Moment | None = None,
     last: float | str | None = None,
     metric: str | Sequence[str] = (),
+    service: str | Sequence[str] = (),
     sample_rate: float | None = None,
     format: str | Path | None = None,  # noqa: A002  (the servers' word)
     unit: str | None = None,
@@ -103,13 +104,15 @@ def read(
     **A server.** `path` may be the URL of Jaeger, or of a server with the API of Prometheus. The
     period begins at `start` or has the length `last`, such as ``"1h"``; it ends at `end` or now,
     and the recording covers all of it. Jaeger gives all traces that begin in it; those of the last
-    seconds may still lack spans. Prometheus gives the raw samples of `metric`: one or more
-    selectors such as ``'up{job="shop"}'``. Headers come from the variable
-    ``FOUNDATION_LAB_HEADERS``, as ``Authorization=Bearer TOKEN,X-Scope-OrgID=TENANT``. They are not
-    stored or shown, and no redirect is followed. Answers about times over ten minutes ago are kept
-    for a week, up to 1 GB, in ``~/.cache/foundation_lab/servers``; ``FOUNDATION_LAB_CACHE`` names
-    another folder, or is ``off``. A request is tried five times, and one whose answer passes
-    128 MB or a limit of the server is divided.
+    seconds may still lack spans. `service` keeps the traces that pass through one of the named
+    services, in a list or with commas between them; by default, only Jaeger's traces of itself are
+    left out. Prometheus gives the raw samples of `metric`: one or more selectors such as
+    ``'up{job="shop"}'``. Headers come from the variable ``FOUNDATION_LAB_HEADERS``, as
+    ``Authorization=Bearer TOKEN,X-Scope-OrgID=TENANT``. They are not stored or shown, and no
+    redirect is followed. Answers about times over ten minutes ago are kept for a week, up to 1 GB,
+    in ``~/.cache/foundation_lab/servers``; ``FOUNDATION_LAB_CACHE`` names another folder, or is
+    ``off``. A request is tried five times, and one whose answer passes 128 MB or a limit of the
+    server is divided.
 
     **Large files.** If the rows would need more than 1.5 GB, or half of the free memory, they are
     read in parts, with the same result. The parts lie in the folder `scratch`, by default the
@@ -195,10 +198,22 @@ def read(
         selection = replace(sample, start=period.start * 10**6, end=period.end * 10**6)
         metrics = [metric] if isinstance(metric, str) else list(metric)
         return _read_server(
-            path, period, metrics, options=options, selection=selection, execution=execution
+            path,
+            period,
+            metrics,
+            field_names(service),
+            options=options,
+            selection=selection,
+            execution=execution,
         )
-    if (last is not None or metric) and not any(map(is_url, (path, *more))):
-        raise InvalidFile("last and metric apply to the URL of a server; for files, give start")
+    if not any(map(is_url, (path, *more))):
+        if last is not None or metric:
+            raise InvalidFile("last and metric apply to the URL of a server; for files, give start")
+        if service:
+            raise InvalidFile(
+                "service chooses traces at the URL of Jaeger; to name the column of a table, use "
+                "read_calls or --set service=COLUMN"
+            )
     asked = AskedPeriod(start, end, time_zone)
     return _read([path, *more], options, asked, sample_rate, execution)
 
@@ -475,6 +490,7 @@ def _read_server(
     url: object,
     period: Period,
     metrics: list[str],
+    services: Sequence[str],
     *,
     options: Options,
     selection: Selection,
@@ -486,7 +502,8 @@ def _read_server(
     recording = read_server(
         url,
         period,
-        metrics,
+        metrics=metrics,
+        services=services,
         contents=new(),
         read_file=lambda path: _recording_of([File(path)], new, options, execution)[0],
         scratch=execution.scratch,

@@ -1,5 +1,6 @@
 """Telemetry from running servers, over their HTTP APIs.
 
-Start with `importing`, which fetches a `period` from `prometheus` or `jaeger`. `connection` sends
-the requests, and `cache` keeps the answers that no longer change.
+Start with `importing`, which fetches a `period` from `prometheus` or `jaeger`. `jaeger_apis` has
+the forms of Jaeger's searches, `connection` sends the requests, and `cache` keeps the answers that
+no longer change.
 """

@@ -17,7 +17,7 @@ from foundation_lab.formats.servers.period import now
 from foundation_lab.recording.texts.secrets import without_secrets
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
     import httpx
 
@@ -59,6 +59,7 @@ _OVER_LIMIT: Final = re.compile(
     "too many samples|maximum resolution|query timed out"  # Prometheus
     "|cannot select more than|too many points"  # VictoriaMetrics
     "|exceeded the (maximum number of|aggregated) chunks|time range exceeds the limit"  # Mimir
+    "|search depth"  # Jaeger in memory and on ClickHouse
 )
 _HEADER: Final = re.compile(r"[\w!#$%&'*+.^`|~-]+=[ -~]+", re.ASCII)
 
@@ -183,6 +184,7 @@ class Connection:
         parameters: Mapping[str, Any] | None = None,
         *,
         newest: float | None = None,
+        document: Callable[[int, bytes], bytes | None] | None = None,
     ) -> Answer:
         """Return a decoded answer.
 
@@ -191,6 +193,8 @@ class Connection:
             kind: The type of the answer. If its attribute ``is_whole`` is false, it is not kept.
             parameters: The query.
             newest: The latest Unix time that the answer depends on; without it, it is not kept.
+            document: Returns the JSON for a status and a body, or ``None`` for a failure. By
+                default that is the body if the status is 200.
 
         Raises:
             Refused: The server refused the request, or its answer has another form.
@@ -202,8 +206,8 @@ class Connection:
         if is_settled and (kept := self._cache.get(key, kind)) is not None:
             self._reused += 1
             return kept
-        body = self._body(path, query)
         try:
+            body = self._body(path, query, document or _if_successful)
             answer = msgspec.json.decode(body, type=kind)
         except (ValueError, RecursionError):
             raise Refused(self.url, 200, f"the answer to /{path} is not that of the API") from None
@@ -218,8 +222,8 @@ class Connection:
             text = text.replace(secret, "***")
         return without_secrets(" ".join(text.split())[:_QUOTED])
 
-    def _body(self, path: str, query: str) -> bytes:
-        """Return the body of a successful answer, after further attempts if necessary."""
+    def _body(self, path: str, query: str, document: Callable[[int, bytes], bytes | None]) -> bytes:
+        """Return the document in a successful answer, after further attempts if necessary."""
         import httpx  # noqa: PLC0415  (slow to import)
 
         for pause in (*_PAUSES, None):
@@ -233,8 +237,8 @@ class Connection:
                     raise RequestFailed(f"{self.url}: no connection: {problem}{remedy}") from None
             else:
                 self._has_answered = True
-                if status == 200:
-                    return body
+                if (found := document(status, body)) is not None:
+                    return found
                 problem = self._problem(status, body)
             if pause is not None:
                 sleep(min(float(wanted), _LONGEST_PAUSE) if wanted.isdecimal() else pause)
@@ -291,6 +295,10 @@ def _headers() -> dict[str, str]:
             )
         headers[name] = value
     return headers
+
+
+def _if_successful(status: int, body: bytes) -> bytes | None:
+    return body if status == 200 else None
 
 
 def _error_in(body: bytes) -> str:

@@ -59,20 +59,22 @@ def name_of_server(url: object) -> str:
 def read_server(
     url: object,
     period: Period,
-    metrics: Sequence[str],
     *,
+    metrics: Sequence[str],
+    services: Sequence[str],
     contents: Contents,
     read_file: Callable[[Path], Recording],
     scratch: Path | None,
 ) -> Recording:
-    """Return a period of Jaeger, or of some metrics of Prometheus, as a recording of that length.
+    """Return a period of Jaeger's services or of Prometheus' metrics as a recording of that length.
 
     Samples are added to the empty `contents`. Traces are written to a file in `scratch`, which
     `read_file` reads.
 
     Raises:
         RequestFailed: The server is neither of these, or a request failed.
-        InvalidFile: There are no data, or `metrics` do not suit the server.
+        InvalidFile: There are no data, or `metrics` or `services` do not suit the server.
+        UnknownName: Jaeger does not know one of the services.
         TooLarge: The memory or the disk would not suffice.
     """
     name = name_of_server(url)
@@ -80,25 +82,27 @@ def read_server(
         Connection(url) as connection,
         TemporaryDirectory(prefix="foundation-lab-", dir=scratch) as folder,
     ):
-        server, file = _server_at(connection), Path(folder, name)
+        server, file = _server_at(connection, services), Path(folder, name)
         if isinstance(server, Prometheus):
+            if services:
+                raise InvalidFile(f"{connection.url} has metrics; choose services by their labels")
             _add_samples(server, period, metrics, Source(file, "answer"), contents)
-            recording, problems = recording_of_samples([file], contents), []
+            recording, notes, problems = recording_of_samples([file], contents), [], []
         elif metrics:
             raise InvalidFile(f"{connection.url} is Jaeger, which has no metrics; give none")
         else:
             _write_traces(server, connection.url, period, file)
-            recording, problems = read_file(file), server.problems
-    _describe(recording, period, file, connection, problems)
+            recording, notes, problems = read_file(file), server.notes, server.problems
+    _describe(recording, period, file, connection, notes=notes, problems=problems)
     return recording
 
 
-def _server_at(connection: Connection) -> Prometheus | Jaeger:
+def _server_at(connection: Connection, services: Sequence[str]) -> Prometheus | Jaeger:
     try:
         return Prometheus(connection)
     except (Refused, Denied) as first:
         try:
-            return Jaeger(connection)
+            return Jaeger(connection, services)
         except Refused as second:
             if isinstance(first, Denied):
                 raise first from None
@@ -169,11 +173,18 @@ def _write_traces(server: Jaeger, url: str, period: Period, file: Path) -> None:
                     f"in {file.parent.parent}; give a shorter period"
                 )
         if not lines.tell():
-            raise InvalidFile(f"{url}: Jaeger has no traces {_text(period)}", *server.problems)
+            nothing = f"{url}: Jaeger has no traces {_text(period)}"
+            raise InvalidFile("; ".join((nothing, *server.notes)), *server.problems)
 
 
 def _describe(
-    recording: Recording, period: Period, file: Path, server: Connection, problems: list[str]
+    recording: Recording,
+    period: Period,
+    file: Path,
+    server: Connection,
+    *,
+    notes: list[str],
+    problems: list[str],
 ) -> None:
     """Give a recording the length of the period, and the server's URL in place of the file."""
     url, old_totals = without_secrets(server.url), set(totals(recording))
@@ -188,7 +199,7 @@ def _describe(
         for note in facts.notes
         if note not in (*old_totals, *facts.doubts) and not any(each in note for each in _OF_FILES)
     )
-    own = (f"{url}: {note}" for note in (f"the period {_text(period)}", *server.notes))
+    own = (f"{url}: {note}" for note in (f"the period {_text(period)}", *notes, *server.notes))
     recording.facts = msgspec.structs.replace(
         recording.facts,
         files=(url,),

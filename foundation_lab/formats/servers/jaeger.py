@@ -1,23 +1,28 @@
-"""All traces of a period from Jaeger's HTTP API; times are microseconds since 1970.
+"""All traces of a period from Jaeger; times are milliseconds since 1970.
 
-A search returns the traces that have a span of one service beginning between two times, both
-included. It has a limit and no paging, so the period of a full answer is divided until no answer is
-full. The storage or a proxy may have a lower limit than the request. Therefore the largest answer
-so far counts as full, too, until the answers for its parts show that it was not.
+A search returns the traces in which a span of one service begins in a period. It has no paging,
+and does not say whether its answer was cut. That happens in two ways:
+
+- At a number of traces, which a proxy may lower. Some storages then return the newest traces and
+  others any, so the whole period is searched again in parts. Only an answer with fewer traces than
+  an earlier one is known not to be cut in this way.
+- At a number of spans, from the newest on, as on Cassandra. The answer may then have few traces.
+  So the time before its oldest trace is searched again, until nothing new comes.
 """
 
 from __future__ import annotations
 
-from itertools import pairwise
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+import re
+from itertools import chain, pairwise
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-import msgspec
-
+from foundation_lab.errors import UnknownName
 from foundation_lab.formats.schema import iso
 from foundation_lab.formats.servers.connection import Refused, RequestFailed, TooMuch
+from foundation_lab.formats.servers.jaeger_apis import Query, api_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterator
+    from collections.abc import Callable, Generator, Iterator, Sequence
 
     from foundation_lab.formats.servers.connection import Connection
     from foundation_lab.formats.servers.period import Period
@@ -25,42 +30,20 @@ if TYPE_CHECKING:
 LIMIT: Final = 1000
 """The traces in one answer; about 6 MB if each has ten spans."""
 
-LIMIT_OF_INSTANT: Final = 100_000
-"""The limit for a single microsecond, which cannot be divided."""
+LIMIT_OF_INSTANT: Final = 10_000
+"""The limit for one millisecond, which is not divided; the highest that ClickHouse accepts."""
 
 _LOWEST_LIMIT: Final = 10
-"""No server is expected to have a lower limit, so smaller answers are complete."""
+"""No server is expected to have a lower limit on traces."""
 
 _PARTS: Final = 16
 """A period is divided into at most about so many parts; most of them may be empty."""
 
+_OWN_SERVICES: Final = frozenset(("jaeger", "jaeger-all-in-one", "jaeger-query"))
+"""The names under which Jaeger's programs trace the searches that they answer."""
 
-class _Services(msgspec.Struct):
-    data: list[str] | None
-
-
-class _Traces(msgspec.Struct):
-    data: list[msgspec.Raw] | None
-    errors: list[dict[str, Any]] | None = None
-
-    @property
-    def is_whole(self) -> bool:
-        return not self.errors
-
-
-class _Span(msgspec.Struct, rename={"start": "startTime", "process": "processID"}, gc=False):
-    start: int
-    process: str = ""
-
-
-class _Process(msgspec.Struct, rename={"service": "serviceName"}, gc=False):
-    service: str = ""
-
-
-class _Trace(msgspec.Struct, rename={"id": "traceID"}):
-    id: str
-    spans: list[_Span] | None = None
-    processes: dict[str, _Process] | None = None
+_TRUNCATED: Final = re.compile(rb"trace has more than (\d+) spans, showing first")
+"""Jaeger's warning in a trace that has more spans than its setting ``max_trace_size``."""
 
 
 class _Search(NamedTuple):
@@ -69,21 +52,40 @@ class _Search(NamedTuple):
     last: int
 
 
+_Page = dict[str, list[int]]
+"""For each trace of an answer, when its matching spans begin."""
+
+
 class Jaeger:
-    """A server with the API of Jaeger's UI.
+    """The traces of some services of a Jaeger.
+
+    Args:
+        connection: The server.
+        services: The services to search; by default all except Jaeger's own.
 
     Attributes:
-        services: The services that it has spans of.
+        notes: What the user should know, such as which services are not searched.
         problems: Why traces may be missing.
 
     Raises:
-        Refused: The server does not have this API.
+        Refused: The server has no API of Jaeger.
+        UnknownName: The server has no spans of one of the services.
     """
 
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: Connection, services: Sequence[str] = ()) -> None:
         self._connection = connection
-        self.services = sorted(connection.get("api/services", _Services).data or ())
-        connection.identity = repr(self.services)
+        self._api = api_of(connection)
+        known = sorted(self._api.services)
+        connection.identity = repr(known)
+        for name in services:
+            if name not in known:
+                raise UnknownName.among("service", name, known)
+        self._services = sorted(set(services) or set(known) - _OWN_SERVICES)
+        self.notes: list[str] = []
+        if services:
+            self.notes.append(f"only the traces that pass through {' or '.join(self._services)}")
+        elif own := ", ".join(sorted(_OWN_SERVICES.intersection(known))):
+            self.notes.append(f"Jaeger's traces of itself are left out ({own}); --service has them")
         self.problems: list[str] = []
         self._seen: set[str] = set()
         self._limit = LIMIT
@@ -98,94 +100,140 @@ class Jaeger:
         Raises:
             RequestFailed: A search failed.
         """
-        first, end = period.start * 1000, period.end * 1000
-        for service in self.services:
-            for trace in self._all(_Search(service, first, end - 1)):
-                progress(self._searched / (end - first) / len(self.services))
+        total = (period.end - period.start) * len(self._services)
+        for service in self._services:
+            for trace in self._all(_Search(service, period.start, period.end - 1)):
+                progress(self._searched / total)
                 yield trace
-        for (service, time, _), count in self._instants.items():
-            if count in (self._limit, LIMIT_OF_INSTANT, *self._hidden_limits):
-                self.problems.append(
-                    f"at least {count:,} traces of {service} begin at {iso(time * 1000)}, and the "
-                    "server returns no more for one instant; any others are missing"
-                )
+        for instant, count in self._instants.items():
+            if count in self._hidden_limits:
+                self._note_crowded(instant, count)
+            elif count >= self._largest:
+                unsure = "if that is a limit of the server, others are missing"
+                self.notes.append(f"{_burst(instant, count)}; {unsure}")
 
     def _all(self, search: _Search) -> Generator[bytes, None, set[str]]:
         """Yield the new traces of a search, and return the ids of all its traces."""
-        ids, starts = yield from self._ask(search, self._limit)
-        count = len(ids)
-        if count < min(self._largest, self._limit):
-            self._searched += search.last - search.first + 1
-            return ids
-        self._largest = count
-        if search.first == search.last or not starts:  # some storages search whole milliseconds
-            if count >= self._limit:
-                ids |= yield from self._beyond_limit(search)
-            self._instants[search] = len(ids)
-            return ids
-        for part in _divided(search, min(starts), max(starts)):
-            ids |= yield from self._all(part)
-        if len(ids) > count:
-            self._hidden_limits.add(count)
-        return ids
+        ids: set[str] = set()
+        while True:
+            page = yield from self._ask(search)
+            has_new = not ids.issuperset(page)
+            ids.update(page)
+            if len(page) >= min(self._largest, self._limit):
+                self._largest = max(self._largest, len(page))
+                break
+            rest = _end_of_rest(page, search.last, self._limit, has_new=has_new)
+            if rest is None:
+                self._searched += search.last - search.first + 1
+                return ids
+            if rest == search.last:
+                break
+            self._searched += search.last - rest
+            search = search._replace(last=rest)
+        if search.first == search.last:
+            return ids | (yield from self._in_instant(search, page))
+        in_parts: set[str] = set()
+        for part in _divided(search, page):
+            in_parts |= yield from self._all(part)
+        if len(in_parts) > len(page):
+            self._hidden_limits.add(len(page))
+        return ids | in_parts
 
-    def _beyond_limit(self, search: _Search) -> Generator[bytes, None, set[str]]:
-        """Ask for an instant with a higher limit, which the server may refuse."""
-        try:
-            return (yield from self._new(search, self._answer(search, LIMIT_OF_INSTANT)))[0]
-        except Refused:
-            return set()
+    def _in_instant(self, search: _Search, page: _Page) -> Generator[bytes, None, set[str]]:
+        """Ask again with a higher limit, if the limit may have cut the answer for a millisecond."""
+        self._searched += 1
+        limit = self._limit
+        if _spans_in(page) >= limit:
+            try:
+                page = yield from self._page(search, LIMIT_OF_INSTANT)
+                limit = LIMIT_OF_INSTANT
+            except Refused:
+                pass
+        if _spans_in(page) >= limit:
+            self._note_crowded(search, len(page))
+        else:
+            self._instants[search] = len(page)
+        return set(page)
 
-    def _ask(
-        self, search: _Search, limit: int
-    ) -> Generator[bytes, None, tuple[set[str], set[int]]]:
-        """Do what `_new` does, with a lower limit from now on if the answer is too large."""
+    def _note_crowded(self, instant: _Search, count: int) -> None:
+        self.problems.append(
+            f"at least {_burst(instant, count)}, and the server returns no more for one instant; "
+            "any others are missing"
+        )
+
+    def _ask(self, search: _Search) -> Generator[bytes, None, _Page]:
+        """Do what `_page` does, with a lower limit from now on if the answer is too large."""
         while True:
             try:
-                answer = self._answer(search, limit)
+                return (yield from self._page(search, self._limit))
             except TooMuch:
-                if limit <= _LOWEST_LIMIT:
+                if self._limit <= _LOWEST_LIMIT:
                     raise
-                limit = self._limit = max(limit // 4, _LOWEST_LIMIT)
-            else:
-                return (yield from self._new(search, answer))
+                self._limit = max(self._limit // 4, _LOWEST_LIMIT)
 
-    def _answer(self, search: _Search, limit: int) -> list[msgspec.Raw]:
+    def _page(self, search: _Search, limit: int) -> Generator[bytes, None, _Page]:
+        """Send a search, yield the new traces of its answer, and return the answer."""
         service, first, last = search
-        query = {"service": service, "start": first, "end": last, "limit": limit}
-        answer = self._connection.get("api/traces", _Traces, query, newest=last / 1e6)
-        for error in answer.errors or ():
-            problem = f"the server says that its answer may be incomplete: {error.get('msg')}"
+        # Cassandra excludes both ends of a period, so the query reaches a microsecond beyond them.
+        query = Query(service, first * 1000 - 1, (last + 1) * 1000, limit)
+        try:
+            traces, errors = self._api.search(query)
+        except ValueError as error:
+            raise RequestFailed(f"{self._connection.url}: an invalid trace: {error}") from None
+        for error_text in errors:
+            problem = f"the server says that its answer may be incomplete: {error_text}"
             self.problems.append(self._connection.shown(problem))
-        return answer.data or []
-
-    def _new(
-        self, search: _Search, answer: list[msgspec.Raw]
-    ) -> Generator[bytes, None, tuple[set[str], set[int]]]:
-        """Yield the new traces in an answer; return all ids, and when the matching spans begin."""
-        ids: set[str] = set()
-        starts: set[int] = set()
-        for raw in answer:
-            try:
-                trace = msgspec.json.decode(raw, type=_Trace)
-            except ValueError as error:
-                raise RequestFailed(f"{self._connection.url}: an invalid trace: {error}") from None
-            processes = (trace.processes or {}).items()
-            own = {name for name, process in processes if process.service == search.service}
-            starts.update(span.start for span in trace.spans or () if span.process in own)
-            ids.add(trace.id)
+        for trace in sorted(traces):  # some storages shuffle them, which would change the digest
             if trace.id not in self._seen:
                 self._seen.add(trace.id)
-                yield bytes(raw)
-        return ids, {start for start in starts if search.first <= start <= search.last}
+                if cut := _TRUNCATED.search(trace.text):
+                    most = f"{int(cut[1]):,} spans"
+                    self.problems.append(f"the server cuts traces after {most} (max_trace_size)")
+                yield trace.text
+        return {trace.id: _matching(trace.starts, search) for trace in traces}
 
 
-def _divided(search: _Search, earliest: int, latest: int) -> list[_Search]:
+def _burst(instant: _Search, count: int) -> str:
+    return f"{count:,} traces of {instant.service} begin at {iso(instant.first * 10**6)}"
+
+
+def _matching(starts: list[int], search: _Search) -> list[int]:
+    """Return the milliseconds of the starts by which a search may have found a trace.
+
+    Elasticsearch rounds the query down to milliseconds, and so searches one more at each end.
+    These count as the first and the last one.
+    """
+    _, first, last = search
+    near = (start // 1000 for start in starts if first - 1 <= start // 1000 <= last + 1)
+    return [min(max(start, first), last) for start in near]
+
+
+def _spans_in(page: _Page) -> int:
+    """Return the number of matching spans; each trace has one, even if Jaeger has moved it."""
+    return sum(len(starts) or 1 for starts in page.values())
+
+
+def _end_of_rest(page: _Page, last: int, limit: int, *, has_new: bool) -> int | None:
+    """Return the time up to which a limit on spans may have hidden traces; ``None`` if it has not.
+
+    The storage has come to the newest span of each trace that it returns. If that is no progress,
+    as in a very long trace, it has still come to the newest `limit` spans.
+    """
+    oldest_trace = min((max(starts) for starts in page.values() if starts), default=last)
+    if has_new and oldest_trace < last:
+        return oldest_trace
+    starts = sorted(chain.from_iterable(page.values()))
+    return starts[-limit] if len(starts) >= limit else None
+
+
+def _divided(search: _Search, page: _Page) -> list[_Search]:
     """Return parts of a search that separate the times of a full answer.
 
     They begin at multiples of a power of two, so that the cache has them in a later run.
     """
     service, first, last = search
+    starts = list(chain.from_iterable(page.values()))
+    earliest, latest = min(starts, default=first), max(starts, default=last)
     if earliest == latest:
         edges = [first, earliest, earliest + 1, last + 1]
     else:

@@ -93,7 +93,7 @@ def test_command_stores_no_header(metrics, tmp_path, monkeypatch):
 # -- Jaeger ----------------------------------------------------------------------------------------
 
 BURST = 60
-"""The number of traces that begin in one microsecond."""
+"""The number of traces that begin in one instant."""
 
 INSIDE = [0, *(600 + 7.3 * n for n in range(200)), *(900 + n / 1e4 for n in range(80))]
 INSIDE += [*[2400.5] * BURST, 3599.999]
@@ -127,6 +127,24 @@ def test_all_traces_of_the_period_are_read_whatever_the_limit(traces, monkeypatc
     assert starts == pytest.approx(sorted(INSIDE), abs=1e-6)
     assert recording.counts["call.finished"] == len(INSIDE)
     assert not recording.facts.unread
+
+
+@pytest.mark.parametrize(("hidden", "used"), [("/api/v3/", "/api/"), ("/api/services", "/api/v3/")])
+@pytest.mark.server
+def test_either_api_alone_gives_all_calls(traces, monkeypatch, hidden, used):
+    def without(request):
+        return (404, b"") if request.path.startswith(hidden) else passed_on(traces, request.path)
+
+    monkeypatch.setattr(client, "LIMIT", 100)
+    with front(without) as (url, requests):
+        recording = formats.read(url, **PERIOD)
+    assert requests[-1].path.startswith(f"{used}traces?")
+    assert recording.requests["start"].sort().to_list() == pytest.approx(sorted(INSIDE), abs=1e-6)
+    calls = recording.calls.group_by("client", "service", "duration", "outcome").len()
+    assert calls.sort("service").rows() == [
+        ("shop", "db", 0.0045, "ok", len(INSIDE)),
+        ("shop", "shop", 0.009, "ok", len(INSIDE)),
+    ]
 
 
 @pytest.mark.server
