@@ -449,20 +449,15 @@ class Model:
             "seed": 1,
             "horizon": system.horizon,
             **sections,
-            "variants": self._variants(list(sections["workloads"])),
+            "variants": self._variants(),
             "learned": {"format": _FORMAT, **self._observations, "cautions": self._cautions},
         }
 
-    def _variants(self, workloads: list[str]) -> dict[str, list[str]]:
+    def _variants(self) -> dict[str, list[str]]:
         """Return the first questions to ask: more load, and each deciding service slower."""
-        load_steps = ", ".join(
-            f"{{kind: load_step, workload: '{name}', factor: {MORE_LOAD}, start: 0}}"
-            for name in workloads
-        )
-        variants = {"more_load": [f"faults=[{load_steps}]"]}
+        variants = {"more_load": [f"what_if.load={MORE_LOAD}"]}
         for name in self.services.filter("decides")["service"]:
-            fault = f"{{kind: slow_down, service: '{name}', factor: {_SLOWER}, start: 0}}"
-            variants[f"slow_{name}"] = [f"faults=[{fault}]"]
+            variants[f"slow_{name}"] = [f"what_if.slower.{name}={_SLOWER}"]
         return variants
 
     def _comments(self) -> dict[tuple[str, ...], str]:

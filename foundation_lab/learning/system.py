@@ -367,8 +367,9 @@ class System:
                 "kind": "connection_manager",
                 "size": self.pool_size(name),
                 "checkout_timeout": None,
+                **({} if pool.is_lock else {"per_replica": True}),
             }
-            for name in self.pools
+            for name, pool in self.pools.items()
             if self._find_owner(name) is None
         }
         return services | pools | self._policy_services

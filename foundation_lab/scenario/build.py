@@ -19,6 +19,7 @@ from foundation_lab.scenario.sections.faults import ClockSkewSpec, LoadStepSpec,
 from foundation_lab.scenario.services.recorded_times import REPLAYING, ServiceTimes
 from foundation_lab.scenario.services.server import with_endpoints
 from foundation_lab.scenario.services.service import Parts, call_through
+from foundation_lab.scenario.what_if.changes import with_what_ifs
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.node_clock import NodeClock
 
@@ -48,6 +49,7 @@ def build(
         row_limit: Maximum number of events in memory; further events are spilled to disk.
         spill_folder: Folder for spilled events.
     """
+    scenario = with_what_ifs(scenario)
     sim = Simulation(
         scenario.seed,
         name=scenario.name,

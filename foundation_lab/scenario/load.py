@@ -25,6 +25,7 @@ from foundation_lab.scenario.schema.table_section import (
 )
 from foundation_lab.scenario.shipped import scenario_file
 from foundation_lab.scenario.times_of_day import with_times_as_seconds
+from foundation_lab.scenario.what_if.changes import with_what_ifs
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -92,10 +93,13 @@ def complete_scenario(
 
         changed = reduce(Document.overridden, changes, document)
         alert_rules.note_inline_groups(scenario.alerts, changed, "alerts", note)
-    if next(_sources(scenario), None) is None:
+    has_tables = next(_sources(scenario), None) is not None
+    if not has_tables and scenario.what_if is None:
         return scenario
-    changed = reduce(Document.overridden, changes, document)
-    return _with_tables(scenario, with_replica_sets(changed), note)
+    changed = with_replica_sets(reduce(Document.overridden, changes, document))
+    if has_tables:
+        scenario = _with_tables(scenario, changed, note)
+    return with_what_ifs(scenario, changed.place)
 
 
 def scenario_of(document: Document, overrides: Sequence[str] = ()) -> Scenario:

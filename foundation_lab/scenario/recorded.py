@@ -25,7 +25,7 @@ COLUMNS: Final = ("endpoint", "arrival", "steps")
 Length = Annotated[float, msgspec.Meta(ge=0)]
 
 
-class Action(msgspec.Struct, forbid_unknown_fields=True, gc=False):
+class Action(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True, gc=False):
     """A recorded step other than own work."""
 
     call: str = ""

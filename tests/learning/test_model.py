@@ -39,9 +39,9 @@ def test_text_has_the_summary_the_variants_and_the_recorded_names(learn):
     assert (data["name"], data["seed"], data["horizon"]) == ("my_shop", 1, 1.102)
     assert data["description"] == "2 services with 2 endpoints, learned from 4 calls in 1.1 s."
     assert data["variants"] == {
-        "more_load": ["faults=[{kind: load_step, workload: 'api_get', factor: 1.5, start: 0}]"],
-        "slow_db": ["faults=[{kind: slow_down, service: 'db', factor: 2, start: 0}]"],
-        "slow_api": ["faults=[{kind: slow_down, service: 'api', factor: 2, start: 0}]"],
+        "more_load": ["what_if.load=1.5"],
+        "slow_db": ["what_if.slower.db=2"],
+        "slow_api": ["what_if.slower.api=2"],
     }
     for line in ("  db:  # my db", "      get:  # GET /", "    workers: null  # at least 1: the"):
         assert f"\n{line}" in text

@@ -54,9 +54,7 @@ class World:
 
     def forecast(self, model, load, *overrides):
         """Return the p95 of a model for the same requests at a higher load."""
-        names = model.scenario().workloads
-        steps = [{"kind": "load_step", "workload": n, "factor": load, "start": 0} for n in names]
-        changes = [f"faults={json.dumps(steps)}", *overrides]
+        changes = [f"what_if.load={load}", *overrides]
         run = lab.run(model, overrides=changes, until=self.period / load)
         return run.frame("request.finished")["duration"].quantile(0.95)
 

@@ -90,10 +90,10 @@ def _of_replicas(name: str, scenario: Scenario) -> Iterator[Caution]:
     for held in dict.fromkeys(each for _, each in held_services(replica_set)):
         pool = scenario.services[held]
         # A learned lock is a pool of one, and is meant to be shared.
-        if pool.tag() == "connection_manager" and pool.size > 1:
+        if pool.tag() == "connection_manager" and pool.size > 1 and not pool.per_replica:
             text = (
-                f"All replicas of {name} share {held}. If each has its own, give the server "
-                f"`pools: {{{held}: {pool.size}}}`."
+                f"All replicas of {name} share {held}. If each has its own, set "
+                f"services.{held}.per_replica=true."
             )
             yield Caution(text, name, "always")
 

@@ -61,8 +61,8 @@ def load(path: str | os.PathLike[str], model: type[M], *, overrides: Sequence[st
         overrides: Values that replace those of the file, such as `services.db.concurrency=8` or
             `faults[0].start=10`; `faults.0.start` means the same. A key that is not a plain word
             is written `services["db.eu"]`. The text after the first `=` is parsed as YAML. All
-            but the last step of the path must exist. The index after the last entry appends to a
-            list, and `[0]` begins a list that is missing.
+            but the last step of the path must exist, except under `what_if`. The index after the
+            last entry appends to a list, and `[0]` begins a list that is missing.
 
     Raises:
         InvalidFile: The file or an override is invalid; the exception has all problems. The
@@ -281,10 +281,14 @@ class Document:
             _Index(index) if index else word or re.sub(r"\\(.)", r"\1", quoted)
             for word, index, quoted in _STEP.findall(match["path"])
         ]
+        root = self._root
+        if steps[0] == "what_if":
+            steps = [*steps[:2], ".".join(steps[2:])] if steps[2:] else steps  # service.endpoint
+            root = _with_mappings(root, steps[:-1], place)
         value = parsed(match["value"], place.file, tuple(steps), at=place)
         if value is None:
             value = Node(place, None)
-        return Document(self.name, _replaced(self._root, (), steps, value, place))
+        return Document(self.name, _replaced(root, (), steps, value, place))
 
     def wrapped(self, path: Sequence[str], kind: str, key: str, outer: Sequence[str]) -> Document:
         """Return a copy in which the mapping at a path is the value of `key` in a new mapping.
@@ -356,6 +360,14 @@ def _replaced(node: Node, path: DataPath, steps: list[str], value: Node, place: 
     inner = node.content.get(step, Node(place, None))
     content = {**node.content, str(step): _replaced(inner, (*path, step), rest, value, place)}
     return replace(node, content=content, keys={step: place, **node.keys})
+
+
+def _with_mappings(root: Node, steps: list[str], place: Place) -> Node:
+    """Return a copy of a document's root with an empty mapping at each missing step of a path."""
+    for depth in range(1, len(steps) + 1):
+        if Document("", root).part(*steps[:depth])._root.content is None:
+            root = _replaced(root, (), steps[:depth], Node(place, {}), place)
+    return root
 
 
 def _name_in_use(key: str, service: dict[str, Node]) -> str:

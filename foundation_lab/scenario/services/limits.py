@@ -183,6 +183,8 @@ class ConnectionManagerSpec(ServiceSection, of=classes.ConnectionManager):
     """Library whose defaults apply to all keys that are not given."""
     connect_failure: Share = 0.0
     """Probability that opening a connection fails."""
+    per_replica: bool = False
+    """Whether each replica of a server that names the pool in `hold` has one of its own."""
 
     @model_validator(mode="before")
     @classmethod
