@@ -26,7 +26,7 @@ _STATISTIC: Final = re.compile(
 )
 """The columns of results that have the unit of the analysed column."""
 
-_MOST_COLUMNS: Final = 10
+_MOST_COLUMNS: Final = 9
 """With more columns, those that an analysis adds lie beyond the edge of a notebook."""
 
 _TIME: Final = re.compile(r"mean_(time|wait|wait_served)")

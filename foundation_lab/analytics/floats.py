@@ -15,6 +15,9 @@ import polars as pl
 Numbers: TypeAlias = np.ndarray[Any, Any]
 
 _PER_SECOND: Final = 10**9
+DURATION_DIGITS: Final = 9
+"""Durations are differences of clock times, so equal ones differ by rounding below a nanosecond."""
+
 _DIVISION: Final = 1e-9  # share of a window: float division puts 0.3 / 0.1 just below 3
 
 

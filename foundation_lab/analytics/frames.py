@@ -141,7 +141,7 @@ def describe(
     notes = [*warn_of_rows(given, groups), *warn_of_metrics(rows, groups)]
     is_mixed = column == "duration" and "outcome" not in groups and 0 < failures(rows) < len(rows)
     if is_mixed and analysis not in _BY_OUTCOME:
-        notes.insert(0, "the failed ones count, too; for the others, keep the outcome 'ok'")
+        notes.insert(0, "the failed ones count, too; to leave them out, filter by outcome")
     return About(
         analysis,
         title.replace("{}", column) + by,

@@ -14,7 +14,7 @@ from foundation_lab.analytics.arguments import (
     require_not_negative,
 )
 from foundation_lab.analytics.calls.call_trees import TREE
-from foundation_lab.analytics.floats import usual_step
+from foundation_lab.analytics.floats import DURATION_DIGITS, usual_step
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.relations.correlation import EQUAL_STRENGTH, pearson, shifted
 from foundation_lab.analytics.relations.correlation_significance import Pair, deviations, p_values
@@ -120,6 +120,8 @@ def correlations(
     columns = [values.cast(pl.Float64).to_numpy() for values in series]
     values = np.array(columns).reshape(series.width, series.height)
     values = np.where(np.isfinite(values), values, np.nan)
+    if timed.about.is_seconds:
+        values = np.array([_level_constant(row) for row in values]).reshape(values.shape)
     if max_lag is None:
         steps = min(_LAGS, values.shape[1] // 4)
     else:
@@ -134,6 +136,12 @@ def correlations(
     by_strength = ["p_value", pl.col("correlation").abs()]
     found = found.sort(by_strength, descending=[False, True], nulls_last=True, maintain_order=True)
     return timed.noting(_finding(found)).converted(found, seconds=["lag"])
+
+
+def _level_constant(durations: Numbers) -> Numbers:
+    """Return the durations, rounded if they differ by nothing else than rounding."""
+    rounded = durations.round(DURATION_DIGITS)
+    return rounded if len(set(rounded[np.isfinite(rounded)])) == 1 else durations
 
 
 def _finding(pairs: pl.DataFrame) -> str:

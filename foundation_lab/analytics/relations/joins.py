@@ -235,7 +235,7 @@ def _about_events(title: str, events: pl.DataFrame) -> About:
 def _causes_of_session(recording: Any, session_id: str) -> pl.DataFrame:
     require_recording(recording)
     found = explain(recording, session_named(recording, session_id))
-    about = About("causes", notes=(found.text.removesuffix("."),))
+    about = About("causes", main_columns=("time", "detail"), notes=(found.text.removesuffix("."),))
     return described(events_behind(recording, found), about)
 
 

@@ -14,6 +14,7 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.autocorrelation import autocorrelations, summed
 from foundation_lab.analytics.display import About, Described, about_of, as_sentence, described
+from foundation_lab.analytics.floats import DURATION_DIGITS
 from foundation_lab.analytics.frames import Frame, Timed, finite_rows, parts
 from foundation_lab.analytics.subjects import require_calls, unmixed
 from foundation_lab.analytics.wording import value_text
@@ -98,7 +99,7 @@ def trend(
     points = _points(timed.rows, timed.column, ())
     _require_enough(points, timed.column)
     about = timed.used_by("trend", "Trend of {}", keeps_series=True).about
-    return described(_tested(points, confidence), about)
+    return described(_tested(points, confidence, about), about)
 
 
 def trends(
@@ -148,7 +149,8 @@ def trends(
     found = []
     for key, part in parts(_points(timed.rows, column, groups), timed.rows, groups):
         is_enough = part.height >= _MIN_VALUES and part["time"].n_unique() > 1
-        tested = astuple(_tested(part, confidence)) if is_enough else [None] * 6 + [part.height]
+        untested = [None] * 6 + [part.height]
+        tested = astuple(_tested(part, confidence, timed.about)) if is_enough else untested
         found.append((*key, *tested))
     schema = {name: timed.rows.schema[name] for name in groups} | dict.fromkeys(names, pl.Float64)
     schema |= {"direction": pl.String(), "count": pl.Int64()}
@@ -207,15 +209,16 @@ def _require_enough(points: pl.DataFrame, column: str) -> None:
         )
 
 
-def _tested(points: pl.DataFrame, confidence: float) -> Trend:
+def _tested(points: pl.DataFrame, confidence: float, about: About) -> Trend:
     from scipy import stats  # noqa: PLC0415 - scipy takes most of a second to import
 
     times, values = points["time"].to_numpy(), points["value"].to_numpy()
     count = len(values)
-    if points["value"].n_unique() == 1:
+    levels = values.round(DURATION_DIGITS) if about.is_seconds else values
+    if levels.min() == levels.max():
         return Trend("none", 1.0, 0.0, 0.0, 0.0, 0.0, count)
-    tau, p_value = (float(each) for each in stats.kendalltau(times, values))
-    inflation = _inflation(values)
+    tau, p_value = (float(each) for each in stats.kendalltau(times, levels))
+    inflation = _inflation(levels)
     if inflation > 1:
         score = float(stats.norm.isf(p_value / 2)) / np.sqrt(inflation)
         p_value = 2 * float(stats.t.sf(score, max(count / inflation - 2, 1)))

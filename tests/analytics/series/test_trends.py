@@ -8,7 +8,8 @@ from hypothesis import given, strategies as st
 from scipy import stats
 from scipy.signal import lfilter
 
-from foundation_lab.analytics import Trend, trend, trends
+from foundation_lab import lab
+from foundation_lab.analytics import Trend, correlations, trend, trends
 
 SEED = 20_260_103
 
@@ -129,3 +130,14 @@ def test_series_whose_neighbours_are_alike_rarely_seem_to_have_a_trend(likeness)
 def test_points_at_a_single_instant_are_rejected() -> None:
     with pytest.raises(ValueError, match=r"time=0.0 is the same for every value"):
         trend(series([1.0, 2.0, 3.0, 4.0, 5.0], step=0.0))
+
+
+def test_rounding_of_constant_durations_is_neither_a_trend_nor_a_correlation():
+    rates = {"workloads.visitors.arrivals.rate": 0.1, "workloads.buyers.arrivals.rate": 1}
+    calls = lab.run("shop", until=300, overrides=rates).calls
+    mail = calls.filter(service="mail")
+    assert mail["duration"].n_unique() > 1, "50 ms each, but for rounding"
+    assert (trend(mail).tau, trend(mail).p_value) == (0, 1)
+    pairs = correlations(calls, "duration", by="service", window=10)
+    of_mail = pairs.filter((pl.col("first") == "mail") | (pl.col("second") == "mail"))
+    assert of_mail["correlation"].unique().to_list() == [None]
