@@ -410,6 +410,24 @@ class AgentLost(SessionFailed):
     reason: ClassVar[str] = "agent_lost"
 
 
+def with_tls_remedy(problem: str) -> str:
+    """Return the text of a failed connection, with a remedy if it quotes an error of OpenSSL."""
+    authority = "if your own authority signed the server's certificate"
+    remedies = {
+        "mismatch, certificate": "write the host in the URL as the server's certificate names it",
+        "certificate has expired": "renew the server's certificate, or correct this host's clock",
+        "certificate is not yet valid": "correct this host's clock, or wait until it is valid",
+        "CERTIFICATE_VERIFY_FAILED": (
+            f"{authority}, set SSL_CERT_FILE to a file with the authority's certificate"
+        ),
+        "CERTIFICATE_REQUIRED": "no client certificate can be sent; use a proxy that has one",
+        "WRONG_VERSION_NUMBER": "the server does not speak TLS; write http://",
+        "record layer failure": "if the server does not speak TLS, write http://",
+    }
+    remedy = next((text for words, text in remedies.items() if words in problem), None)
+    return problem if remedy is None else f"{problem}; {remedy}"
+
+
 def too_deep() -> str:
     """Return the reason for refusing JSON whose decoding raised `RecursionError`."""
     # From Python 3.12 on, decoders in C have a limit of their own, which Python does not reveal.

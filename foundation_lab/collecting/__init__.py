@@ -1,7 +1,8 @@
 """Record a running application, in any language, through OpenTelemetry's protocol (OTLP).
 
 Start with `collection`. The `receiver` only appends requests to the files of a `spool`; `growing`
-reads these as a recording, and `alarms` evaluates rules on it. `command` runs the application.
+reads these as a recording, and `alarms` evaluates rules on it. `command` runs the application, with
+the variables of `environment`.
 """
 
 from foundation_lab.collecting.collection import Collected, collect

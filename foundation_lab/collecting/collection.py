@@ -16,6 +16,7 @@ import msgspec
 
 from foundation_lab import formats
 from foundation_lab.collecting.command import Command
+from foundation_lab.collecting.environment import notes_on_environment
 from foundation_lab.collecting.growing import lasting_until
 from foundation_lab.collecting.monitor import Monitor
 from foundation_lab.collecting.receiver import Receiver
@@ -92,7 +93,8 @@ def collect(
 
     The application needs OpenTelemetry's SDK; the variables ``OTEL_EXPORTER_OTLP_*`` point it to a
     `Receiver`. A notebook or a terminal shows its requests meanwhile. Ctrl-C and other signals go
-    to the command, and the collection ends when the command does.
+    to the command, and the collection ends when the command does. A sampler in
+    ``OTEL_TRACES_SAMPLER`` is replaced by one that keeps all traces, with a note.
 
     Requests are written to the folder ``OUT.received`` before they are acknowledged. It is removed
     once all of it is in the recording. After a kill it remains, and `formats.read` reads it.
@@ -125,8 +127,11 @@ def collect(
     with reserved(unused(_DEFAULT_OUT) if out is None else out, RECORDING, force=force) as output:
         receiver = Receiver(_folder_beside(output.path, note), port=port, keep=keep)
         monitor = Monitor(receiver, rules, note)
+        remarks = list(notes_on_environment(words))
         try:
             with receiver:
+                for text in remarks:
+                    note(f"note: {text}")
                 if not words:
                     note(f"receiving OTLP over HTTP at {receiver.url}; Ctrl-C saves the recording")
                 exit_code = _run(words, length, receiver, monitor, output.path.name)
@@ -139,7 +144,7 @@ def collect(
                 note(f"warning: {text}")
             return Collected(None, None, exit_code, [])
         try:
-            recording = _save(receiver, output, ended)
+            recording = _save(receiver, output, ended, remarks)
         except (OSError, InvalidFile, MemoryError, KeyboardInterrupt):
             note(f"note: what arrived remains in {receiver.folder}")
             placed.append(receiver.folder)
@@ -172,13 +177,13 @@ def _run(
     return command.exit_code
 
 
-def _save(receiver: Receiver, output: Output, ended: float) -> Recording:
+def _save(receiver: Receiver, output: Output, ended: float, remarks: list[str]) -> Recording:
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", formats.NotAllRead)  # the facts list them
         warnings.simplefilter("ignore", formats.DoesNotFit)
         recording = formats.read(receiver.folder, scratch=output.new.parent)
     facts = lasting_until(recording, ended).facts
-    notes = (*facts.notes, *_refusals(receiver))
+    notes = (*facts.notes, *remarks, *_refusals(receiver))
     recording.facts = msgspec.structs.replace(facts, name=output.path.name, notes=notes)
     return Recording.load(write_folder(recording, output))
 

@@ -63,14 +63,14 @@ class Monitor:
         self._due = time.monotonic() + max(_PAUSE, _PAUSE_FACTOR * (time.process_time() - began))
 
     def finish(self, recording: Recording, now: float) -> None:
-        """Announce the last changes of alerts, and what kept rules from a result."""
+        """Announce the last refusals and changes of alerts, and what kept rules from a result."""
+        self._announce_refusals()
         self._announce(recording, now)
         for text in self._alarms.notes if self._alarms else ():
             self._note(f"note: {text}")
 
     def _look(self, progress: Progress, now: float, *, shares_terminal: bool) -> None:
-        for reason in self._receiver.refused:
-            self._say_once(f"warning: a request was refused: {reason}")
+        self._announce_refusals()
         is_silent = not self._receiver.received and time.monotonic() > self._expected_by
         if is_silent and self._alarms is not None:
             self._say_once(
@@ -89,6 +89,10 @@ class Monitor:
             elif now - self._last_line >= _BETWEEN_LINES:  # a redrawn figure would erase output
                 self._last_line = now
                 self._note(f"{_time_of_day(now)} {figure.sentence()}")
+
+    def _announce_refusals(self) -> None:
+        for reason in self._receiver.refused:
+            self._say_once(f"warning: a request was refused: {reason}")
 
     def _announce(self, recording: Recording, now: float) -> None:
         try:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import os
 import threading
 import time
 from typing import TYPE_CHECKING, Final, Self
 
+from foundation_lab.collecting.environment import variables_for
 from foundation_lab.collecting.growing import Growing
 from foundation_lab.collecting.server import HOST, Server
 from foundation_lab.collecting.spool import Spool
@@ -19,16 +19,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.recording import Recording
 
-_SIGNALS: Final = ("TRACES", "METRICS", "LOGS")
-
-_DEFAULTS: Final = {
-    "OTEL_BSP_SCHEDULE_DELAY": "500",  # milliseconds between two batches of spans
-    "OTEL_BLRP_SCHEDULE_DELAY": "500",  # and of log records
-    "OTEL_METRIC_EXPORT_INTERVAL": "5000",
-    **{f"OTEL_{signal}_EXPORTER": "otlp" for signal in _SIGNALS},
-}
-"""The variables that an application gets unless the user has set them."""
-
 _HIGHEST_PORT: Final = 65_535
 
 _POLL: Final = 0.05
@@ -38,8 +28,9 @@ _POLL: Final = 0.05
 class Receiver:
     """Receives traces, metrics and logs over OTLP/HTTP on loopback, until it is closed.
 
-    It takes protobuf and JSON, also with gzip, in bodies of up to 32 MiB. A request is acknowledged
-    only after it was written, so it survives a kill. `formats.read` reads the folder at any time.
+    It takes protobuf and JSON, also with gzip, in bodies of up to 64 MiB. A request is acknowledged
+    only after it was written, so it survives a kill; one that is repeated is kept once.
+    `formats.read` reads the folder at any time.
 
     Args:
         folder: A new folder for the requests. They are kept as they came, with their secrets.
@@ -110,18 +101,8 @@ class Receiver:
         return dict(self._server.refused)
 
     def environment(self) -> dict[str, str]:
-        """Return this process's variables, changed so that an SDK sends here and without delay."""
-        variables = _DEFAULTS | dict(os.environ)
-        for signal in _SIGNALS:  # these would take precedence
-            variables.pop(f"OTEL_EXPORTER_OTLP_{signal}_ENDPOINT", None)
-            variables.pop(f"OTEL_EXPORTER_OTLP_{signal}_PROTOCOL", None)
-        variables["OTEL_EXPORTER_OTLP_ENDPOINT"] = self.url
-        if variables.get("OTEL_EXPORTER_OTLP_PROTOCOL") != "http/json":
-            variables["OTEL_EXPORTER_OTLP_PROTOCOL"] = "http/protobuf"
-        direct = variables.get("no_proxy") or variables.get("NO_PROXY")
-        if direct != "*" and any(name.lower() in {"http_proxy", "all_proxy"} for name in variables):
-            variables["no_proxy"] = variables["NO_PROXY"] = f"{direct},{HOST}" if direct else HOST
-        return variables
+        """Return this process's variables, changed so that an SDK sends all traces here at once."""
+        return variables_for(self.url)
 
     def recording(self) -> Recording | None:
         """Return a recording of what has arrived, which lasts until now; ``None`` if nothing has.

@@ -8,26 +8,37 @@ from __future__ import annotations
 
 import gzip
 import io
+import re
+import socket
 import socketserver
 import sys
+import time
 import zlib
 from collections import Counter
+from contextlib import suppress
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
 from foundation_lab.collecting.spool import JSON, PROTOBUF
+from foundation_lab.formats.contents import Contents
+from foundation_lab.formats.documents import with_valid_characters
+from foundation_lab.formats.selection import Selection
+from foundation_lab.formats.traces.otlp import read_otlp
 from foundation_lab.formats.traces.otlp_messages import Signal, checked_request
+from foundation_lab.formats.traces.otlp_protobuf import read_otlp_protobuf
+from foundation_lab.formats.traces.protobuf_wire import encoded_field
 
 if TYPE_CHECKING:
     from foundation_lab.collecting.spool import Spool
 
 HOST: Final = "127.0.0.1"
 
-LARGEST_BODY: Final = 32 * 2**20
-"""The bytes of a body, also after unpacking; a batch of 512 spans has about a hundredth of it."""
+LARGEST_BODY: Final = 64 * 2**20
+"""The bytes of a body, also after unpacking, as the specification recommends."""
 
 _MOST_CHUNKS: Final = 100_000
 """Chunks of a few bytes would keep a thread busy for minutes below the limit on bytes."""
@@ -35,14 +46,22 @@ _MOST_CHUNKS: Final = 100_000
 _LONGEST_LINE: Final = 1000
 """The bytes of a line that gives the size of a chunk."""
 
+_LINGER: Final = 5.0
+"""The seconds for which a client may go on sending a body that was refused."""
+
 _SIGNALS: Final[dict[str, Signal]] = {
     "/v1/traces": "traces",
     "/v1/metrics": "metrics",
     "/v1/logs": "logs",
 }
 _KEYS: Final = {"traces": "resourceSpans", "metrics": "resourceMetrics", "logs": "resourceLogs"}
+_OF_RESOURCES: Final = re.compile("resource_?(spans|metrics|logs)", re.IGNORECASE)
 
-_SUFFIXES: Final = {"application/x-protobuf": PROTOBUF, "application/json": JSON}
+_REJECTED: Final = {"traces": "rejectedSpans", "logs": "rejectedLogRecords"}
+"""The counts of a partial success. The reader of metrics does not count data points."""
+
+_OF_PROTOBUF: Final = "application/x-protobuf"
+_SUFFIXES: Final = {_OF_PROTOBUF: PROTOBUF, "application/json": JSON}
 """By content type. A web page cannot send these types to another site without its consent."""
 
 
@@ -86,24 +105,25 @@ class _Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         content_type = self.headers.get_content_type()
         try:
-            self._keep(content_type)
+            signal, suffix, body = self._keep(content_type)
         except _Refused as refusal:
-            self._refuse(refusal.status, str(refusal))
+            self._refuse(refusal.status, str(refusal), content_type)
         else:
-            is_json = _SUFFIXES[content_type] == JSON
-            self._answer(HTTPStatus.OK, content_type, b"{}" if is_json else b"")
+            self._answer(HTTPStatus.OK, content_type, _success(signal, suffix, body))
 
     def send_error(self, code: int, *_: Any, **__: Any) -> None:
         """Refuse what is not a POST in HTTP/1."""
         reason = "not a POST of OTLP over HTTP"
         if code == HTTPStatus.HTTP_VERSION_NOT_SUPPORTED:
             reason = "gRPC is not received; give the application an exporter for http/protobuf"
-        self._refuse(HTTPStatus(code), reason)
+        is_other_method = code == HTTPStatus.NOT_IMPLEMENTED
+        self._refuse(HTTPStatus.METHOD_NOT_ALLOWED if is_other_method else HTTPStatus(code), reason)
 
     def log_message(self, *_: Any) -> None:
         """Print nothing; the terminal is the application's."""
 
-    def _keep(self, content_type: str) -> None:
+    def _keep(self, content_type: str) -> tuple[Signal, str, bytes]:
+        """Append the request to the spool; return its signal, its encoding and what was kept."""
         signal, suffix = _SIGNALS.get(self.path.partition("?")[0]), _SUFFIXES.get(content_type)
         if signal is None:
             raise _Refused(HTTPStatus.NOT_FOUND, f"the path is not one of {', '.join(_SIGNALS)}")
@@ -122,6 +142,7 @@ class _Handler(BaseHTTPRequestHandler):
         except OSError as error:
             reason = f"the body cannot be written: {error.strerror or error}"
             raise _Refused(HTTPStatus.SERVICE_UNAVAILABLE, reason) from None
+        return signal, suffix, body
 
     def _body(self) -> bytes:
         if self.headers.get("Transfer-Encoding", "").lower() != "chunked":
@@ -144,15 +165,31 @@ class _Handler(BaseHTTPRequestHandler):
             raise EOFError
         return part
 
-    def _refuse(self, status: HTTPStatus, reason: str) -> None:
+    def _refuse(self, status: HTTPStatus, reason: str, content_type: str = "") -> None:
+        """Answer with the message ``Status``, in the encoding of the request."""
         self.server.refused[reason] += 1
         self.close_connection = True  # the rest of the body may be unread
-        self._answer(status, "application/json", msgspec.json.encode({"message": reason}))
+        if content_type == _OF_PROTOBUF:
+            self._answer(status, content_type, encoded_field(2, reason.encode()))
+        else:
+            self._answer(status, "application/json", msgspec.json.encode({"message": reason}))
+        self._discard_rest()
+
+    def _discard_rest(self) -> None:
+        """Read until the client closes; closing first would reset it before it has the answer."""
+        deadline = time.monotonic() + _LINGER
+        with suppress(OSError):
+            self.connection.shutdown(socket.SHUT_WR)
+            self.connection.settimeout(_LINGER)
+            while time.monotonic() < deadline and self.connection.recv(2**20):
+                pass
 
     def _answer(self, status: HTTPStatus, content_type: str, body: bytes) -> None:
         self.send_response(status)
         self.send_header("Content-Type", content_type)
         self.send_header("Content-Length", str(len(body)))
+        if status == HTTPStatus.METHOD_NOT_ALLOWED:
+            self.send_header("Allow", "POST")
         if self.close_connection:
             self.send_header("Connection", "close")
         self.end_headers()
@@ -184,9 +221,30 @@ def _too_large() -> _Refused:
 
 def _checked_json(signal: Signal, body: bytes) -> bytes:
     """Return a request with only its resources, by which a file is recognised; empty if none."""
-    request = msgspec.json.decode(body, type=dict[str, msgspec.Raw])
+    valid = with_valid_characters(body)
+    request = msgspec.json.decode(valid or b"{}", type=dict[str, msgspec.Raw])
     key = _KEYS[signal]
-    if request and key not in request:
+    # Unknown fields are ignored, but not resources at a wrong path or in a wrong spelling.
+    if key not in request and any(_OF_RESOURCES.fullmatch(name) for name in request):
         raise ValueError(key)
     resources = msgspec.json.decode(request.get(key, b"null"), type=list[msgspec.Raw] | None)
-    return msgspec.json.encode({key: resources}) if resources else b""
+    if not resources:
+        return b""
+    is_plain = list(request) == [key]  # it is kept as it came, so that readers note any damage
+    return body.strip() if is_plain else msgspec.json.encode({key: resources})
+
+
+def _success(signal: Signal, suffix: str, body: bytes) -> bytes:
+    """Return the answer to a request that was kept; it counts what the readers will leave out."""
+    contents, path = Contents(selection=Selection(end=0)), Path("request")  # checks, keeps no rows
+    if signal in _REJECTED and suffix == JSON:
+        read_otlp(path, [body], contents)
+    elif signal in _REJECTED:
+        read_otlp_protobuf(path, body, contents)
+    if not contents.unread:
+        return b"{}" if suffix == JSON else b""
+    count, reason = contents.unread, contents.skipped[0]
+    if suffix == JSON:
+        partial = {_REJECTED[signal]: str(count), "errorMessage": reason}
+        return msgspec.json.encode({"partialSuccess": partial})
+    return encoded_field(1, encoded_field(1, count) + encoded_field(2, reason.encode()))

@@ -7,6 +7,7 @@ not a power cut. No file is ever opened for writing twice, so a torn body can on
 
 from __future__ import annotations
 
+import hashlib
 import threading
 import time
 from collections import deque
@@ -28,6 +29,9 @@ _LONGEST_PERIOD: Final = 60.0
 
 _PERIODS_KEPT: Final = 10
 """Retention removes whole files; with so many periods, it keeps at most a tenth too much."""
+
+_REMEMBERED: Final = 10_000
+"""The bodies whose repetition is noticed: five minutes, as exporters try, at 30 a second."""
 
 
 class Spool:
@@ -53,11 +57,12 @@ class Spool:
         self._numbers = count(1)
         self._open: dict[str, FileIO] = {}
         self._written: deque[tuple[float, Path]] = deque()  # each file with the end of its period
+        self._digests: dict[bytes, None] = {}  # of the latest bodies, the oldest first
         self._lock = threading.Lock()
         self._is_closed = False
 
     def append(self, suffix: str, body: bytes) -> None:
-        """Append a body in `PROTOBUF` or `JSON`.
+        """Append a body in `PROTOBUF` or `JSON`, unless it is repeated, as after a lost answer.
 
         Raises:
             OSError: The body was not kept: the disk is full, or the spool is closed.
@@ -66,13 +71,19 @@ class Spool:
             framed = len(body).to_bytes(_LENGTH_BYTES) + body
         else:
             framed = body.replace(b"\n", b" ").replace(b"\r", b" ") + b"\n"
+        digest = hashlib.sha256(body).digest()
         with self._lock:
             if self._is_closed:
                 raise OSError("the receiver has stopped")
+            if digest in self._digests:
+                return
             if (now := time.time()) >= self._period_end:
                 self._begin_period(now)
             self._write(suffix, framed)
             self.bodies += 1
+            self._digests[digest] = None
+            if len(self._digests) > _REMEMBERED:
+                del self._digests[next(iter(self._digests))]
 
     def close(self) -> None:
         """Close the files; later bodies are refused."""

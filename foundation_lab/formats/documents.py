@@ -34,6 +34,14 @@ _OF_ANSWERS: Final = frozenset(
 
 _PAGES: Final = "unless the other pages are given too, counts and rates are too low"
 
+DAMAGED_TEXTS: Final = "texts have damaged characters, such as half an emoji; these became U+FFFD"
+
+_SURROGATE: Final = re.compile(rb"\\u[dD][89a-fA-F]")
+_ESCAPES: Final = re.compile(
+    rb"(\\\\|\\ud[89ab][0-9a-f]{2}\\ud[c-f][0-9a-f]{2})|\\ud[89a-f][0-9a-f]{2}", re.IGNORECASE
+)
+"""A backslash or a pair of surrogates, which are the group; or else a lone surrogate."""
+
 _ANSWER = msgspec.json.Decoder(dict[str, Any])
 _VISIBLE = re.compile(rb"[^\s\0\x1a,]")
 _FIRST_KEY = re.compile(rb'\s*(\[\s*)?\{\s*"(\w+)"')
@@ -67,7 +75,7 @@ def streamed_documents(
     that also decodes what `kind` leaves in JSON, which saves a pass over most documents.
     """
     search = _Search(path, kind, contents, first_tries=(faultless, kind) if faultless else (kind,))
-    for piece in pieces(parts, search.items):
+    for piece in pieces(_repaired_parts(path, parts, contents), search.items):
         if isinstance(piece, Lines):
             yield from search.in_lines(piece)
         elif isinstance(piece, Decoded):
@@ -77,6 +85,37 @@ def streamed_documents(
         else:
             document = b'{"%s":[%s]}' % (piece.key.encode(), piece.text)
             yield from search.in_value(f"line {piece.line}", memoryview(document))
+
+
+def with_valid_characters(text: bytes) -> bytes:
+    r"""Return JSON with U+FFFD for lone surrogates and for what is not UTF-8.
+
+    JavaScript writes a lone surrogate if a text was cut within an emoji. The decoder would refuse
+    the whole document.
+
+    >>> with_valid_characters(rb'["\ud83d\ude00", "\ud83d"]').decode()
+    '["\\ud83d\\ude00", "\\ufffd"]'
+    """
+    if b"\\" in text and _SURROGATE.search(text):
+        text = _ESCAPES.sub(lambda found: found[1] or rb"\ufffd", text)
+    return text if text.isascii() else text.decode(errors="replace").encode()
+
+
+def _repaired_parts(path: Path, parts: Iterable[bytes], contents: Contents) -> Iterator[bytes]:
+    """Yield a text with valid characters, in parts that end at quotation marks."""
+
+    def repaired(text: bytes) -> bytes:
+        if (valid := with_valid_characters(text)) != text:
+            contents.note(path, DAMAGED_TEXTS)
+        return valid
+
+    waiting: list[bytes | memoryview] = []
+    for part in parts:
+        if end := part.rfind(b'"') + 1:
+            yield repaired(b"".join((*waiting, memoryview(part)[:end])))
+            waiting = []
+        waiting.append(part[end:])
+    yield repaired(b"".join(waiting))
 
 
 class _Search(Generic[Document]):

@@ -37,6 +37,12 @@ def request_at(second, *, failed=False):
 
 def post(url, body, headers=JSON, path="/v1/traces"):
     """Return the status of the answer; a body that is a list is sent in chunks."""
+    return answer_to(url, body, headers, path)[0]
+
+
+def answer_to(url, body, headers=JSON, path="/v1/traces", method="POST"):
+    """Return the status, the content type and the body of the answer."""
     with closing(HTTPConnection(url.removeprefix("http://"), timeout=60)) as connection:
-        connection.request("POST", path, iter(body) if isinstance(body, list) else body, headers)
-        return connection.getresponse().status
+        connection.request(method, path, iter(body) if isinstance(body, list) else body, headers)
+        answer = connection.getresponse()
+        return answer.status, answer.headers["Content-Type"], answer.read()

@@ -13,6 +13,7 @@ import pytest
 from foundation_lab import Recording, formats, lab
 from foundation_lab.alerting import PatternRule
 from foundation_lab.collecting import collection
+from foundation_lab.collecting.environment import notes_on_environment
 from foundation_lab.output import reservation
 from tests.collecting.sending import PROTOBUF, in_json, in_protobuf, post, request_at
 
@@ -49,6 +50,40 @@ def test_recording_exit_code_and_alerts_are_returned(tmp_path):
     assert len(Recording.load(done.folder).calls) == 1
     assert notes == ["12:00:00 UTC firing: any", "12:00:02 UTC resolved: any"]
     assert [each.name for each in tmp_path.iterdir()] == ["shop"]
+
+
+@pytest.mark.parametrize(
+    ("given", "used"),
+    [("parentbased_traceidratio", "parentbased_always_on"), ("always_off", "always_on")],
+)
+def test_sampler_of_the_environment_is_replaced_with_a_note(tmp_path, monkeypatch, given, used):
+    monkeypatch.setenv("OTEL_TRACES_SAMPLER", given)
+    notes, check = [], f"assert os.environ['OTEL_TRACES_SAMPLER'] == {used!r}"
+    done = lab.collect(sender(check), out=tmp_path / "shop", note=notes.append)
+    said = f"OTEL_TRACES_SAMPLER={given} is replaced by {used}, to record all requests"
+    assert (done.exit_code, notes) == (0, [f"note: {said}"])
+    assert said in done.recording.facts.notes
+
+
+@pytest.mark.parametrize(
+    ("variables", "command", "words"),
+    [
+        ({"OTEL_TRACES_SAMPLER": "traceidratio"}, "", "if the application has it too"),
+        ({}, "env OTEL_TRACES_SAMPLER=traceidratio app", "its own sampler, traceidratio"),
+        ({}, "opentelemetry-instrument --traces_sampler xray app", "its own sampler, xray"),
+        ({"JAVA_TOOL_OPTIONS": "-Dotel.traces.sampler=always_off"}, "java", "its own sampler"),
+        ({"OTEL_SDK_DISABLED": "TRUE"}, "app", "sends nothing"),
+        ({"OTEL_TRACES_EXPORTER": "zipkin"}, "app", "no traces here"),
+        ({"OTEL_CONFIG_FILE": "otel.yaml"}, "app", "from that file"),
+    ],
+)
+def test_settings_that_may_keep_traces_back_get_a_note(monkeypatch, variables, command, words):
+    monkeypatch.setenv("OTEL_TRACES_SAMPLER", "parentbased_always_on")
+    assert not list(notes_on_environment(["app"]))
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+    (note,) = notes_on_environment(command.split())
+    assert words in note
 
 
 def test_nothing_of_an_earlier_collection_is_replaced(tmp_path, monkeypatch):

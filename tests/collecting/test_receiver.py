@@ -1,17 +1,29 @@
 """What a receiver accepts, refuses and keeps."""
 
 import gzip
+import json
 import warnings
 import zlib
 
 import pytest
 import time_machine
+from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceResponse
+from opentelemetry.proto.trace.v1.trace_pb2 import Status, TracesData
 
 from foundation_lab import formats
 from foundation_lab.collecting import Receiver, server
 from foundation_lab.collecting.growing import Growing
 from foundation_lab.reporting.views.live import RecentRequests
-from tests.collecting.sending import JSON, PROTOBUF, START, in_json, in_protobuf, post, request_at
+from tests.collecting.sending import (
+    JSON,
+    PROTOBUF,
+    START,
+    answer_to,
+    in_json,
+    in_protobuf,
+    post,
+    request_at,
+)
 from tests.formats.samples import parent, span
 from tests.formats.traces.test_otlp_protobuf import logs, metrics
 
@@ -38,6 +50,7 @@ def test_all_encodings_and_signals_give_the_recording_of_the_folder(receiver):
 
 def test_empty_requests_are_acknowledged_and_not_kept(receiver):
     assert post(receiver.url, b"", PROTOBUF) == post(receiver.url, b"{}") == 200
+    assert post(receiver.url, b'{"later": 1}') == post(receiver.url, b"\x78\x01", PROTOBUF) == 200
     assert (receiver.received, receiver.recording()) == (0, None)
 
 
@@ -59,6 +72,80 @@ def test_bad_requests_are_refused_and_counted(receiver, monkeypatch):
     ]
     assert [post(receiver.url, *each[1:]) for each in requests] == [each[0] for each in requests]
     assert (receiver.received, sum(receiver.refused.values())) == (0, len(requests))
+
+
+def test_refusal_has_the_encoding_of_the_request(receiver):
+    status, content_type, body = answer_to(receiver.url, b"\x0a\x09", PROTOBUF)
+    assert (status, content_type) == (400, PROTOBUF["Content-Type"])
+    assert "damaged" in Status.FromString(body).message  # the field 2, as in google.rpc.Status
+    status, content_type, body = answer_to(receiver.url, None, method="GET")
+    assert (status, content_type) == (405, JSON["Content-Type"])
+    assert "not a POST" in json.loads(body)["message"]
+
+
+def test_client_that_sends_all_of_a_large_body_gets_the_refusal(receiver, monkeypatch):
+    monkeypatch.setattr(server, "LARGEST_BODY", 5000)
+    assert post(receiver.url, bytes(20 * 2**20), PROTOBUF) == 413
+
+
+def test_spans_that_cannot_be_read_are_a_partial_success(receiver):
+    assert answer_to(receiver.url, in_protobuf(0), PROTOBUF)[2] == b""
+    assert answer_to(receiver.url, in_json(request_at(5)))[2] == b"{}"
+    request = TracesData.FromString(in_protobuf(1, spans=3))
+    request.resource_spans[1].scope_spans[0].spans[1].span_id = b""
+    _, _, body = answer_to(receiver.url, request.SerializeToString(), PROTOBUF)
+    partial = ExportTraceServiceResponse.FromString(body).partial_success
+    assert partial.rejected_spans == 1
+    assert "span 2: a span without an id" in partial.error_message
+    _, _, body = answer_to(receiver.url, in_json({}, request_at(6), {"kind": []}))
+    assert json.loads(body)["partialSuccess"]["rejectedSpans"] == "2"
+    assert len(receiver.recording().calls) == 5
+
+
+def test_repeated_request_is_acknowledged_and_kept_once(receiver):
+    for _ in range(2):
+        assert post(receiver.url, in_protobuf(0), PROTOBUF) == 200
+        assert post(receiver.url, logs().SerializeToString(), PROTOBUF, "/v1/logs") == 200
+    assert receiver.received == 2
+    assert not formats.read(receiver.folder).facts.unread
+
+
+def with_marked_texts(place):
+    """Return three spans in protobuf, and the mark XXXXXX in one of their texts."""
+    request = TracesData.FromString(in_protobuf(0, spans=3))
+    part = request.resource_spans[1]
+    marked = part.resource if place == "resource" else part.scope_spans[0].spans[0]
+    marked.attributes.add(key="note").value.string_value = "é XXXXXX"
+    return request.SerializeToString()
+
+
+def json_with_marked_texts(place):
+    request = json.loads(in_json(*map(request_at, range(3))))
+    part = request["resourceSpans"][0]
+    marked = part["resource"] if place == "resource" else part["scopeSpans"][0]["spans"][0]
+    marked.setdefault("attributes", []).append(
+        {"key": "note", "value": {"stringValue": "é XXXXXX"}}
+    )
+    return json.dumps(request, ensure_ascii=False).encode()
+
+
+@pytest.mark.parametrize("place", ["resource", "span"])
+@pytest.mark.parametrize(
+    ("headers", "damage", "text"),
+    [
+        (PROTOBUF, b"abcde\xff", "é abcde\ufffd"),
+        (JSON, b"abcde\xff", "é abcde\ufffd"),
+        (JSON, rb"\ud83d", "é \ufffd"),
+        (JSON, rb"\uDE00\ud83d\ude00\\ud83d", "é \ufffd😀\\ud83d"),
+    ],
+)
+def test_damaged_text_costs_only_its_character(receiver, place, headers, damage, text):
+    marked = json_with_marked_texts if headers is JSON else with_marked_texts
+    assert post(receiver.url, marked(place).replace(b"XXXXXX", damage), headers) == 200
+    for recording in (receiver.recording(), formats.read(receiver.folder)):
+        assert len(recording.calls) == 3
+        assert text in recording.with_attributes(recording.calls)["note"]
+        assert "damaged characters" in " ".join(recording.facts.notes)
 
 
 def test_body_that_cannot_be_written_is_not_acknowledged(receiver):

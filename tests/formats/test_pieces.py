@@ -4,12 +4,14 @@ import gzip
 import json
 import random
 import warnings
+from pathlib import Path
 
 import pytest
 
 from foundation_lab import formats
 from foundation_lab.formats import pieces, recognition
 from foundation_lab.formats.contents import Contents
+from foundation_lab.formats.documents import streamed_documents
 from foundation_lab.formats.traces import spans, zipkin
 from foundation_lab.tables import files
 from tests.formats import random_traces
@@ -146,3 +148,10 @@ def test_complete_zipkin_traces_leave_the_reader_before_the_file_ends(tmp_path, 
     traces = [{span.trace_id for _, span in group} for group in groups]
     assert sum(map(len, traces)) == 40
     assert max(map(len, groups)) <= 12
+
+
+def test_characters_that_are_split_between_parts_stay_whole():
+    text = r'{"a":"é\ud83d\ude00\ud83d"}'.encode()
+    parts = [text[place : place + 1] for place in range(len(text))]
+    ((_, document),) = streamed_documents(Path("file"), parts, dict[str, str], Contents())
+    assert document == {"a": "é😀\ufffd"}

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from foundation_lab.alerting.notifying.notifiers import Notification, payload
 from foundation_lab.alerting.notifying.secret import Secret, redacted, revealed
+from foundation_lab.errors import with_tls_remedy
 from foundation_lab.quantities import seconds
 
 if TYPE_CHECKING:
@@ -209,7 +210,7 @@ class HttpNotifier:
         return _Answer(status, self._without_secrets(text), _retry_after(answer), is_temporary)
 
     def _explained(self, error: Exception) -> str:
-        return self._without_secrets(f"{type(error).__name__}: {error}")
+        return with_tls_remedy(self._without_secrets(f"{type(error).__name__}: {error}"))
 
     def _without_secrets(self, text: str) -> str:
         url = revealed(self.url)

@@ -10,7 +10,7 @@ from urllib.parse import unquote, urlencode
 
 import msgspec
 
-from foundation_lab.errors import FoundationLabError, InvalidFile
+from foundation_lab.errors import FoundationLabError, InvalidFile, with_tls_remedy
 from foundation_lab.formats.documents import failure_of
 from foundation_lab.formats.servers.cache import CACHE, Cache
 from foundation_lab.formats.servers.period import now
@@ -49,11 +49,6 @@ _SHORTEST_SECRET: Final = 6
 
 _QUOTED: Final = 300
 """The number of characters of a server's error that a message repeats."""
-
-_OWN_AUTHORITY: Final = (
-    "; if your own authority signed the server's certificate, set SSL_CERT_FILE to a file with the "
-    "authority's certificate"
-)
 
 _OVER_LIMIT: Final = re.compile(
     "too many samples|maximum resolution|query timed out"  # Prometheus
@@ -142,7 +137,7 @@ class Connection:
         identity: Distinguishes servers that are reached at one URL, as through a forwarded port.
 
     Raises:
-        InvalidFile: The URL or the variable with the headers is invalid.
+        InvalidFile: The URL, the variable with the headers or the file of certificates is invalid.
     """
 
     def __init__(self, url: object) -> None:
@@ -155,13 +150,21 @@ class Connection:
         self._secrets = sorted(long_words, key=len, reverse=True)
         self._cache, self._reused, self._has_answered = Cache(), 0, False
         is_encrypted = address.scheme == "https"
-        self._client = httpx.Client(
-            base_url=address,
-            timeout=httpx.Timeout(_PATIENCE, connect=_CONNECTING),
-            follow_redirects=False,
-            trust_env=is_encrypted,
-            verify=is_encrypted,  # plain HTTP need not load the certificates
-        )
+        try:
+            self._client = httpx.Client(
+                base_url=address,
+                timeout=httpx.Timeout(_PATIENCE, connect=_CONNECTING),
+                follow_redirects=False,
+                trust_env=is_encrypted,
+                verify=is_encrypted,  # plain HTTP need not load the certificates
+            )
+        except OSError as error:
+            if not (file := os.environ.get("SSL_CERT_FILE")):
+                raise
+            raise InvalidFile(
+                f"SSL_CERT_FILE={file}: {error.strerror}; name a file with the certificate of the "
+                "server's authority in the PEM format, or unset the variable"
+            ) from None
         self._client.headers.update({"Accept-Encoding": "gzip", **self._headers})
 
     def __enter__(self) -> Self:
@@ -231,10 +234,9 @@ class Connection:
             try:
                 status, body, wanted = self._reply(path, query)
             except httpx.RequestError as error:
-                problem = self.shown(str(error)) or type(error).__name__
+                problem = with_tls_remedy(self.shown(str(error))) or type(error).__name__
                 if not self._has_answered and isinstance(error, httpx.ConnectError):
-                    remedy = _OWN_AUTHORITY if "CERTIFICATE_VERIFY_FAILED" in problem else ""
-                    raise RequestFailed(f"{self.url}: no connection: {problem}{remedy}") from None
+                    raise RequestFailed(f"{self.url}: no connection: {problem}") from None
             else:
                 self._has_answered = True
                 if (found := document(status, body)) is not None:

@@ -6,6 +6,7 @@ Spans and log records are converted directly. Metrics are few, and take the way 
 from __future__ import annotations
 
 import base64
+from contextlib import suppress
 from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
@@ -17,9 +18,16 @@ from opentelemetry.proto.logs.v1.logs_pb2 import LogsData, ResourceLogs
 from opentelemetry.proto.metrics.v1.metrics_pb2 import MetricsData, ResourceMetrics
 from opentelemetry.proto.trace.v1.trace_pb2 import ResourceSpans, Status, TracesData
 
+from foundation_lab.formats.documents import DAMAGED_TEXTS
 from foundation_lab.formats.metrics.otlp_metrics import read_metric
 from foundation_lab.formats.traces.otlp import KINDS, emitter_of
 from foundation_lab.formats.traces.otlp_logs import LogRecord, LogRecords
+from foundation_lab.formats.traces.protobuf_wire import (
+    WITH_LENGTH,
+    encoded_field,
+    fields_of,
+    with_valid_texts,
+)
 from foundation_lab.formats.traces.sampling import rate_of_span
 from foundation_lab.formats.traces.spans import UNREADABLE, Process, Span, Spans
 
@@ -52,7 +60,7 @@ _ITEMS: Final = {"traces": "span", "metrics": "metric", "logs": "log record"}
 
 _ERROR: Final = Status.STATUS_CODE_ERROR
 
-_DAMAGED: Final = "the protobuf is damaged, or has a text that is not UTF-8"
+_DAMAGED: Final = "the protobuf is damaged"
 
 
 def checked_request(signal: Signal, body: bytes) -> bytes:
@@ -61,17 +69,18 @@ def checked_request(signal: Signal, body: bytes) -> bytes:
     Raises:
         ValueError: It is not a request of this signal.
     """
-    try:
-        request = _REQUESTS[signal].FromString(body)
-    except DecodeError:
-        raise ValueError(_DAMAGED) from None
+    request, _ = _decoded(_REQUESTS[signal], body)
     of_request, of_resource, of_scope = map(attrgetter, _FIELDS[signal])
-    resources = of_request(request)
-    for index in reversed(range(len(resources))):
-        if not any(map(of_scope, of_resource(resources[index]))):
-            del resources[index]
-    checked: bytes = request.SerializeToString() if resources else b""
-    return checked
+    as_sent = (
+        value
+        for number, encoding, value in fields_of(body)
+        if (number, encoding) == (1, WITH_LENGTH)
+    )
+    return b"".join(
+        encoded_field(1, encoded)
+        for encoded, resource in zip(as_sent, of_request(request), strict=True)
+        if any(map(of_scope, of_resource(resource)))
+    )
 
 
 class Reader:
@@ -84,10 +93,12 @@ class Reader:
     def read(self, position: str, signal: Signal, encoded: bytes) -> None:
         """Add a resource; what is damaged is listed as not read."""
         try:
-            part = _RESOURCES[signal].FromString(encoded)
-        except DecodeError:
-            self._contents.skip(self._path, position, _DAMAGED)
+            part, is_repaired = _decoded(_RESOURCES[signal], encoded)
+        except ValueError as error:
+            self._contents.skip(self._path, position, error)
             return
+        if is_repaired:
+            self._contents.note(self._path, DAMAGED_TEXTS)
         resource = _plain(part.resource.attributes)
         _, of_resource, of_scope = _FIELDS[signal]
         before = 0
@@ -123,6 +134,16 @@ class Reader:
                     read_metric(self._path, resource, scope, self._contents, as_json)
             except UNREADABLE as error:
                 yield index, error
+
+
+def _decoded(kind: Any, encoded: bytes) -> tuple[Any, bool]:
+    """Return a message, and whether its texts had to be repaired; raise `ValueError` if damaged."""
+    with suppress(DecodeError):
+        return kind.FromString(encoded), False
+    try:
+        return kind.FromString(with_valid_texts(encoded, kind.DESCRIPTOR)), True
+    except (DecodeError, ValueError, RecursionError):
+        raise ValueError(_DAMAGED) from None
 
 
 def _span(service: str, process: Process, span: Any) -> Span:

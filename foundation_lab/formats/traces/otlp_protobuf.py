@@ -4,13 +4,21 @@ A file holds the body of a request, several bodies in a row, or bodies that each
 length, as the collector's file exporter and gRPC write them. It does not say which signal a
 resource has. So this module walks the outer fields itself; OpenTelemetry's library does the rest.
 
-Sources: "Encoding" in the documentation of Protocol Buffers; the field numbers of OTLP 1.
+Source: the field numbers of OTLP 1.
 """
 
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.formats.traces.protobuf_wire import (
+    CUT_SHORT,
+    EIGHT_BYTES,
+    WITH_LENGTH,
+    fields_of,
+    varint_at,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -18,15 +26,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.formats.contents import Contents
     from foundation_lab.formats.traces.otlp_messages import Signal
-
-# How a value is encoded, which the lowest three bits of its tag say.
-_VARINT: Final = 0
-_EIGHT_BYTES: Final = 1
-_WITH_LENGTH: Final = 2
-_FOUR_BYTES: Final = 5
-
-_LONGEST_VARINT: Final = 10
-"""The bytes of a number of 64 bits, at seven bits in each."""
 
 _FIRST_FIELD: Final = b"\x0a"
 _SECOND_FIELD: Final = b"\x12"
@@ -73,10 +72,10 @@ def _prefix_size(head: bytes) -> int | None:
         if head[size : size + 1] != _FIRST_FIELD:
             continue
         try:
-            length, offset = _varint(head, size + 1)
+            length, offset = varint_at(head, size + 1)
             fits = not size or int.from_bytes(head[:size]) >= offset + length - size
             if head[offset : offset + 1] == _FIRST_FIELD:  # the attributes are optional
-                length, start = _varint(head, offset + 1)
+                length, start = varint_at(head, offset + 1)
                 offset = start + length
                 _check_attributes(head[start:offset])
         except ValueError:
@@ -88,11 +87,11 @@ def _prefix_size(head: bytes) -> int | None:
 
 def _check_attributes(resource: bytes) -> None:
     """Raise `ValueError` unless the first field of a message holds pairs of a key and a value."""
-    for number, encoding, pair in _fields(resource):
-        if number == 1 and encoding != _WITH_LENGTH:
-            raise ValueError(_CUT_SHORT)
+    for number, encoding, pair in fields_of(resource):
+        if number == 1 and encoding != WITH_LENGTH:
+            raise ValueError(CUT_SHORT)
         if number == 1:
-            deque(_fields(pair), maxlen=0)
+            deque(fields_of(pair), maxlen=0)
 
 
 def _bodies(content: bytes) -> Iterator[bytes]:
@@ -106,7 +105,7 @@ def _bodies(content: bytes) -> Iterator[bytes]:
         offset = start + int.from_bytes(content[offset:start])
         yield content[start:offset]
     if offset > len(content):
-        raise ValueError(_CUT_SHORT)
+        raise ValueError(CUT_SHORT)
 
 
 def _signal_of(resource: bytes) -> Signal | None:
@@ -119,51 +118,14 @@ def _signal_of(resource: bytes) -> Signal | None:
     first = next(items, None)
     if first is None:
         return None
-    encodings = {number: encoding for number, encoding, _ in _fields(first)}
-    if _EIGHT_BYTES in (encodings.get(7), encodings.get(8)):
+    encodings = {number: encoding for number, encoding, _ in fields_of(first)}
+    if EIGHT_BYTES in (encodings.get(7), encodings.get(8)):
         return "traces"
-    return "metrics" if encodings.get(1) == _WITH_LENGTH else "logs"
-
-
-# -- The wire format -------------------------------------------------------------------------------
-
-_CUT_SHORT: Final = "the protobuf is damaged or cut short"
-
-
-def _varint(data: bytes, offset: int) -> tuple[int, int]:
-    """Return the number at an offset, and the offset after it."""
-    number = 0
-    for count, byte in enumerate(data[offset : offset + _LONGEST_VARINT]):
-        number |= (byte & 0x7F) << (7 * count)
-        if byte < 0x80:
-            return number, offset + count + 1
-    raise ValueError(_CUT_SHORT)
-
-
-def _fields(data: bytes) -> Iterator[tuple[int, int, Any]]:
-    """Yield number, encoding and value of each field; a varint is an `int`, all else bytes."""
-    offset = 0
-    while offset < len(data):
-        tag, offset = _varint(data, offset)
-        number, encoding = tag >> 3, tag & 7
-        if encoding == _VARINT:
-            value, offset = _varint(data, offset)
-            yield number, encoding, value
-            continue
-        if encoding == _WITH_LENGTH:
-            length, offset = _varint(data, offset)
-        elif encoding in (_EIGHT_BYTES, _FOUR_BYTES):
-            length = 8 if encoding == _EIGHT_BYTES else 4
-        else:
-            raise ValueError(_CUT_SHORT)
-        start, offset = offset, offset + length
-        if offset > len(data):
-            raise ValueError(_CUT_SHORT)
-        yield number, encoding, data[start:offset]
+    return "metrics" if encodings.get(1) == WITH_LENGTH else "logs"
 
 
 def _repeated(data: bytes, wanted: int) -> Iterator[bytes]:
     """Yield the messages in one field."""
-    for number, encoding, value in _fields(data):
-        if number == wanted and encoding == _WITH_LENGTH:
+    for number, encoding, value in fields_of(data):
+        if number == wanted and encoding == WITH_LENGTH:
             yield value

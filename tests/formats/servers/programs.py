@@ -96,7 +96,7 @@ def jaeger(spans):
 
 
 @contextmanager
-def front(answer):
+def front(answer, tls=None):
     """Yield a URL and the requests to it; `answer` gives status, body and headers for each."""
     requests = []
 
@@ -114,10 +114,12 @@ def front(answer):
             pass
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        if tls is not None:
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
         thread = threading.Thread(target=server.serve_forever, args=(0.005,))
         thread.start()
         try:
-            yield f"http://127.0.0.1:{server.server_port}", requests
+            yield f"{'https' if tls else 'http'}://127.0.0.1:{server.server_port}", requests
         finally:
             server.shutdown()
             thread.join()

@@ -2,6 +2,9 @@
 
 import gzip
 import os
+import shutil
+import ssl
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -109,14 +112,30 @@ def test_closed_port_fails_at_once(pauses):
     assert not pauses
 
 
-def test_unknown_certificate_names_the_variable_for_an_own_authority(monkeypatch):
-    import httpx
+@pytest.mark.server
+@pytest.mark.skipif(not shutil.which("openssl"), reason="needs openssl")
+def test_errors_of_certificates_name_a_remedy_that_works(tmp_path, monkeypatch):
+    key, certificate = tmp_path / "key.pem", tmp_path / "certificate.pem"
+    command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test"
+    files = ["-addext", "subjectAltName=DNS:localhost", "-keyout", key, "-out", certificate]
+    subprocess.run([*command.split(), *files], check=True, capture_output=True)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(certificate, key)
+    monkeypatch.setenv("no_proxy", "*")
+    with front(lambda _: (200, b"1"), tls) as (url, _):
+        with pytest.raises(RequestFailed, match="set SSL_CERT_FILE"):
+            get(url)
+        monkeypatch.setenv("SSL_CERT_FILE", str(certificate))
+        with pytest.raises(RequestFailed, match="as the server's certificate names it"):
+            get(url)
+        assert get(url.replace("127.0.0.1", "localhost")) == 1
 
-    def refuse(*_):
-        raise httpx.ConnectError("[SSL: CERTIFICATE_VERIFY_FAILED] certificate verify failed")
 
-    monkeypatch.setattr(Connection, "_reply", refuse)
-    with pytest.raises(RequestFailed, match="set SSL_CERT_FILE"):
+@pytest.mark.parametrize("name", ["missing.pem", "empty.pem"])
+def test_unusable_file_of_certificates_is_named(tmp_path, monkeypatch, name):
+    (tmp_path / "empty.pem").touch()
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / name))
+    with pytest.raises(InvalidFile, match=f"SSL_CERT_FILE=.*{name}: .*PEM"):
         get(f"https://{free_addresses(1)[0]}")
 
 
