@@ -5,11 +5,12 @@ from datetime import UTC, date, datetime, time, timedelta
 import msgspec
 import pytest
 
-from foundation_lab import alerting, analytics, formats
+from foundation_lab import alerting, analytics, formats, lab
 from foundation_lab.clock import Clock, latest
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.servers import period as server_period
 from foundation_lab.formats.servers.period import Period
+from foundation_lab.reporting.sequence_diagram import mermaid
 
 NOON = datetime(2026, 3, 2, 12, tzinfo=UTC)
 DATES = [
@@ -52,10 +53,16 @@ def test_an_import_and_its_recording_select_the_same_period(log, recording, mome
 
 @EVERY_FORM
 def test_analyses_read_every_form(recording, moment):
-    assert (
-        analytics.tumbling(recording.dated(recording.calls), "1m", start=moment)["count"].sum()
-        == 10
-    )
+    for rows in (recording, recording.calls, recording.dated(recording.calls)):
+        assert analytics.tumbling(rows, "1m", start=moment)["count"].sum() == 10
+
+
+def test_messages_are_selected_by_the_clock():
+    votes = lab.run("agents_vote", overrides={"start": "2026-03-02T12:00:00Z"}, until=20)
+    later = analytics.messages(votes, start=10)
+    assert 0 < len(later) < len(analytics.messages(votes))
+    assert analytics.messages(votes, start="12:00:10").equals(later)
+    assert mermaid(votes, start="12:00:10") == mermaid(votes, start=10) != mermaid(votes)
 
 
 @EVERY_FORM

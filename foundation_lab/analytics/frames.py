@@ -26,7 +26,7 @@ from foundation_lab.analytics.subjects import (
     warn_of_rows,
 )
 from foundation_lab.analytics.wording import length_text
-from foundation_lab.clock import Clock, Moment, elapsed, wall_time
+from foundation_lab.clock import Clock, Moment, wall_time
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.recording import Recording
@@ -153,6 +153,26 @@ def describe(
     )
 
 
+def seconds_in(
+    source: object, times: pl.Series, moment: Moment | None, argument: str
+) -> float | None:
+    """Return a moment as seconds since the start of a recording, or of a frame that it gave.
+
+    Raises:
+        ValueError: It is not a time, or a clock time although the source has no date.
+    """
+    if moment is None:
+        return None
+    if isinstance(source, Recording):
+        return source.clock.seconds(moment, argument)
+    if (start := dataframes.start_of(source)) is None and wall_time(moment) is not None:
+        raise ValueError(
+            f"{argument}={moment!r} needs a frame with dates; "
+            "give seconds, or convert the frame with recording.dated"
+        )
+    return Clock.of(start, cast("float", times.max() or 0.0)).seconds(moment, argument)
+
+
 @dataclass(frozen=True)
 class Timed(Generic[Frame]):
     """A frame with its times and durations in seconds, and the way back.
@@ -267,7 +287,10 @@ class Timed(Generic[Frame]):
         midnight = origin.replace(hour=0, minute=0, second=0, microsecond=0, fold=0)
         if origin.tzinfo is not None:  # Python subtracts dates of one zone by their local clock
             midnight = midnight.astimezone(UTC)
-        return -((origin - midnight).total_seconds() % length) or 0.0
+        start = -((origin - midnight).total_seconds() % length) or 0.0
+        # A recording may begin just before a full hour, with a call that ends after it.
+        is_empty = start < 0 and (self.rows["time"] >= start + length).all()
+        return start + length if is_empty else start
 
     def with_numbers(self, frame: Frame, argument: str, *columns: str) -> Timed[Frame]:
         """Return the frame with further columns of numbers; durations become seconds."""
@@ -315,14 +338,9 @@ class Timed(Generic[Frame]):
         """
         if moment is None:
             return None
-        if (given := wall_time(moment)) is None:
-            return elapsed(moment, argument)
         if (first := self.origin) is None:
-            raise ValueError(
-                f"{argument}={moment!r} needs a frame with dates; "
-                "give seconds, or convert the frame with recording.dated"
-            )
-        if isinstance(given, datetime) and given.tzinfo is None:
+            return seconds_in(self._given, self.rows["time"], moment, argument)
+        if isinstance(given := wall_time(moment), datetime) and given.tzinfo is None:
             moment = given.replace(tzinfo=first.tzinfo)  # with the offset of that day
         return Clock.of(first, self.rows.select(pl.max("time")).item()).seconds(moment, argument)
 

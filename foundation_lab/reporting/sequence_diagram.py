@@ -6,7 +6,6 @@ import re
 from bisect import bisect_left, bisect_right
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
-from foundation_lab.quantities import SignedSeconds, converts_arguments
 from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.figures.writing import base_layout, label
 from foundation_lab.reporting.palette import BLACK, BLUE, CREAM, GREEN, GREY, RED, SKY, translucent
@@ -18,6 +17,7 @@ if TYPE_CHECKING:
 
     import polars as pl
 
+    from foundation_lab.clock import Moment
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.figures.figure import Figure
 
@@ -31,14 +31,13 @@ _COLOURS: Final = {"handled": GREEN, "waiting": BLUE, "in_flight": GREY, "droppe
 _SPECIAL: Final = re.compile(r"\b[eE][nN][dD]\b|[^\w .,?!()'=/+-]")
 
 
-@converts_arguments
 def sequence_diagram(
     messages: Recording | pl.DataFrame,
     *,
     agent: str | Iterable[str] | None = None,
     request: str | None = None,
-    start: SignedSeconds | None = None,
-    end: SignedSeconds | None = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
     fold: bool = True,
 ) -> Figure:
     """Return a figure with a lifeline for each agent and a row for each message, at most 300 rows.
@@ -72,14 +71,13 @@ def sequence_diagram(
     return figure.Figure(*traces_and_layout(rows, title, note))
 
 
-@converts_arguments
 def mermaid(
     messages: Recording | pl.DataFrame,
     *,
     agent: str | Iterable[str] | None = None,
     request: str | None = None,
-    start: SignedSeconds | None = None,
-    end: SignedSeconds | None = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
     fold: bool = False,
 ) -> str:
     """Return the diagram as Mermaid text, for Markdown pages; see `sequence_diagram`."""

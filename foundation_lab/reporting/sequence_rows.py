@@ -11,6 +11,7 @@ import polars as pl
 
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.messages import messages, select_messages
+from foundation_lab.analytics.frames import require_recording, seconds_in
 from foundation_lab.instants import passed, reached
 from foundation_lab.reporting.units import count_text, moment_text
 
@@ -53,6 +54,11 @@ def rows_of(
     """Return the first rows, and the number of messages that pass the filters."""
     if isinstance(source, pl.DataFrame):
         require_columns(source, "messages", _NEEDED)
+    else:
+        require_recording(source)
+    sent = source["sent"] if isinstance(source, pl.DataFrame) else pl.Series()
+    filters |= {name: seconds_in(source, sent, filters[name], name) for name in ("start", "end")}
+    if isinstance(source, pl.DataFrame):
         frame = select_messages(source, **filters)
     else:
         frame = messages(source, **filters)

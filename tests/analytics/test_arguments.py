@@ -77,10 +77,15 @@ def test_width_must_be_positive(width: float) -> None:
         tumbling(CALLS, width)
 
 
-@pytest.mark.parametrize("end", [0.0, -1.0, math.inf, math.nan])
+@pytest.mark.parametrize("end", [0.0, -1.0, math.inf])
 def test_end_must_be_after_start(end: float) -> None:
     with pytest.raises(ValueError, match=r"end=.* must be finite and after start=0.0"):
         tumbling(CALLS, 1.0, end=end)
+
+
+def test_end_must_be_a_time() -> None:
+    with pytest.raises(ValueError, match="end=nan is not a time"):
+        tumbling(CALLS, 1.0, end=math.nan)
 
 
 def test_infinite_start_is_rejected() -> None:

@@ -13,14 +13,15 @@ import polars as pl
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.traced_messages import traced_messages
 from foundation_lab.analytics.display import About, described
-from foundation_lab.analytics.frames import Frame, as_polars, require_recording
+from foundation_lab.analytics.frames import Frame, as_polars, require_recording, seconds_in
 from foundation_lab.analytics.wording import count_text
-from foundation_lab.quantities import SignedSeconds, converts_arguments
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import sessions_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
+
+    from foundation_lab.clock import Moment
 
 
 SCHEMA: Final = {
@@ -49,14 +50,13 @@ SCHEMA: Final = {
 _FAMILY: Final = "foundation.mabeam.coordination."
 
 
-@converts_arguments
 def messages(
     recording: Recording,
     *,
     agent: str | Iterable[str] | None = None,
     request: str | None = None,
-    start: SignedSeconds | None = None,
-    end: SignedSeconds | None = None,
+    start: Moment | None = None,
+    end: Moment | None = None,
 ) -> pl.DataFrame:
     """Return one row per message between agents, in the order in which they were sent.
 
@@ -68,7 +68,7 @@ def messages(
         agent: Only messages from or to this agent, or these agents.
         request: Only the messages with this `correlation_id`, or of this session of
             `Recording.sessions`; for a `message_id`, that message and all that it led to.
-        start: Only messages sent at or after this time.
+        start: Only messages sent at or after this time, such as ``"5m"`` or ``"12:05"``.
         end: Only messages sent before this time.
 
     Returns:
@@ -137,6 +137,8 @@ def messages(
         own = sessions_of(recording).messages.filter(session_id=request)["message_id"]
         if len(own):
             whole, request = whole.filter(pl.col("message_id").is_in(own.implode())), None
+    start = seconds_in(recording, whole["sent"], start, "start")
+    end = seconds_in(recording, whole["sent"], end, "end")
     return _described(select_messages(whole, agent=agent, request=request, start=start, end=end))
 
 
