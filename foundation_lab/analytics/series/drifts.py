@@ -36,17 +36,16 @@ def replace_stairs(values: Numbers, steps: list[int], least: int, strictness: fl
     """Return the steps, with bends and jumps in place of those that are stairs on a drift."""
     if not steps:
         return []
-    values = values / magnitude(values)
     bounds = [0, *steps, len(values)]
-    threshold, least_variance = strictness * math.log(len(values)), noise(values) ** 2
+    threshold, least_noise = strictness * math.log(len(values)), noise(values)
     sudden = [
         step
         for begin, step, end in zip(bounds, steps, bounds[2:], strict=False)
-        if _suddenness(values[begin:end], step - begin, least_variance) > threshold
+        if _suddenness(values[begin:end], step - begin, least_noise) > threshold
     ]
     changes = list(sudden)
     for begin, end in pairwise([0, *sudden, len(values)]):
-        stretch = values[begin:end]
+        stretch = values[begin:end] / magnitude(values[begin:end])
         inner = [step - begin for step in steps if begin < step < end]
         if inner and _are_stairs(stretch, inner):
             inner = _find_bends(stretch, least, strictness)
@@ -57,8 +56,10 @@ def replace_stairs(values: Numbers, steps: list[int], least: int, strictness: fl
 # -- private ---------------------------------------------------------------------------------------
 
 
-def _suddenness(values: Numbers, step: int, least_variance: float) -> float:
+def _suddenness(values: Numbers, step: int, least_noise: float) -> float:
     """Return how much better than a parabola a step fits, in long-run variances of the noise."""
+    scale = magnitude(values)  # of this stretch: a huge value elsewhere would round it to 0
+    values, least_variance = values / scale, (least_noise / scale) ** 2
     residuals = np.concatenate([part - part.mean() for part in np.split(values, [step])])
     variance = max(float(residuals.var()), least_variance, _ROUNDING * float(values.var()))
     likeness = max(likeness_within(residuals, parts=2), 0.0)
