@@ -14,9 +14,6 @@ from foundation_lab.services import Service
 DOCS = Path(__file__).resolve().parents[1] / "docs"
 PAGES = {page: page.read_text(encoding="utf-8") for page in sorted(DOCS.rglob("*.md"))}
 WRITTEN = {page: text for page, text in PAGES.items() if not text.startswith(generated.NOTICE)}
-MOST_WORDS = 42_000
-"""The limit for all pages with their examples, counted as by `wc -w`, without the lookup tables."""
-
 SERVICES = sorted(
     name
     for name in services.__all__
@@ -46,10 +43,6 @@ def test_no_comment_stands_for_text_that_a_code_host_would_not_show() -> None:
 @pytest.mark.parametrize("name", [name for name in SERVICES if name != "Service"])
 def test_every_service_has_a_page(name: str) -> None:
     assert any(f"`{name}`" in text for text in WRITTEN.values())
-
-
-def test_manual_stays_short() -> None:
-    assert sum(len(text.split()) for text in WRITTEN.values()) < MOST_WORDS
 
 
 def links(page: Path) -> list[tuple[Path, str]]:

@@ -30,6 +30,7 @@ DISTRIBUTIONS = {
     "SALib": "salib",
     "_pytest": "pytest",
     "google": "protobuf",
+    "markdown_it": "markdown-it-py",
     "markupsafe": "jinja2",
     "opentelemetry": "opentelemetry-proto",
     "pydantic_core": "pydantic",

@@ -236,7 +236,9 @@ def parts_of(result):
         return result.sentences
     if hasattr(result, "to_plotly_json"):
         values = (t.x if getattr(t, "orientation", None) == "h" else t.y for t in result.data)
-        return [each for own in values if own is not None for each in own if each is not None]
+        drawn = [each for own in values if own is not None for each in own if each is not None]
+        in_ms = result.layout.yaxis.title.text == "duration (ms)"  # timedeltas have a known unit
+        return [each / 1000 for each in drawn] if in_ms else drawn
     if dataclasses.is_dataclass(result):
         return list(dataclasses.astuple(result))
     return np.ravel(result).tolist()

@@ -2,6 +2,7 @@
 
 import _thread
 import fcntl
+import gc
 import queue
 import select
 import signal
@@ -109,7 +110,9 @@ def test_module_at_the_address_of_an_unloaded_one_is_searched(monkeypatch):
         assert search.results() == [name]
 
 
-def test_original_clock_is_found_behind_a_mock(monkeypatch):
+def test_original_clock_is_found_behind_a_mock(monkeypatch, request):
+    request.addfinalizer(gc.freeze)
+    gc.unfreeze()  # the search cannot see the objects that conftest.py has frozen
     monkeypatch.setattr(time, "ctime", time.asctime)
     assert originals._function_of_time("ctime").__name__ == "ctime"
 

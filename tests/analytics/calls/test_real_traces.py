@@ -215,8 +215,8 @@ def test_rate_of_a_service_counts_only_the_calls_that_it_receives(two_faults):
 
 def test_service_map_draws_each_service_once_with_its_requests(two_faults):
     figure = charts.plot(analytics.service_map(two_faults.calls))
-    assert sorted(figure.data[0].text) == ["cart", "db", "pay", "stock", "tax", "web"]
-    counts = [each.text.split()[0] for each in figure.layout.annotations if each.text]
+    assert sorted(figure.data[-1].text) == ["cart", "db", "pay", "stock", "tax", "web"]
+    counts = [each.text.split()[0] for each in figure.layout.annotations if "·" in each.text]
     assert sorted(counts) == ["40", *["600"] * 5]
 
 

@@ -74,9 +74,10 @@ def test_cells_of_a_heat_map_begin_at_the_start_of_their_window():
 def test_crowded_map_writes_only_the_figures_of_failing_calls():
     pairs = pl.DataFrame({"service": list("abcdefghijklm"), "errors": [0.5] + [0.0] * 12})
     figure = charts.plot(pairs.with_columns(caller=pl.lit("web"), count=10, p50=0.1))
-    assert [each.text for each in figure.layout.annotations if each.text] == ["10 · 50 %<br>100 ms"]
+    written = [each.text for each in figure.layout.annotations if "·" in each.text]
+    assert written == ["10 · 50 %<br>100 ms"]
     tooltips = [f"web → {name}<br>10 · 0 %<br>100 ms" for name in "bcdefghijklm"]
-    assert [each.hovertext for each in figure.data[:-1]] == tooltips
+    assert [each.hovertext for each in figure.data[:-1] if each.hovertext] == tooltips
 
 
 def test_results_of_a_series_are_drawn_on_it():
