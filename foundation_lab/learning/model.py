@@ -152,8 +152,10 @@ class Model:
     Flaws of traces:
 
     - If a client span has no child spans, its endpoint is taken from other spans with the same
-      name. If none of them reaches an endpoint, the span's `peer.service`, `db.system` or
-      `server.address` becomes a service.
+      name. If none of them reaches an endpoint, the peer that the span names becomes a service; see
+      `foundation_lab.recording.traces.services`.
+    - What a process does only before its first request, such as a migration, is left out.
+    - Starts that are cut to whole milliseconds, as those of Node.js are, get their order back.
     - If a request's parent span is missing, its caller is inferred from the start and end times of
       the spans in the same trace.
     - A constant offset of a host's clock is removed. Hosts without names count as one.

@@ -9,7 +9,6 @@ span of its client, and is not longer, counts as if it were inside.
 
 from __future__ import annotations
 
-from collections import defaultdict
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, cast
 
@@ -29,7 +28,9 @@ from foundation_lab.recording.dataframes import sample_rate_of, start_of
 from foundation_lab.recording.overview import warn_of_sample
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import are_sessions
-from foundation_lab.recording.traces.agents import KINDS
+from foundation_lab.recording.traces.placed import served_calls
+from foundation_lab.recording.traces.skew import remove_skew
+from foundation_lab.recording.traces.trees import Trees, find_parents
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -39,11 +40,6 @@ _NEEDED = ("sequence", "parent", "start", "time", "kind", "service", "outcome", 
 
 TREE: Final = ("sequence", "parent", "kind", "service")
 """The columns that place a call in its trace."""
-
-IS_SPAN: Final = pl.col("kind").is_in(
-    ["client", "server", "internal", "producer", "consumer", *KINDS]
-)
-"""Whether a call has one of the kinds of OpenTelemetry, or is a traced agent, tool or model."""
 
 
 def requests(calls: Frame) -> Frame:
@@ -107,15 +103,15 @@ def self_times(calls: Frame) -> Frame:
     """
     rows, timed = _timed_calls(calls)
     require_unused_names(rows, ["self_time"], calls)
+    times = remove_skew(rows.select(_NEEDED))
     callers = (
-        rows.select(**_AS_CALLER)
+        times.select(parent="sequence", first="start", last="time")
         .join(rows.select("parent").drop_nulls(), on="parent", how="semi")
         .unique("parent")
     )
     inner = (
-        rows.select("parent", "start", "time", "kind")
+        times.select("parent", "start", "time")
         .join(callers, on="parent", maintain_order="left")
-        .with_columns(pl.col("start", "time") - _skew())
         .with_row_index()
     )
     # The window takes time for each group, and most calls have no sibling.
@@ -200,7 +196,9 @@ def request_calls(calls: pl.DataFrame, correlation_id: str | None) -> pl.DataFra
         pl.col("sequence") != root["sequence"][0],
     )
     outermost = pl.concat([root, left.filter(is_outermost)])
-    return _without_skew(outermost, left.filter(~is_outermost))
+    rows = pl.concat([outermost, left.filter(~is_outermost)])
+    is_attached = Trees(find_parents(rows)).roots() < len(outermost)
+    return remove_skew(rows.filter(is_attached))
 
 
 def incoming(calls: Frame) -> Frame:
@@ -231,7 +229,8 @@ def service_map(calls: Frame, pools: Any = None) -> Frame:
     """Return which service calls which, how often, with which errors and how long.
 
     Args:
-        calls: `Recording.calls`.
+        calls: A recording, or `Recording.calls`. Only a recording has the attributes that name the
+            databases and external APIs without spans; these are then of the kind ``server``.
         pools: The result of `worker_pools`, for a column with the `utilisation` of each server.
 
     Returns:
@@ -251,7 +250,8 @@ def service_map(calls: Frame, pools: Any = None) -> Frame:
         ['retry:payments_retry']
     """
     given, _, back = values_of(_without_sessions(calls), "duration")
-    rows, _ = _calls(given)
+    is_traced = isinstance(calls, Recording) and calls.facts.files and not given.is_empty()
+    rows, _ = _calls(served_calls(cast("Recording", calls)) if is_traced else given)
     warn_of_sample(sample_rate_of(calls))
     names = rows.select("sequence", caller=pl.format("{}:{}", "kind", "service"))
     pairs = rows.join(
@@ -332,49 +332,6 @@ _ONLY_SESSIONS: Final = (
     "this recording has sessions of agents, but no calls; see recording.sessions, "
     "analytics.agent_activity(recording) and analytics.messages(recording)"
 )
-_MOST_SKEW: Final = 0.1
-_AS_CALLER: Final = {
-    "parent": pl.col("sequence"),
-    "first": pl.col("start"),
-    "last": pl.col("time"),
-    "was_answered": (pl.col("kind").cast(pl.String) == "client")
-    & (pl.col("outcome").cast(pl.String) == "ok"),
-}
-
-
-def _skew() -> pl.Expr:
-    """Return by how much the clock of a call is at least ahead of that of its caller."""
-    early, late = pl.col("start") - pl.col("first"), pl.col("time") - pl.col("last")
-    skew = early.clip(upper_bound=0) + late.clip(lower_bound=0)
-    must_fit = pl.col("was_answered") & (pl.col("kind").cast(pl.String) == "server")
-    return pl.when(must_fit, late <= early, skew.abs() <= _MOST_SKEW).then(skew).otherwise(0)
-
-
-def _without_skew(outermost: pl.DataFrame, inner: pl.DataFrame) -> pl.DataFrame:
-    """Return the outermost calls and those within them, level by level, on their callers' clock."""
-    rows = pl.concat([outermost, inner])
-    callers = rows.select(**_AS_CALLER).unique("parent", keep="first")
-    paired = rows.join(callers, on="parent", how="left", maintain_order="left")
-    own_skews = paired.select(_skew()).to_series()
-
-    called: dict[int, list[int]] = defaultdict(list)
-    for row, parent in enumerate(inner["parent"], len(outermost)):
-        called[parent].append(row)
-
-    sequences, own = rows["sequence"].to_list(), own_skews.to_list()
-    level = dict.fromkeys(range(len(outermost)), 0)  # the skew of each row
-    skews: dict[int, Any] = {}
-    while level:
-        skews |= dict(sorted(level.items()))
-        level = {
-            row: skew + own[row]
-            for caller, skew in level.items()
-            for row in called.pop(sequences[caller], ())
-        }
-    shifts = pl.Series(list(skews.values()), dtype=own_skews.dtype)
-    return rows[list(skews)].with_columns(pl.col("start", "time") - shifts)
-
-
 _STEP = ("start", "time", "duration", "kind", "service", "outcome", "sequence", "operation")
 
 

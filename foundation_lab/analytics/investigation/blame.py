@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
-from foundation_lab.analytics.calls.call_trees import IS_SPAN
 from foundation_lab.analytics.investigation.chance import (
     least_score,
     score_of_means,
@@ -30,6 +29,7 @@ from foundation_lab.analytics.investigation.shapes import (
 )
 from foundation_lab.analytics.investigation.traces import IS_WAIT, place_calls
 from foundation_lab.analytics.wording import duration_text, share_text
+from foundation_lab.recording.traces.placed import IS_SPAN
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

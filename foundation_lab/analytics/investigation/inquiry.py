@@ -29,6 +29,7 @@ from foundation_lab.analytics.investigation.traces import place_calls
 from foundation_lab.analytics.investigation.verdict import Verdict, reach_verdict
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.traces.attributes import with_routes
+from foundation_lab.recording.traces.placed import served_calls
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.investigation.clues import Clue, Source
@@ -96,7 +97,7 @@ class Inquiry:
 
     @cached_property
     def _calls(self) -> pl.DataFrame:
-        return place_calls(self.recording.calls, self.recording)
+        return place_calls(served_calls(self.recording), self.recording)
 
     @cached_property
     def _steps(self) -> pl.DataFrame:

@@ -17,6 +17,7 @@ from foundation_lab.analytics.investigation.clues import without_pod
 from foundation_lab.analytics.investigation.findings import Finding
 from foundation_lab.analytics.investigation.shapes import list_steps
 from foundation_lab.analytics.investigation.traces import place_calls
+from foundation_lab.recording.traces.placed import served_calls
 from foundation_lab.recording.traces.routes import without_ids
 
 if TYPE_CHECKING:
@@ -49,7 +50,8 @@ class ReplicaSets:
 
     @cached_property
     def _merged(self) -> tuple[pl.DataFrame, pl.DataFrame]:
-        renamed = self._recording.calls.with_columns(pl.col("service").replace(self._sets))
+        names = pl.col("service", "callee").replace(self._sets)
+        renamed = served_calls(self._recording).with_columns(names)
         calls = place_calls(renamed, self._recording)
         return calls, list_steps(calls)
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.calls.call_trees import IS_SPAN
+from foundation_lab.recording.traces.placed import IS_SPAN
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.analytics.calls.call_trees import IS_SPAN, self_times
+from foundation_lab.analytics.calls.call_trees import self_times
 from foundation_lab.recording.call_roles import has_role
-from foundation_lab.recording.traces.peers import peers_of
+from foundation_lab.recording.traces.placed import IS_SPAN, add_callees
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -20,8 +20,8 @@ IS_WAIT: Final = pl.col("is_wait")
 def place_calls(calls: pl.DataFrame, recording: Recording | None = None) -> pl.DataFrame:
     """Return the calls with the columns that an investigation needs.
 
-    `recording` gives the roles of the kinds of calls; by default the catalogue does. It also names
-    the databases and external APIs that have no spans; the spans of their clients count as theirs.
+    The calls are the `served_calls` of `recording`, or without one any frame of calls. A recording
+    also gives the roles of the kinds of calls; by default the catalogue does.
 
     - `is_wait`: whether the call is a wait, such as for a connection of a pool
     - `self_time`: as in `self_times`, plus `backlog`; null if the duration is unknown
@@ -40,7 +40,10 @@ def place_calls(calls: pl.DataFrame, recording: Recording | None = None) -> pl.D
     - `caller_visit`: the `visit` of the parent
     """
     outcome, service, row, above = map(pl.col, ("outcome", "service", "row", "above"))
-    calls = _with_peers(calls, recording)
+    if recording is None:
+        calls = add_callees(calls.with_columns(peer=pl.lit(None, pl.String), is_setup=False))
+    is_part_of_call = pl.col("is_setup") & pl.col("parent").is_not_null()
+    calls = calls.filter(~is_part_of_call).rename({"callee": "usual_callee"})
     inner = (
         calls.drop_nulls("parent")
         .group_by(sequence="parent")
@@ -82,6 +85,7 @@ def place_calls(calls: pl.DataFrame, recording: Recording | None = None) -> pl.D
             row,
             *_KEPT,
             "peer",
+            "usual_callee",
             pl.col("self_time") + backlog,
             pl.when(is_remote).then("callee"),
             backlog=backlog,
@@ -99,32 +103,13 @@ def place_calls(calls: pl.DataFrame, recording: Recording | None = None) -> pl.D
         .with_columns(caller_visit=pl.col("visit").gather(above))
         .drop("above")
     )
-    return _with_closing(_with_unanswered(placed)).drop("peer")
+    return _with_closing(_with_unanswered(placed)).drop("peer", "usual_callee")
 
 
 _KEPT: Final = (
     *("sequence", "start", "time", "service", "kind"),
     *("operation", "outcome", "duration", "caller"),
 )
-
-
-def _with_peers(calls: pl.DataFrame, recording: Recording | None) -> pl.DataFrame:
-    """Add `peer` and `is_peer`; give a client's span to a peer that never answers with a span."""
-    peers = None if recording is None else peers_of(recording).drop_nulls().collect()
-    if peers is None or peers.is_empty():
-        return calls.with_columns(peer=pl.lit(None, pl.String), is_peer=False)
-    has_inner = pl.col("sequence").is_in(pl.col("parent").drop_nulls().implode())
-    is_answered = pl.col("has_inner").any().over("service", "operation", "peer")
-    return (
-        calls.join(peers, on="sequence", how="left", maintain_order="left")
-        .with_columns(has_inner=has_inner)
-        .with_columns(is_peer=pl.col("peer").is_not_null() & ~is_answered)
-        .with_columns(
-            service=pl.when("is_peer").then("peer").otherwise("service"),
-            kind=pl.when("is_peer").then(pl.lit("server")).otherwise("kind"),
-        )
-        .drop("has_inner")
-    )
 
 
 def _with_closing(calls: pl.DataFrame) -> pl.DataFrame:
@@ -143,7 +128,7 @@ def _with_closing(calls: pl.DataFrame) -> pl.DataFrame:
 
 
 def _with_unanswered(calls: pl.DataFrame) -> pl.DataFrame:
-    """Add `unanswered`, or the `callee` if the operation has only one."""
+    """Add `unanswered`, or the `callee` that usually answers a failed call."""
     if not (calls["failed"].any() and calls["has_inner"].any()):
         return calls.with_columns(unanswered=pl.lit(value=False))
     keys, is_ok = ["service", "kind", "operation", "peer"], pl.col("outcome") == "ok"
@@ -153,8 +138,7 @@ def _with_unanswered(calls: pl.DataFrame) -> pl.DataFrame:
         & ~pl.col("has_inner")
         & (pl.col("has_inner").filter(is_ok).mean().over(keys).fill_null(0) > 1 / 2)
     )
-    usual = pl.col("callee").filter("has_inner")
-    only = pl.when(unanswered, usual.n_unique().over(keys) == 1).then(usual.first().over(keys))
+    only = pl.when("failed").then("usual_callee")
     return calls.with_columns(pl.col("callee").fill_null(only)).with_columns(
         unanswered=unanswered & pl.col("callee").is_null()
     )

@@ -1,12 +1,9 @@
-"""Completes traces that lack spans, from the traces that have them.
-
-Collectors lose spans, and a refused connection never has the span of a server.
-"""
+"""Finds the callers of requests whose parent span a collector has lost, from whole traces."""
 
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import numpy as np
 import polars as pl
@@ -14,20 +11,7 @@ import polars as pl
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, codes_of
 
 if TYPE_CHECKING:
-    from collections import Counter
-
     from foundation_lab.recording.traces.trees import Numbers
-
-_USUALLY: Final = 0.9
-
-
-def usual_target(reached: Counter[tuple[str, str]]) -> tuple[str, str] | None:
-    """Return the most frequent service and operation, if nearly all calls reached that service."""
-    for (service, operation), _ in reached.most_common(1):
-        same = sum(number for (other, _), number in reached.items() if other == service)
-        if same >= _USUALLY * reached.total():
-            return service, operation
-    return None
 
 
 def adopted_callers(requests: pl.DataFrame) -> Numbers:

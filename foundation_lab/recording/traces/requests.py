@@ -22,8 +22,10 @@ from foundation_lab.errors import InvalidRecording
 from foundation_lab.quantities import as_seconds
 from foundation_lab.recording.traces.clock_offsets import clock_offsets
 from foundation_lab.recording.traces.missing_spans import adopted_callers
+from foundation_lab.recording.traces.placed import placed_calls
 from foundation_lab.recording.traces.routes import grouped
-from foundation_lab.recording.traces.spans import NANO as NANO, requests_among  # noqa: PLC0414
+from foundation_lab.recording.traces.spans import requests_among
+from foundation_lab.recording.traces.ticks import NANO as NANO  # noqa: PLC0414
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, codes_of, rows_of
 
 if TYPE_CHECKING:
@@ -135,7 +137,11 @@ def table_of(recording: Recording, *, whole: bool = False) -> Table:
         each if "not read" in each else f"Not read: {each}" for each in recording.facts.unread[:3]
     ]
     notes += [f"{each[0].upper()}{each[1:]}." for each in recording.facts.doubts]
-    calls = recording.calls.drop("client", "error", "attempt").drop_nulls("duration")
+    calls = placed_calls(recording).drop("client", "error", "attempt").drop_nulls("duration")
+    calls = calls.filter(~pl.col("is_setup"))
+    if early := calls["is_start_up"].sum():
+        notes.append(f"Spans of the start-up of processes, which are left out: {early:,}.")
+        calls = calls.filter(~pl.col("is_start_up"))
     calls = calls.sort("start", "sequence")
     if len(calls) > MAX_SPANS and not whole:
         starts = calls["start"].to_numpy()

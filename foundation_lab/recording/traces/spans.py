@@ -6,34 +6,25 @@ the row of the enclosing span.
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
-from typing import TYPE_CHECKING, Any, Final
+from collections import Counter
+from typing import TYPE_CHECKING, Final
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.recording.call_roles import kinds_with_role
 from foundation_lab.recording.traces import agents
-from foundation_lab.recording.traces.attributes import attribute_values
-from foundation_lab.recording.traces.missing_spans import usual_target
-from foundation_lab.recording.traces.peers import PEERS
+from foundation_lab.recording.traces.placed import RECEIVING, SENDING
 from foundation_lab.recording.traces.routes import without_ids
-from foundation_lab.recording.traces.ticks import TICK, find_delays
-from foundation_lab.recording.traces.trees import NO_ROW, Trees, codes_of, rows_of
+from foundation_lab.recording.traces.ticks import NANO, TICK
+from foundation_lab.recording.traces.trees import NO_ROW, Trees, codes_of, find_parents, or_null
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.traces.trees import Numbers
 
-NANO: Final = 1e-9
-"""Times of requests are whole nanoseconds."""
-
 _UNDER_WAY: Final = 0.05
 """The share of messages that may be under way at the end of a recording without a backlog."""
-
-_RECEIVING: Final = ["server", "consumer"]
-_SENDING: Final = ["client", "producer"]
-"""The kinds of spans that OpenTelemetry defines for the two sides of a call."""
 
 _NEARLY_ALWAYS: Final = 0.9
 """The share of a server's spans that wrap another one if a sidecar or middleware records them."""
@@ -58,12 +49,12 @@ def requests_among(recording: Recording, calls: pl.DataFrame) -> tuple[pl.DataFr
 
     Args:
         recording: The recording.
-        calls: Some of its calls with durations, in order of their start.
+        calls: Some of its `placed_calls` with durations, in order of their start.
     """
-    trees = Trees(rows_of(calls["parent"].fill_null(-1).to_numpy(), calls["sequence"].to_numpy()))
+    trees = Trees(find_parents(calls))
     spans = _spans(recording, calls, trees)
     if recording.facts.files:
-        spans = _unwrapped(_correct_ticks(spans, trees), trees)
+        spans = _unwrapped(spans, trees)
     notes = _unhandled_messages(spans, kinds_with_role(recording, "queue"))
     return _requests(_with_targets(spans), trees), notes
 
@@ -82,42 +73,22 @@ def _spans(recording: Recording, calls: pl.DataFrame, trees: Trees) -> pl.DataFr
         ((pl.col("start", "time") - pl.col("start").min()) / NANO).round().cast(pl.Int64),
         _KIND.fill_null(""),
         pl.col("operation").replace(operations["operation"], routes["operation"]),
-        *_origins(recording, calls),
-        parent=_or_null(trees.parents),
+        "instance",
+        "process",
+        "peer",
+        # A simulated client has neither, and its call that reached nothing is no request.
+        pl.when(_is_given("operation") | _is_given("peer")).then("callee"),
+        parent=or_null(trees.parents),
         children=pl.Series(trees.children),
-        first_child=_or_null(trees.first_children()),
+        first_child=or_null(trees.first_children()),
         # Its service works on a request.
-        serves=is_of(*_RECEIVING, *kinds_with_role(recording, "server", "consumer")),
+        serves=is_of(*RECEIVING, *kinds_with_role(recording, "server", "consumer")),
         # Its work came through a queue.
         is_queued=is_of("consumer", *kinds_with_role(recording, "consumer")),
         # It only passes on, delays or refuses a call.
         is_policy=is_of(*kinds_with_role(recording, "wrapper", "gate", "queue")),
         is_of_agent=is_of(*agents.KINDS) & bool(recording.facts.files),
     )
-
-
-def _origins(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
-    """Return `instance`, `process` and `peer` of each call."""
-    attributes = attribute_values(recording, ("k8s.pod.name", "service.instance.id", *PEERS))
-    stated = attributes.lazy().select(
-        "sequence", pod="k8s.pod.name", process="service.instance.id", peer=pl.coalesce(PEERS)
-    )
-    nodes = recording.lazy().select("sequence", "node")
-    return (
-        calls.lazy()
-        .select("sequence")
-        .join(nodes, on="sequence", how="left", maintain_order="left")
-        .join(stated, on="sequence", how="left", maintain_order="left")
-        .select("process", "peer", instance=pl.coalesce("pod", "node"))
-        .collect()
-    )
-
-
-def _correct_ticks(spans: pl.DataFrame, trees: Trees) -> pl.DataFrame:
-    clocks = _values(spans, pl.struct("service", "instance", "process").rank("dense"))
-    starts, ends = spans["start"].to_numpy(), spans["time"].to_numpy()
-    delays = find_delays(starts, ends, trees.parents, clocks)
-    return spans.with_columns(start=starts + delays, time=ends + delays)
 
 
 def _unwrapped(spans: pl.DataFrame, trees: Trees) -> pl.DataFrame:
@@ -164,39 +135,24 @@ def _unhandled_messages(spans: pl.DataFrame, queues: list[str]) -> list[str]:
 
 
 def _with_targets(spans: pl.DataFrame) -> pl.DataFrame:
-    """Add `callee` and `called`: the target of each client's span that has nothing inside.
-
-    It is the endpoint that others of its name reach, or else its peer.
-    """
-    key = ("service", "operation", "peer", "within")
-    clients = (
-        spans.with_columns(within=_of("parent", "operation"))
-        .with_row_index("row")
-        .filter(_KIND == "client", _is_given("operation") | _is_given("peer"))
-        .select("row", "children", *key)
-    )
-    inner = spans.select("parent", "serves", callee="service", called=_endpoint("operation"))
-    answered = (
-        clients.join(inner, left_on="row", right_on="parent", maintain_order="left_right")
-        .filter((pl.col("callee") != pl.col("service")) | pl.col("serves"))
-        .group_by(*key, "callee", "called", maintain_order=True)
+    """Add `called` where there is a `callee`: the endpoint that the same call usually reaches."""
+    site = ["service", "operation", "peer", "within", "callee"]
+    clients = spans.select(*site[:3], "callee", within=_of("parent", "operation"))
+    reached = (
+        spans.select(
+            *(_of("parent", name) for name in site[:3]),
+            within=clients["within"].gather(spans["parent"]),
+            callee="service",
+            called=_endpoint("operation"),
+        )
+        .filter(spans.select(_of("parent", "kind") == "client").to_series())
+        .group_by(*site, "called", maintain_order=True)
         .len()
     )
-    reached: dict[Any, Counter[tuple[str, str]]] = defaultdict(Counter)
-    for *name, callee, called, number in answered.iter_rows():
-        reached[tuple(name)][callee, called] = number
-
-    empty = clients.filter(children=0).group_by(key).agg("row", pl.len())
-    targets: list[tuple[str | None, str | None]] = []
-    for service, operation, peer, within, number in empty.select(*key, "len").iter_rows():
-        others = reached[service, operation, peer, within]
-        usual = usual_target(others) if peer or others.total() > number else None
-        targets.append(usual or ((peer, operation or _UNNAMED) if peer else (None, None)))
-    found = pl.DataFrame(targets, {"callee": pl.String, "called": pl.String}, orient="row")
-
-    groups = np.full(len(spans), NO_ROW)
-    groups[empty["row"].explode().drop_nulls()] = np.repeat(np.arange(len(empty)), empty["len"])
-    return spans.with_columns(found.select(pl.all().gather(_or_null(groups))))
+    usual = reached.group_by(site).agg(pl.col("called").get(pl.col("len").arg_max()))
+    found = clients.join(usual, on=site, how="left", nulls_equal=True, maintain_order="left")
+    called = pl.coalesce(found["called"], _endpoint("operation"))
+    return spans.with_columns(called=pl.when(pl.col("callee").is_not_null()).then(called))
 
 
 def _workloads(spans: pl.DataFrame) -> list[str]:
@@ -214,7 +170,7 @@ def _workloads(spans: pl.DataFrame) -> list[str]:
 
 def _usual_steps(spans: pl.DataFrame) -> Numbers:
     """Return which spans of senders are steps of a service, even where their parent is lost."""
-    is_sender = _KIND.is_in(_SENDING)
+    is_sender = _KIND.is_in(SENDING)
     is_alone = is_sender & _IS_ROOT & _is_given("operation")
     if not spans.select(is_alone.any()).item():
         return np.zeros(len(spans), dtype=bool)
@@ -297,10 +253,6 @@ def _is_given(column: str) -> pl.Expr:
 
 def _endpoint(column: str) -> pl.Expr:
     return pl.when(_is_given(column)).then(column).otherwise(pl.lit(_UNNAMED))
-
-
-def _or_null(rows: Numbers) -> pl.Series:
-    return pl.Series(rows).replace(NO_ROW, None).cast(pl.get_index_type())
 
 
 def _values(spans: pl.DataFrame, expression: pl.Expr) -> Numbers:

@@ -20,6 +20,9 @@ from foundation_lab.recording.traces.trees import NO_ROW
 if TYPE_CHECKING:
     from foundation_lab.recording.traces.trees import Numbers
 
+NANO: Final = 1e-9
+"""Times are compared as whole nanoseconds."""
+
 TICK: Final = 1_000_000
 """The nanoseconds of a tick of JavaScript's ``Date.now()``."""
 
@@ -32,6 +35,17 @@ _FEWEST_TICKS: Final = 3
 _MOST_ROUNDS: Final = 200
 """A delay passes to one more span in each round. The pauses between them use it up: after 200
 pauses of 5 µs, nothing is left of a tick."""
+
+
+def correct_ticks(calls: pl.DataFrame, parents: Numbers) -> pl.DataFrame:
+    """Return calls with corrected `start` and `time`; `parents` has the row of each parent."""
+    seconds = calls.select(pl.col("start").fill_null(pl.col("time")), "time")
+    starts, ends = seconds.select((pl.all() / NANO).round().cast(pl.Int64))
+    clocks = calls.select(pl.struct("service", "instance", "process").rank("dense")).to_series()
+    delays = find_delays(starts.to_numpy(), ends.to_numpy(), parents, clocks.to_numpy())
+    if not delays.any():
+        return calls
+    return calls.with_columns(pl.col("start", "time") + pl.Series(delays * NANO))
 
 
 def find_delays(starts: Numbers, ends: Numbers, parents: Numbers, clocks: Numbers) -> Numbers:

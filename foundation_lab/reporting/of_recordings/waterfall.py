@@ -12,6 +12,7 @@ import polars as pl
 from foundation_lab.analytics.calls.call_trees import by_parent, critical_path, request_calls
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.recording.traces.attributes import shown_calls
+from foundation_lab.recording.traces.placed import served_calls
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Bars
@@ -56,7 +57,7 @@ def waterfall(recording: Calls, correlation_id: str | None = None) -> Chart:
     title = "Calls of a request"
     if recording.calls.is_empty():
         return empty_chart(title, "No call ended in this recording.")
-    calls = shown_calls(recording, request_calls(recording.calls, correlation_id))
+    calls = shown_calls(recording, request_calls(served_calls(recording), correlation_id))
     path = critical_path(calls, calls["correlation_id"][0])
     if path.is_empty():
         return empty_chart(title, "The request took no time, or its duration is unknown.")

@@ -12,10 +12,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.calls.call_trees import by_parent, path_steps, request_calls
+from foundation_lab.analytics.calls.call_trees import by_parent, path_steps
 from foundation_lab.recording.call_roles import ends_of_waits, kinds_with_role
 from foundation_lab.recording.traces.attributes import shown_calls, with_routes
+from foundation_lab.recording.traces.placed import served_calls
 from foundation_lab.recording.traces.routes import OTHER
+from foundation_lab.recording.traces.skew import remove_skew
 from foundation_lab.reporting.units import duration_text
 
 if TYPE_CHECKING:
@@ -121,13 +123,12 @@ def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
 
     found = []
     for request in sorted(children[None], key=slowest_first):
-        own = _on_one_clock(request, children, calls) if is_imported else children
         admitted = admissions[request["correlation_id"]]
-        tree = in_tree_order(request, own)
+        tree = in_tree_order(request, children)
         retries = _retries(tree)
         path = []
-        for step in path_steps(request, own):
-            place = _place(step, own, retries, callees, wrappers)
+        for step in path_steps(request, children):
+            place = _place(step, children, retries, callees, wrappers)
             place = f"in {route}" if (route := routes.get(step["sequence"])) else place
             path.append(step | {"place": place, "admissions": _within(step, admitted)})
         own_causes = causes.get(request["sequence"], [])
@@ -162,16 +163,16 @@ def _slowest_by(rows: pl.DataFrame, group: pl.Expr) -> pl.Series:
 
 
 def _with_inner_calls(recording: Recording, requests: pl.DataFrame) -> pl.DataFrame:
-    calls = recording.calls
+    calls = served_calls(recording) if recording.facts.files else recording.calls
     ids = requests["correlation_id"]
     if not ids.has_nulls():  # so that each level searches few calls
         calls = calls.filter(_is_in("correlation_id", ids))
 
-    levels = [requests]
+    levels = [calls.filter(_is_in("sequence", requests["sequence"]))]
     while len(levels[-1]) and len(levels) < _DEEPEST:
         parents = levels[-1]["sequence"]
         levels.append(calls.filter(_is_in("parent", parents)))
-    return pl.concat(levels)
+    return remove_skew(pl.concat(levels))
 
 
 def _with_queues(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
@@ -200,28 +201,6 @@ def _only_callees(calls: pl.DataFrame) -> dict[str, str]:
     callers = calls.select(parent="sequence", caller="service")
     pairs = calls.join(callers, on="parent").select("caller", "service").unique()
     return dict(pairs.unique("caller", keep="none").iter_rows())
-
-
-def _on_one_clock(request: Row, children: _Children, calls: pl.DataFrame) -> _Children:
-    """Return the calls; those of a request are moved into their callers if a clock is off."""
-    tree = in_tree_order(request, children)
-    if not any(_is_skewed(call, children) for call in tree):
-        return children
-    sequences = pl.Series([call["sequence"] for call in tree])
-    own = calls.filter(_is_in("sequence", sequences))
-    return _children(request_calls(own, None))
-
-
-def _is_skewed(call: Row, children: _Children) -> bool:
-    """Return whether the span of a client does not contain that of its server."""
-    if call["kind"] != "client":
-        return False
-    for inner in children.get(call["sequence"], ()):
-        is_early = inner["start"] < call["start"]
-        is_late = inner["time"] > call["time"]
-        if inner["kind"] == "server" and (is_early or is_late):
-            return True
-    return False
 
 
 # -- Where the time went ---------------------------------------------------------------------------
@@ -267,7 +246,7 @@ def _place(
 
 def _routes_as_places(recording: Recording, calls: pl.DataFrame) -> dict[int, str | None]:
     """Return the routes of calls if there is one service, often named after a file."""
-    if recording.calls["service"].n_unique() > 1:
+    if recording.calls["service"].n_unique() > 1 or calls["service"].n_unique() > 1:
         return {}
     own = with_routes(recording).filter(
         _is_in("sequence", calls["sequence"]), pl.col("route") != OTHER
