@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.recording.traces.requests import NANO
+from foundation_lab.reporting.units import duration_text, share_text
 from foundation_lab.scenario.build import build
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from typing import Any
+
     from foundation_lab.learning.system import System
     from foundation_lab.scenario.model import Scenario
 
@@ -34,6 +38,68 @@ _HIGH_UTILISATION: Final = 0.8
 
 _LARGE_SHARE: Final = 0.2
 """A service with this share of all own work changes the latency even without a queue."""
+
+_FEWEST_JUDGED: Final = 50
+"""Of fewer requests, one or two decide the p95."""
+
+_LEAST_MISS: Final = 0.001
+"""Seconds. Some SDKs record no finer times."""
+
+
+class Tolerance(NamedTuple):
+    """By how much a run may differ from the traces: a share of latencies, and points of errors."""
+
+    latency: float
+    errors: float
+
+
+REPEATING: Final = Tolerance(0.1, 0.02)
+"""For a model that repeats the recorded arrivals and requests; sound ones are within 3 %."""
+
+DRAWING: Final = Tolerance(0.25, 0.05)
+"""For one that draws them. This is what counts as a right forecast in ``docs/evidence.md``."""
+
+
+class Misfit(NamedTuple):
+    """The worst miss of a model: the factor by which its ranges widen, and a caution."""
+
+    factor: float
+    text: str
+
+
+def find_misfit(fit: pl.DataFrame, system: System, tolerance: Tolerance) -> Misfit | None:
+    """Return the worst miss in a fit, among the entries and the endpoints that consume messages."""
+    consumers = [name for name, own in system.endpoints.items() if own[0].is_detached]
+    is_judged = pl.col("endpoint").is_in([*system.entries, *consumers])
+    judged = fit.filter(is_judged, pl.col("requests") >= _FEWEST_JUDGED)
+    misses = [miss for row in judged.iter_rows(named=True) for miss in _misses(row, tolerance)]
+    return max(misses, default=None)
+
+
+def _misses(row: dict[str, Any], tolerance: Tolerance) -> Iterator[Misfit]:
+    def miss(factor: float, figure: str, texts: Iterator[str], *, is_too_good: bool) -> Misfit:
+        recorded, modelled = texts
+        text = (
+            f"The model misses its own recording: the {figure} of {row['endpoint']} is {modelled} "
+            f"in the model, but was {recorded}. Expect forecasts that are too "
+            f"{'good' if is_too_good else 'bad'}; their ranges are widened. Compare the model's "
+            "workers and pools with the real ones, or learn from a period without an incident."
+        )
+        return Misfit(round(factor, 2), text)
+
+    for name in ("p50", "p95"):
+        times = recorded, modelled = row[name], row[f"{name}_model"]
+        if None in times:  # nothing succeeded, which the error rate shows
+            continue
+        if abs(modelled - recorded) > max(tolerance.latency * recorded, _LEAST_MISS):
+            factor = max(times) / max(min(times), _LEAST_MISS)
+            yield miss(factor, name, map(duration_text, times), is_too_good=modelled < recorded)
+
+    # A model in which no request ended has no error rate.
+    rates = row["error_rate"], 1.0 if row["error_rate_model"] is None else row["error_rate_model"]
+    if abs(rates[1] - rates[0]) > tolerance.errors:
+        factor = 1 + DRAWING.latency
+        yield miss(factor, "error rate", map(share_text, rates), is_too_good=rates[1] < rates[0])
 
 
 def measure_fit(system: System, scenario: Scenario, least_requests: int = 0) -> pl.DataFrame:

@@ -17,7 +17,7 @@ from foundation_lab.learning.groups import column, number_labels
 from foundation_lab.learning.limits.ceilings import is_closed_loop, quickest
 from foundation_lab.learning.limits.workers import network_time
 from foundation_lab.recording.traces.requests import NANO
-from foundation_lab.reporting.units import duration_text, share_text
+from foundation_lab.reporting.units import count_text, duration_text, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -45,6 +45,17 @@ _OTHER_P95: Final = 0.25
 _OTHER_ERRORS: Final = 0.02
 """A sample is not typical if its p95 differs by this share, or its error rate by this much. Among
 so many requests, chance hardly explains that."""
+
+_ASSUMPTIONS: Final = {
+    "served": (
+        "These services are assumed to complete abandoned requests: {}. If one cancels them, as Go "
+        "servers can, forecasts are too bad; set abandoned: dropped."
+    ),
+    "dropped": (
+        "These gRPC services are assumed to drop abandoned requests: {}. If one completes them, "
+        "forecasts are too good; set abandoned: served."
+    ),
+}
 
 _MAX_NAMED: Final = 5
 """More names make a sentence unreadable."""
@@ -111,6 +122,11 @@ def summarise_observations(system: System) -> dict[str, Any]:
         in_progress[name] = float(busy_time) * NANO / seconds
     observed = {"workloads": workloads, "consumers": consumers, "in_progress": in_progress}
     return {key: value for key, value in observed.items() if value}
+
+
+def list_fixed_waits(system: System) -> list[str]:
+    """Return the key `fixed_waits` of the section `learned`."""
+    return [name for name, workers in system.workers.items() if workers.has_fixed_waits]
 
 
 def find_growing_times(system: System) -> list[str]:
@@ -233,8 +249,15 @@ def _check_workers(system: System, deciding: list[str]) -> Iterator[dict[str, An
     unknown = {
         name: workers
         for name, workers in system.workers.items()
-        if workers.number is None and name not in system.on_demand
+        if workers.number is None and name not in system.on_demand and not workers.has_fixed_waits
     }
+    for name in list_fixed_waits(system):
+        text = (
+            f"Calls took long to reach {name}, but the sample does not show whether they waited in "
+            "a queue. The model repeats these times, so it takes no workers there, and forecasts "
+            "for more load may be too good; learn from more traces."
+        )
+        yield {"service": name, "when": "always", "text": text}
     for name in deciding:
         path = ".".join((*system.server_path(name), "workers"))
         if name in unknown:
@@ -275,10 +298,19 @@ def _check_load(system: System) -> Iterator[dict[str, Any]]:
     quality = system.quality
     if quality.sample_rate < 1:
         text = (
-            "A sample of traces shows neither pools, locks and shared cores, nor queues in front "
-            "of spans. For forecasts of more load, learn from a few minutes of complete traces."
+            "A sample of traces shows neither pools, locks and shared cores, nor a queue in front "
+            "of the entry, so forecasts for more load may be too good. A few minutes of complete "
+            "traces show them."
         )
         yield {"when": "busier", "text": text}
+    if system.bursts is not None:
+        name = system.bursts.service
+        text = (
+            f"The bursts of the load were inferred from the sample's waits for {name}, with "
+            f"{count_text(system.workers[name].number or 0, 'worker')}. If it really has more, "
+            "forecasts with the real number are too good; if fewer, too bad."
+        )
+        yield {"when": "always", "text": text}
     roots = [each for own in system.entries.values() for each in own]
     starts, ends = np.array([(each.start, each.end) for each in roots]).T
     if quality.allows_counting and is_closed_loop(starts, ends):
@@ -291,11 +323,14 @@ def _check_load(system: System) -> Iterator[dict[str, Any]]:
 
 
 def _check_abandoned_work(system: System) -> Iterator[dict[str, Any]]:
-    if names := system.assumed_to_serve:
+    assumed = system.assumed
+    for value, sentences in _ASSUMPTIONS.items():
+        if names := [name for name in assumed if assumed[name] == value]:
+            yield {"when": "abandoned", "text": sentences.format(_join_names(names, ", "))}
+    if len(assumed) == len(system.services):
         text = (
-            "These services are assumed to complete abandoned requests: "
-            f"{_join_names(names, ', ')}. "
-            "For one that cancels them, as gRPC and Go servers can, set abandoned: dropped."
+            "The traces show no call that was given up, so the model lacks what that costs, such "
+            "as new connections. Its forecasts of errors may be too good."
         )
         yield {"when": "abandoned", "text": text}
 

@@ -17,8 +17,22 @@ from foundation_lab.analytics.investigation.survey import Survey
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.formats import read
 from foundation_lab.learning.arrivals import close_gaps, drop_streams, spread_within_ticks
-from foundation_lab.learning.assessment import MORE_LOAD, PERCENTILES, assess_services, measure_fit
-from foundation_lab.learning.cautions import check_sample, collect_cautions, summarise_observations
+from foundation_lab.learning.assessment import (
+    DRAWING,
+    MORE_LOAD,
+    PERCENTILES,
+    REPEATING,
+    Misfit,
+    assess_services,
+    find_misfit,
+    measure_fit,
+)
+from foundation_lab.learning.cautions import (
+    check_sample,
+    collect_cautions,
+    list_fixed_waits,
+    summarise_observations,
+)
 from foundation_lab.learning.edits import Edited, has_record, merge_edits, write_record
 from foundation_lab.learning.limits.search import Quality
 from foundation_lab.learning.periods import choose_sample
@@ -91,6 +105,11 @@ _NARROW: Final = "Seeds differ less than days do, so confidence intervals are to
 
 _ENTERED: Final = "entered; kept from the earlier file"
 
+_ASSUMED: Final = {
+    "served": "assumed; dropped if it cancels work",
+    "dropped": "assumed for gRPC; served if it completes work",
+}
+
 _BASIS_COMMENTS: Final = {
     "observed": "observed: at times all were busy",
     "estimated": "estimated: the traces leave some doubt",
@@ -122,14 +141,16 @@ class Model:
       `queue_limit`: learned if rejections happen only when the queue is at its longest. With a
       single caller, a pool of that caller looks like workers of the callee.
     - If the traces show no queue, the service gets no limit (``workers: null``); nor do agents,
-      their tools and hosted models. With a `sample_rate` below 1, workers are estimated from how
-      latency rises with the load. Without `sample_rate`, a model of sampled traces has too little
-      load.
+      their tools and hosted models.
+    - With a `sample_rate` below 1, workers are estimated from the waits before spans, or else from
+      how latency rises with the load. The waits also give the bursts of the load. Without
+      `sample_rate`, a model of sampled traces has too little load.
     - `hold`: pools of connections, and locks such as that of a hot row, found by the same count
       over calls and transactions. A span such as ``connect`` shows a pool even if it is never full.
     - `serial` or `cores`: if requests take longer the more others are at work. Own times are then
       those of a request that is alone.
-    - ``abandoned: served``: for imported traces, unless their spans show that work is cancelled.
+    - ``abandoned: served``: for imported traces, unless their spans show that work is cancelled,
+      or are those of gRPC.
     - Order: two calls are parallel if they overlap in more than 5 % of the requests.
     - Own work: the time between calls. `delay`: the duration of the client span minus that of the
       server span. Queueing time also counts as the caller's own work if server spans exclude it and
@@ -176,6 +197,9 @@ class Model:
       requests. In the exact form, a request from outside the sample arrives at its recorded time,
       and repeats one of a nearby period that succeeded or failed as it did. There is no sample if
       traces last so long that a period would hold only a few in succession.
+
+    A model checks itself: if a run misses the recorded p50, p95 or error rate of an entry or a
+    consumer, its first remark says so, as does every forecast, whose ranges are then wider.
 
     The exact form stores each recorded request without its wait for a worker. It keeps the requests
     of one trace together, so a slow trace stays slow in every service. To add a retry or a time
@@ -251,7 +275,7 @@ class Model:
         """
         # The exact form repeats the same requests, so more seeds would add nothing.
         least_requests = 0 if self.form == "exact" else _LEAST_REQUESTS
-        fit = measure_fit(self._sample, self._load_scenario(self._sample), least_requests)
+        fit = measure_fit(self._sample, self._load_scenario(self._sample, None), least_requests)
         if self._sample is self._system:
             return fit
         return fit.update(self._system.traffic.counts(), on="endpoint")
@@ -259,11 +283,11 @@ class Model:
     @property
     def text(self) -> str:
         """The scenario file."""
-        return self._write_text(self._system)
+        return self._write_text(self._system, self._misfit)
 
     def scenario(self, **changes: Any) -> Scenario:
         """Return the scenario, with changes as in `load_scenario`: `variant`, `overrides`, ..."""
-        return self._load_scenario(self._system, **changes)
+        return self._load_scenario(self._system, self._misfit, **changes)
 
     def save(self, path: str | Path, *, force: bool = False) -> Path:
         """Write the scenario file, and return its path.
@@ -281,7 +305,7 @@ class Model:
         with ExitStack() as stack:
             output = stack.enter_context(reserved(path, SCENARIO, force=force))
             table = table_beside(output.path)
-            data = self._data(self._system, table.name)
+            data = self._data(self._system, table.name, self._misfit)
             edited = _merge_edits_from(output.path, data)
             comments = self._comments()
             as_learned = read_yaml(scenario_text(data, comments)).data
@@ -298,23 +322,27 @@ class Model:
     def edits_in(self, path: str | Path) -> list[str]:
         """Return the paths of the values that `save` would carry over from an earlier file."""
         file = expanded(path)
-        edited = _merge_edits_from(file, self._data(self._system, table_beside(file).name))
+        edited = _merge_edits_from(file, self._data(self._system, table_beside(file).name, None))
         return [_join_path(each) for each in edited.kept]
 
     def __repr__(self) -> str:
         """Return the tables `fit` and `services` as text, with remarks."""
+        remarks = self.remarks()
+        alarm = [] if self._misfit is None else [remarks.pop(0)]
         paragraphs = [
+            *alarm,
             self._summary(),
             _fit_text(self.fit),
             _services_text(self.services, self._system.on_demand),
-            *self.remarks(),
+            *remarks,
         ]
         return "\n\n".join(paragraphs)
 
     def remarks(self) -> list[str]:
         """Return what to know before trusting a forecast, in sentences."""
         names = ", ".join(self.services.filter("decides")["service"])
-        remarks = [f"These services decide a forecast: {names}.", *self._shared_resources()]
+        remarks = [] if self._misfit is None else [self._misfit.text]
+        remarks += [f"These services decide a forecast: {names}.", *self._shared_resources()]
         if self.form == "exact":
             remarks.append(_REPEATS)
         remarks += [each["text"] for each in self._cautions]
@@ -332,11 +360,18 @@ class Model:
 
     # -- private -------------------------------------------------------------------------------
 
+    @cached_property
+    def _misfit(self) -> Misfit | None:
+        repeats = self.form == "exact" and self._system.quality.sample_rate == 1
+        return find_misfit(self.fit, self._sample, REPEATING if repeats else DRAWING)
+
     def _learn(self, rows: pl.DataFrame, quality: Quality, max_requests: int) -> None:
         """Find the system. `_sample` is the same with only the load of the sampled periods."""
         sample = choose_sample(rows, max_requests)
         requests = requests_in(rows if sample is None else sample.rows)
-        self._sample = self._system = System(requests, quality, by_site=self.form == "readable")
+        self._sample = self._system = System(
+            requests, quality, by_site=self.form == "readable", is_part=sample is not None
+        )
         if sample is not None:
             self._system = self._sample.add_traffic(rows, sample.repeated)
 
@@ -354,14 +389,14 @@ class Model:
         if self.form == "exact":
             self._table = self._sample.table()
 
-    def _write_text(self, system: System) -> str:
+    def _write_text(self, system: System, misfit: Misfit | None) -> str:
         table = table_beside(Path(self.name))
-        return scenario_text(self._data(system, table.name), self._comments())
+        return scenario_text(self._data(system, table.name, misfit), self._comments())
 
-    def _load_scenario(self, system: System, **changes: Any) -> Scenario:
+    def _load_scenario(self, system: System, misfit: Misfit | None, **changes: Any) -> Scenario:
         with TemporaryDirectory() as folder:
             path = Path(folder, f"{self.name}.yaml")
-            path.write_text(self._write_text(system), "utf-8")
+            path.write_text(self._write_text(system, misfit), "utf-8")
             if self.form == "exact":
                 system.add_all_arrivals(self._table).write_parquet(table_beside(path))
             return load_scenario(path, **changes)
@@ -403,7 +438,7 @@ class Model:
         """
         for kinds in (_ALL_KINDS, *_FEWER_KINDS):
             self._sections, with_quantiles = self._sample.readable(kinds)
-            if not _is_within_limits(self.text):
+            if not _is_within_limits(self._write_text(self._system, None)):
                 continue
             if kinds <= _NOTICEABLE_KINDS:
                 self._notes.append(
@@ -421,7 +456,7 @@ class Model:
 
         def shortfall(values: list[float]) -> Numbers:
             self._sections = apply_correlations(uncorrelated, steps, values)
-            scenario = self._load_scenario(self._sample, seed=_CALIBRATION_SEED)
+            scenario = self._load_scenario(self._sample, None, seed=_CALIBRATION_SEED)
             fit = measure_fit(self._sample, scenario, _LEAST_REQUESTS)
             ratios = [pl.col(name) / pl.col(f"{name}_model") for name in CALIBRATED]
             return fit.filter(endpoint=busiest).select(ratios).to_numpy().ravel()
@@ -440,7 +475,12 @@ class Model:
             f"in {duration_text(system.horizon)}{of_sample}."
         )
 
-    def _data(self, system: System, table: str) -> dict[str, Any]:
+    def _data(self, system: System, table: str, misfit: Misfit | None) -> dict[str, Any]:
+        learned = {"format": _FORMAT, **self._observations, "cautions": self._cautions}
+        if names := list_fixed_waits(system):
+            learned["fixed_waits"] = names
+        if misfit is not None:
+            learned["misfit"] = misfit._asdict()
         if self.form == "exact":
             sections = system.exact(table)
         else:
@@ -452,7 +492,7 @@ class Model:
             "horizon": system.horizon,
             **sections,
             "variants": self._variants(),
-            "learned": {"format": _FORMAT, **self._observations, "cautions": self._cautions},
+            "learned": learned,
         }
 
     def _variants(self) -> dict[str, list[str]]:
@@ -478,8 +518,8 @@ class Model:
             comments[*server, "stratify"] = "requests per repetition of the recorded mix"
             for key in ("serial", "cores"):
                 comments[*server, key] = "estimated: requests slowed each other down"
-        for name in system.assumed_to_serve:
-            comments[*system.server_path(name), "abandoned"] = "assumed; dropped if it cancels work"
+        for name, value in system.assumed.items():
+            comments[*system.server_path(name), "abandoned"] = _ASSUMED[value]
         for name, pool in system.pools.items():
             text = "unknown: the traces never show it full" if pool.size is None else "observed"
             comments["services", name, "size"] = text

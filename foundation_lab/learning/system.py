@@ -17,8 +17,9 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.learning.arrivals import estimate_rates, find_entries
+from foundation_lab.learning.bursts import find_bursts
 from foundation_lab.learning.exact import PER_SECOND, ExactSteps, hold_step
-from foundation_lab.learning.groups import group_by
+from foundation_lab.learning.groups import column, group_by
 from foundation_lab.learning.limits.contention import find_contention
 from foundation_lab.learning.limits.instances import chain_queues, find_instances, infer_algorithm
 from foundation_lab.learning.limits.search import find_limits
@@ -60,6 +61,7 @@ class System:
         requests: The requests in order of their start.
         quality: What kind of traces they come from.
         by_site: Whether statements get an endpoint for each place from which they differ.
+        is_part: Whether the requests are some periods of a longer recording; see `add_traffic`.
 
     Attributes:
         services: The requests by service.
@@ -72,10 +74,18 @@ class System:
         sites: A description of each endpoint that `by_site` has added, by target.
         on_demand: The services that have no workers to limit.
         plans: The plans by target, also those of holds.
+        bursts: The bursts that the waits in sampled traces show, if any.
         traffic: The requests as columns; after `add_traffic`, also those beyond a sample.
     """
 
-    def __init__(self, requests: list[Request], quality: Quality, *, by_site: bool = False) -> None:
+    def __init__(
+        self,
+        requests: list[Request],
+        quality: Quality,
+        *,
+        by_site: bool = False,
+        is_part: bool = False,
+    ) -> None:
         self.quality = quality
         horizon = horizon_after(max(each.end for each in requests if each.is_root))
         with_holds, self.workers, self.pools = find_limits(requests, quality)
@@ -92,6 +102,10 @@ class System:
         self.workloads = {valid_name(target, names): target for target in self.entries}
         self.on_demand = {name for name, own in self.services.items() if not has_workers(own)}
         self._instances = {name: find_instances(own) for name, own in self.services.items()}
+
+        self.bursts = None
+        if quality.sample_rate < 1 and not is_part:
+            self.bursts = find_bursts(self.services, self.workers, horizon, quality.sample_rate)
 
         self.plans: dict[str, list[Plan]] = {}
         self._policy_services: dict[str, dict[str, Any]] = {}
@@ -118,11 +132,12 @@ class System:
         return self.traffic.horizon
 
     @property
-    def assumed_to_serve(self) -> list[str]:
-        """The services whose spans do not show what they do with abandoned requests."""
+    def assumed(self) -> dict[str, str]:
+        """The key `abandoned` of the services whose spans do not show what it is."""
         if not self.quality.is_imported:
-            return []
-        return [name for name in self.services if not self._select_abandoned(name)]
+            return {}
+        unseen = [name for name in self.services if not self._select_abandoned(name)]
+        return {name: "served" if self._serves_abandoned(name) else "dropped" for name in unseen}
 
     def server_path(self, service: str) -> tuple[str, ...]:
         """Return the path of a service's server in the scenario."""
@@ -304,10 +319,14 @@ class System:
         ]
 
     def _serves_abandoned(self, service: str) -> bool:
-        """Return whether a service completes such requests. Most real servers do not notice."""
+        """Return whether a service completes such requests.
+
+        Most real servers do not notice, but gRPC passes deadlines and cancellations on to them.
+        """
         abandoned = self._select_abandoned(service)
         if not abandoned:
-            return self.quality.is_imported
+            speaks_grpc = column(self.services[service], "is_grpc").mean() > 1 / 2
+            return self.quality.is_imported and not speaks_grpc
         completed = sum(each.outcome not in GIVEN_UP for each in abandoned)
         return 2 * completed > len(abandoned)
 
@@ -350,6 +369,8 @@ class System:
             keys[key] = value
         if self._serves_abandoned(name):
             keys["abandoned"] = "served"
+        elif self.quality.is_imported and not self._select_abandoned(name):
+            keys["abandoned"] = "dropped"  # the default, written out since it is an assumption
         own_pools = [each for each in self.pools if self._find_owner(each) == name]
         if own_pools:
             keys["pools"] = {each: self.pool_size(each) for each in own_pools}
@@ -390,6 +411,9 @@ class System:
         sample_rate = self.quality.sample_rate  # the arrivals of a sample are a part of the load
         if file is None or sample_rate < 1 or not self.traffic.has_arrivals(target):
             starts = self.traffic.from_outside[target]["start"].to_numpy()
+            traces = (each.trace for each in self.entries[target])
+            if self.bursts is not None and not self.bursts.traces.isdisjoint(traces):
+                return self.bursts.arrivals(starts, self.horizon, sample_rate)
             return estimate_rates(starts, self.horizon, sample_rate)
         return {
             "kind": "recorded",

@@ -4,7 +4,7 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.scenario.documents.document import read_yaml
-from tests.learning.traced import CONSUMER, PRODUCER, World, entry, working
+from tests.learning.traced import CLIENT, CONSUMER, PRODUCER, SERVER, World, entry, working
 
 
 @pytest.fixture(autouse=True)
@@ -247,3 +247,18 @@ def test_search_finds_the_replicas_that_the_real_system_needs():
     options = {"overrides": [load], "until": 8, "workers": 0, "progress": False}
     found = lab.find(model, "services.stock.replicas", [3, 4], at_most={"p95": 0.5}, **options)
     assert found.value == 4
+
+
+@pytest.mark.parametrize(
+    ("attributes", "abandoned"),
+    [({"rpc.system": "grpc"}, "dropped"), ({"rpc.system.name": "grpc"}, "dropped"), ({}, "served")],
+)
+def test_grpc_drops_requests_that_were_given_up(attributes, abandoned):
+    def body(visit):
+        with visit.span("Get", CLIENT) as client, client.span("Get", SERVER, "api", **attributes):
+            yield visit.sleep(0.1)
+
+    model = World(entry(body), count=10).learned()
+    services = model.scenario().services
+    assert (services["web"].abandoned, services["api"].abandoned) == ("served", abandoned)
+    assert ("assumed to drop abandoned requests: api." in repr(model)) == bool(attributes)

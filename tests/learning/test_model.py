@@ -1,5 +1,6 @@
 """The text, the remarks and the calibration of a model, on requests written by hand."""
 
+import re
 from types import SimpleNamespace
 
 import numpy as np
@@ -48,13 +49,51 @@ def test_text_has_the_summary_the_variants_and_the_recorded_names(learn):
     assert "file: my_shop.requests.parquet" in text
 
 
+def with_fit(model, **changes):
+    model.fit = model.fit.with_columns(**changes)
+    return model
+
+
+@pytest.mark.parametrize(
+    ("changes", "factor", "words"),
+    [
+        ({"p95_model": 0.2}, 2, "p95 of api.get is 200 ms in the model, but was 100 ms.*too bad"),
+        ({"p50_model": 0.08, "p95_model": 0.089}, 1.25, "p50 of api.get is 80 ms.*too good"),
+        ({"error_rate": 0.03}, 1.25, "error rate of api.get is 0 % .* was 3 %.*too good"),
+    ],
+)
+def test_model_that_misses_its_recording_says_so_first(learn, changes, factor, words):
+    model = with_fit(learn(*shop(50)), **changes)
+    misfit = model.scenario().learned.misfit
+    assert misfit.factor == factor
+    assert re.search(words, misfit.text)
+    assert model.remarks()[0] == repr(model).split("\n\n")[0] == misfit.text
+
+
+@pytest.mark.parametrize(
+    ("count", "sample_rate", "changes"),
+    [
+        (50, 1, {"p95_model": pl.col("p95") * 1.09, "p99_model": 9, "error_rate": 0.01}),
+        (49, 1, {"p95_model": 9}),
+        (50, 0.5, {"p95_model": pl.col("p95") * 1.24}),
+        (50, 1, {"p95": 0.0005, "p95_model": 0.001}),
+        (50, 1, {"p95_model": pl.when(endpoint="db.get").then(9).otherwise("p95")}),
+    ],
+)
+def test_small_or_uncertain_miss_is_not_reported(learn, count, sample_rate, changes):
+    model = with_fit(learn(*shop(count), sample_rate=sample_rate), **changes)
+    assert model.scenario().learned.misfit is None
+
+
 def test_tables_show_the_fit_and_the_services(learn):
     model = learn(*shop())
     model.fit = pl.DataFrame(
-        [("api.get", 1234, 0.1, 0.2, 0.3, 0.4, 0.5, None, 0.01, 0.02)], orient="row"
+        [("api.get", 1234, 0.1, 0.2, 0.3, 0.4, 0.5, None, 0.01, 0.02)],
+        model.fit.schema,
+        orient="row",
     )
     model.services = model.services.with_columns(basis=pl.Series(["unknown", "estimated"]))
-    assert repr(model).split("\n\n")[1:3] == [
+    assert repr(model).split("\n\n")[2:4] == [
         (
             "endpoint  requests     p50   model     p95   model     p99  model  errors  model\n"
             "api.get      1,234  100 ms  200 ms  300 ms  400 ms  500 ms      —     1 %    2 %"
@@ -153,4 +192,5 @@ def test_calibration_runs_the_correlated_model_and_compares_the_busiest_entry(le
     model = learn(request(0, 1, "api.rare"), sequence(10), sequence(30), form="readable")
     assert seen["run"] == (100, 0.3)
     assert np.array_equal(seen["shortfall"], [0.5, 3])
+    monkeypatch.setattr(models, "find_misfit", lambda *_: None)
     assert "correlation: 0.6" in model.text

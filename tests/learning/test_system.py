@@ -152,7 +152,7 @@ def test_server_serves_abandoned_requests_if_most_of_them_succeeded(outcomes, ab
 def test_real_server_serves_abandoned_requests_unless_spans_cancel(given_up, abandoned, assumed):
     found = system(request(0, 9, **given_up), request(20, 21), is_imported=True)
     assert found.exact("t")["services"]["api"].get("abandoned") == abandoned
-    assert found.assumed_to_serve == assumed
+    assert list(found.assumed) == assumed
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,7 @@ from foundation_lab.experiments.comparison.verdicts import (
     Course,
     judge,
 )
-from foundation_lab.experiments.forecasts.ranges import MEANING
+from foundation_lab.experiments.forecasts.ranges import meaning
 from foundation_lab.experiments.forecasts.trust import COLLAPSE_MEANS
 from foundation_lab.experiments.outcome import WINDOWS
 from foundation_lab.experiments.settings import VARIANT
@@ -171,7 +171,7 @@ def _method(results: Results, *, has_rows: bool) -> str:
     if has_rows:
         start += " Each row is compared with the first."
     if results.trusts:
-        start += f" {MEANING}"
+        start += f" {meaning(results.runs[0].basis)}"
     if any(each.collapsed for each in results.trusts):
         start += f" {COLLAPSE_MEANS}"
     if all(len(runs.outcomes) <= 1 for runs in results.runs):

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.experiments.comparison.verdicts import LARGE_DIFFERENCE, is_marked
 from foundation_lab.experiments.consumers import FROM_PUBLISHING
-from foundation_lab.experiments.forecasts.ranges import MEANING, range_of
+from foundation_lab.experiments.forecasts.ranges import meaning, range_of
 from foundation_lab.experiments.forecasts.trust import COLLAPSE_MEANS
 from foundation_lab.experiments.settings import as_text
 from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL
@@ -102,7 +102,7 @@ def of_search(found: Found, *, cli: bool = False) -> Tables:
     if found.too_close:
         notes.append(f"A larger {'--max-runs' if cli else 'max_runs'} may decide the close cases.")
     if found.results.trusts:
-        notes.append(MEANING)
+        notes.append(meaning(found.results.runs[0].basis))
     return Tables([Table.of(found.name, rows)], f"{found.headline}.", notes)
 
 
@@ -189,7 +189,9 @@ def _with_trust(results: Results, shown: Tables) -> Tables:
         for label, trust in zip(results.labels, results.trusts, strict=True)
     )
     tables = [*shown.tables, Table.of("Resources and their utilisation", rows)]
-    meanings = [MEANING, *([COLLAPSE_MEANS] if any(t.collapsed for t in results.trusts) else [])]
+    meanings = [meaning(results.runs[0].basis)]
+    if any(each.collapsed for each in results.trusts):
+        meanings.append(COLLAPSE_MEANS)
     return Tables(tables, shown.headline, [*shown.notes, *meanings, *results.cautions])
 
 

@@ -41,12 +41,14 @@ class Basis:
         in_progress: The observed mean number of requests by service.
         cautions: The cautions.
         replicas: The number of replicas by replica set.
+        misfit: The factor by which the model missed its own traces; 1 if it did not.
     """
 
     success: dict[str, float]
     in_progress: dict[str, float]
     cautions: tuple[Caution, ...]
     replicas: dict[str, int] = field(default_factory=dict)
+    misfit: float = 1.0
 
 
 def basis_of(scenario: Scenario) -> Basis | None:
@@ -63,10 +65,13 @@ def basis_of(scenario: Scenario) -> Basis | None:
     ]
     sets = {name: each for name, each in scenario.services.items() if each.tag() == "replica_set"}
     of_replicas = [caution for name in sets for caution in _of_replicas(name, scenario)]
+    misfit = learned.misfit
+    first = [] if misfit is None else [Caution(misfit.text, None, "always")]
     return Basis(
         success={name: each.success for name, each in workloads if each.success is not None},
         in_progress=dict(learned.in_progress),
-        cautions=(*of_replicas, *unresolved),
+        cautions=(*first, *of_replicas, *unresolved),
+        misfit=1.0 if misfit is None else misfit.factor,
         replicas={name: each.replicas for name, each in sets.items()},
     )
 

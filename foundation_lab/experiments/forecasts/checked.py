@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.experiments.forecasts.ranges import MEANING, range_of
+from foundation_lab.experiments.forecasts.ranges import meaning, range_of
 from foundation_lab.experiments.settings import printable
 from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL
 from foundation_lab.reporting.text_tables import Table, Tables
@@ -185,7 +185,8 @@ class Checked:
         (trust,) = self.results.trusts
         notes = [f"The busiest resource in the model is: {trust.busiest_text}."]
         notes += [f"Collapsed: {trust.collapsed_text}."] if trust.collapsed else []
-        return Tables(tables, self.headline, [*notes, ONLY_SUCCESSFUL, MEANING, *self.cautions])
+        notes += [ONLY_SUCCESSFUL, meaning(self.results.runs[0].basis)]
+        return Tables(tables, self.headline, [*notes, *self.cautions])
 
     def __bool__(self) -> bool:
         return self._is_complete and HOLDS in self.frame["verdict"] and not self.is_wrong

@@ -15,6 +15,7 @@ from foundation_lab.experiments.outcome import run_once
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from foundation_lab.experiments.forecasts.basis import Basis
     from foundation_lab.experiments.metrics import Metric
     from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.experiments.scenario_model import ScenarioModel
@@ -26,17 +27,27 @@ forecasts for real systems are too good more often than too bad."""
 FASTER, SLOWER = 0, 1
 """The positions of the ends in `WORK_FACTORS` and in `Outcome.ends`."""
 
-MEANING: Final = (
-    f"Ranges include the error of the model: own work from {100 - 100 * WORK_FACTORS[FASTER]:.0f} %"
-    f" faster to {100 * WORK_FACTORS[SLOWER] - 100:.0f} % slower."
-)
+
+def work_factors(basis: Basis | None) -> tuple[float, float]:
+    """Return `WORK_FACTORS`, further apart for a model that missed its own traces."""
+    misfit = 1.0 if basis is None else basis.misfit
+    return WORK_FACTORS[FASTER] / misfit, WORK_FACTORS[SLOWER] * misfit
+
+
+def meaning(basis: Basis | None) -> str:
+    """Return a sentence that says what the ranges of a model include."""
+    faster, slower = (abs(100 * factor - 100) for factor in work_factors(basis))
+    return (
+        f"Ranges include the error of the model: own work from {faster:.0f} % faster to "
+        f"{slower:.0f} % slower."
+    )
 
 
 def run_with_ends(model: ScenarioModel, measure: Callable[[Any], Any] | None, seed: int) -> Outcome:
     """Return the outcome of a run like `run_once`, with those at the ends of its range."""
     outcome = run_once(model, measure, seed)
     if outcome.error is None:
-        models = (replace(model, work_factor=factor) for factor in WORK_FACTORS)
+        models = (replace(model, work_factor=factor) for factor in work_factors(model.basis))
         outcome.ends = tuple(run_once(each, measure, seed) for each in models)
     return outcome
 

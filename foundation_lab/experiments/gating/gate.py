@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
-from foundation_lab.experiments.forecasts.ranges import MEANING, SLOWER
+from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
 from foundation_lab.experiments.gating import summaries
 from foundation_lab.experiments.intervals import wilson
 from foundation_lab.experiments.metrics import (
@@ -230,7 +230,8 @@ class Verdicts:
             notes.append(ONLY_SUCCESSFUL)
         if self and (missed := self._misses_with_slower_work()):
             runs = count_text(missed, "run")
-            notes.append(f"{MEANING} At the slower end, {runs} would not pass.")
+            of_range = meaning(self.results.runs[0].basis)
+            notes.append(f"{of_range} At the slower end, {runs} would not pass.")
         return [*notes, *self.results.cautions]
 
     def tables(self) -> Tables:

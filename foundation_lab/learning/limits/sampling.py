@@ -193,7 +193,7 @@ class _Sample:
         self._variability = (1 + squared_variation) / 2
 
         # Calls of one trace are recorded together, so they say nothing about the hidden requests.
-        unrelated = np.maximum(visits.present - _count_siblings(requests), 0)
+        unrelated = np.maximum(visits.present - count_siblings(requests), 0)
         states = np.c_[self._level, visits.present, unrelated]
         self._states, self._state = np.unique(states, axis=0, return_inverse=True)
 
@@ -247,7 +247,7 @@ class _Sample:
         The wait is that of M/M/c times (1 + CV**2) / 2, the approximation of Allen and Cunneen.
         """
         candidates = np.linspace(0, duration, _SERVICE_TIMES)[1:]
-        waits = _mean_waits(self.rates, candidates[:, None], workers)
+        waits = mean_waits(self.rates, candidates[:, None], workers)
         level_shares = np.bincount(self._level, minlength=_RATES) / len(self._level)
         hidden_share = 1 - self.sample_rate
         hidden = waits @ level_shares * self._variability * hidden_share
@@ -273,7 +273,7 @@ class _Sample:
         return _Fit(likelihood, edges, at_once * shares, after_wait * shares)
 
 
-def _count_siblings(requests: list[Request]) -> list[int]:
+def count_siblings(requests: list[Request]) -> list[int]:
     """Return for each request how many others of its trace were present at its start."""
     ends: dict[int, list[int]] = defaultdict(list)  # a heap for each trace
     siblings = []
@@ -315,7 +315,7 @@ def _hidden_chances(
     return chances
 
 
-def _mean_waits(rates: Numbers, service_times: Numbers, workers: int) -> Numbers:
+def mean_waits(rates: Numbers, service_times: Numbers, workers: int) -> Numbers:
     """Return the mean waits in M/M/c, by Erlang's formulas."""
     from scipy.special import pdtr  # noqa: PLC0415  (heavy)
 

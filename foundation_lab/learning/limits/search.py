@@ -12,12 +12,11 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
-import numpy as np
-
 from foundation_lab.learning.copies import copy_requests
-from foundation_lab.learning.groups import group_by
+from foundation_lab.learning.groups import column, group_by
 from foundation_lab.learning.limits import holds
 from foundation_lab.learning.limits.instances import find_instances
+from foundation_lab.learning.limits.sampled_waits import explain_delays, has_delays
 from foundation_lab.learning.limits.sampling import estimate_queueing
 from foundation_lab.learning.limits.workers import (
     find_queueing,
@@ -27,6 +26,7 @@ from foundation_lab.learning.limits.workers import (
 )
 
 if TYPE_CHECKING:
+    from foundation_lab.learning.limits.instances import Instances
     from foundation_lab.learning.limits.workers import Queueing, Workers
     from foundation_lab.recording.traces.requests import Request
 
@@ -104,7 +104,7 @@ def _find_workers(
     requests: list[Request], quality: Quality, *, with_spans: bool
 ) -> dict[str, Queueing]:
     """Return the workers and waits of the services with spans, or of those without."""
-    trace_starts = np.array([each.start for each in requests if each.is_root])
+    roots = [each for each in requests if each.is_root]
     found = {}
     for name, own in _group_by_service(requests).items():
         if any(each.has_span for each in own) != with_spans:
@@ -115,10 +115,20 @@ def _find_workers(
         if quality.is_coarse or not has_workers(own):
             found[name] = unknown_queueing(instances)
         elif quality.sample_rate < 1:
-            found[name] = estimate_queueing(instances, quality.sample_rate, trace_starts)
+            found[name] = _estimate_workers(instances, quality.sample_rate, roots)
         else:
             found[name] = find_queueing(instances, is_noisy=quality.is_imported)
     return found
+
+
+def _estimate_workers(instances: Instances, sample_rate: float, roots: list[Request]) -> Queueing:
+    """Return the workers that a sample shows by waits before the spans, or else within them."""
+    is_delayed = has_delays(instances, roots)
+    if is_delayed and (found := explain_delays(instances, sample_rate)):
+        return found
+    found = estimate_queueing(instances, sample_rate, column(roots, "start"))
+    has_fixed_waits = is_delayed and found.workers.number is None
+    return found._replace(workers=found.workers._replace(has_fixed_waits=has_fixed_waits))
 
 
 def _find_workers_behind_callers(requests: list[Request], names: set[str]) -> dict[str, Queueing]:

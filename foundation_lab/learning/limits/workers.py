@@ -28,6 +28,7 @@ from foundation_lab.learning.groups import column, number_labels
 from foundation_lab.learning.limits.ceilings import (
     find_ceiling_at_entry,
     find_ceiling_behind_senders,
+    quickest,
 )
 from foundation_lab.learning.limits.contention import slow_each_other
 from foundation_lab.learning.limits.instances import chain_queues
@@ -67,6 +68,7 @@ class Workers(NamedTuple):
         basis: Whether `number` is ``observed``, ``estimated`` with some doubt, or ``unknown``.
         queue_limit: The length of one replica's queue at which requests were rejected, if any.
         replicas: The number of equal replicas.
+        has_fixed_waits: Whether the times of its calls may hold waits that a sample cannot explain.
     """
 
     number: int | None
@@ -74,6 +76,7 @@ class Workers(NamedTuple):
     basis: Literal["observed", "estimated", "unknown"]
     queue_limit: int | None = None
     replicas: int = 1
+    has_fixed_waits: bool = False
 
 
 class Queueing(NamedTuple):
@@ -117,6 +120,14 @@ def network_time(call: Request) -> int:
     waited = call.received - call.sent
     served = call.end - call.start
     return waited - served
+
+
+def measure_delays(requests: list[Request]) -> Numbers:
+    """Return the time from the sending of each request to its span, less the quickest one."""
+    senders = list(map(_make_sender, requests))
+    leads = column(senders, "lead")
+    delays = leads - quickest(leads, number_labels(each.kind for each in senders))
+    return np.clip(delays, 0, _measure_room(requests, leads))
 
 
 def find_queueing(instances: Instances, *, is_noisy: bool = False) -> Queueing:

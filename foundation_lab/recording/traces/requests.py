@@ -20,6 +20,7 @@ import polars as pl
 
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.quantities import as_seconds
+from foundation_lab.recording.traces.attributes import attribute_values
 from foundation_lab.recording.traces.clock_offsets import clock_offsets
 from foundation_lab.recording.traces.missing_spans import adopted_callers
 from foundation_lab.recording.traces.placed import placed_calls
@@ -59,6 +60,7 @@ class Request(msgspec.Struct, eq=False, gc=False):
         has_span: Whether its own service recorded it, and not only its caller.
         process: The `service.instance.id` of its span; SDKs give each process its own.
         has_workers: False for agents, their tools and hosted models, which start on demand.
+        is_grpc: Whether its span is that of a gRPC call.
         holds: The pool or lock, if it is not a request but the part of its caller that holds one;
             see `foundation_lab.learning.limits.holds`.
     """
@@ -82,6 +84,7 @@ class Request(msgspec.Struct, eq=False, gc=False):
     has_span: bool = True
     process: str | None = None
     has_workers: bool = True
+    is_grpc: bool = False
     holds: str | None = None
 
     @property
@@ -167,8 +170,15 @@ def table_of(recording: Recording, *, whole: bool = False) -> Table:
     if recording.facts.files:
         rows = rows.with_columns(pl.col("sent", "received") + clock_offsets(rows, called))
 
+    rows = rows.with_columns(is_grpc=pl.col("sequence").is_in(_grpc_calls(recording).implode()))
     rows, originals = _renamed(_in_order(rows, called))
     return Table(rows, originals, notes)
+
+
+def _grpc_calls(recording: Recording) -> pl.Series:
+    """Return the sequence numbers of the spans of gRPC, by the current or the older attribute."""
+    names = ("rpc.system.name", "rpc.system")
+    return attribute_values(recording, names).filter(pl.coalesce(names) == "grpc")["sequence"]
 
 
 def requests_in(rows: pl.DataFrame) -> list[Request]:

@@ -61,6 +61,7 @@ def references(scenario: Scenario) -> list[Problem]:
         *_of_agents(scenario.agents),
         *_of_notifiers(scenario),
         *_of_objectives(scenario),
+        *_of_fixed_waits(scenario),
     ]
     return problems or [*_of_recursion(targets)]
 
@@ -100,6 +101,20 @@ def _transitive_parts(name: str, made_of: Mapping[str, list[str]]) -> set[str]:
             found.add(part)
             waiting += made_of.get(part, ())
     return found
+
+
+def _of_fixed_waits(scenario: Scenario) -> Iterator[Problem]:
+    for name in () if scenario.learned is None else scenario.learned.fixed_waits:
+        service = scenario.services.get(name)
+        server = getattr(service, "backend", service)
+        if getattr(server, "workers", None) is not None:
+            message = (
+                f"workers cannot act here: the sampled traces did not tell the waits for {name!r} "
+                "from its network, so the model repeats them. Learn from more traces; or, if it "
+                "had no queue, delete it from learned.fixed_waits"
+            )
+            within = () if server is service else ("backend",)
+            yield ("services", name, *within, "workers"), message
 
 
 def _of_budgets(scenario: Scenario) -> Iterator[Problem]:

@@ -7,6 +7,7 @@ from typing import Annotated, Literal
 from pydantic import Field
 
 from foundation_lab.scenario.schema.section import (
+    FromOne,
     Name,
     NotNegative,
     PerSecond,
@@ -30,6 +31,15 @@ class Caution(Section):
     unless: str | None = None
     """The path of a value, such as `services.db.workers`; once it is not null, the caution is
     left out."""
+
+
+class MisfitSpec(Section):
+    """How a learned model missed the traces from which it was learned."""
+
+    factor: FromOne
+    """The factor by which the ranges of forecasts vary the own work further, in both directions."""
+    text: Annotated[str, Field(min_length=1)]
+    """The caution with which every forecast begins."""
 
 
 class ObservedWorkload(Section):
@@ -58,5 +68,9 @@ class LearnedSpec(Section):
     """The observed mean number of requests in each service, including those that wait."""
     cautions: list[Caution] = Field(default_factory=list)
     """What the traces did not show, and what that means for forecasts."""
+    misfit: MisfitSpec | None = None
+    """The worst miss, if a run of the model as it was learned did not reproduce the traces."""
+    fixed_waits: list[Name] = Field(default_factory=list)
+    """The services whose waits may be part of the recorded times. They cannot be given workers."""
     work_factor: Positive = 1.0
     """Factor on the own work of all servers. Experiments vary it to find the ends of a range."""

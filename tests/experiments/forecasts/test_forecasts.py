@@ -7,6 +7,7 @@ from typer.testing import CliRunner
 
 from foundation_lab import lab
 from foundation_lab.cli import app
+from foundation_lab.scenario.load import load_scenario
 
 API = "{kind: server, workers: 4, endpoints: {get: 1}}"
 LEARNED = "{format: 1, workloads: {web: {rate: 2, success: 1}}, in_progress: {api: 2}}"
@@ -51,6 +52,18 @@ def test_the_range_is_that_of_faster_and_slower_own_work(model, api, seeds):
     row = swept(path, seeds=seeds).summary("mean").row(0, named=True)
     found = (row["range_low"], row["estimate"], row["range_high"])
     assert found == pytest.approx((1.45, 1.5, 1.6))
+
+
+def test_a_model_that_missed_its_traces_says_so_and_has_a_wide_range(model):
+    path = model(learned=LEARNED[:-1] + ", misfit: {factor: 1.5, text: It misses.}}")
+    results = swept(path)
+    row = results.summary("mean").row(0, named=True)
+    assert (row["range_low"], row["range_high"]) == pytest.approx((0.95 / 1.5, 1.1 * 1.5))
+    assert results.cautions[0] == "Caution: It misses."
+    assert "from 37 % faster to 65 % slower" in " ".join(command("compare", path).split())
+    notes = []
+    load_scenario(path, note=notes.append)
+    assert notes == ["It misses."]
 
 
 def test_the_range_widens_near_saturation(model):
@@ -277,7 +290,7 @@ def test_replicas_of_a_backend_get_no_caution(model):
 def test_pool_that_replicas_share_gets_a_caution_but_a_lock_does_not(model):
     api = API.replace("get: 1", "get: {hold: sql, steps: [1]}")
     path, vary = model(api, more="sql: {kind: connection_manager, size: 3}"), {REPLICAS: [1, 2]}
-    assert "give the server `pools: {sql: 3}`" in cautions_on_replicas(path, vary)
+    assert "set services.sql.per_replica=true" in cautions_on_replicas(path, vary)
     assert "share sql" in cautions_on_replicas(path, {RATE: [1, 2]}, f"{REPLICAS}=2")
     assert not cautions_on_replicas(path, {RATE: [1, 2]}, f"{REPLICAS}=1")
     assert not cautions_on_replicas(path, vary, "services.api.pools={sql: 3}")

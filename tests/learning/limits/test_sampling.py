@@ -38,7 +38,7 @@ def one_in_five(rows):
     [(1, 0.25, 2), (2, 0.5, 2 / 3), (3, 1, 8 / 9), (1, 9, 2 * 0.97 / 0.03)],
 )
 def test_mean_waits_are_those_of_the_textbook(workers, rate, wait):
-    assert sampling._mean_waits(np.array(rate), np.array(2.0), workers) == pytest.approx(wait)
+    assert sampling.mean_waits(np.array(rate), np.array(2.0), workers) == pytest.approx(wait)
 
 
 @pytest.mark.parametrize(("workers", "recorded"), [(1, 0), (3, 2)])
@@ -77,7 +77,7 @@ def test_load_counts_all_traces_and_each_call_in_them():
 def test_siblings_are_the_running_calls_of_the_same_trace():
     times = [(0, 10, 1), (1, 3, 1), (2, 9, 2), (2, 4, 1), (4, 5, 1)]
     requests = [request(start, end, trace=trace) for start, end, trace in times]
-    assert sampling._count_siblings(requests) == [0, 1, 0, 2, 1]
+    assert sampling.count_siblings(requests) == [0, 1, 0, 2, 1]
 
 
 def test_large_samples_are_divided_into_parts_from_the_whole_time():
