@@ -32,6 +32,7 @@ _GROWTH: Final = 1.5  # factor by which a value soon after an anomaly exceeds it
 _MOST_BLOCKS: Final = 50  # earlier blocks, each as long as a segment, that show the ordinary range
 _RARE: Final = 7  # of these blocks may hold spikes; a value that is 1 of 100 occurs in 11 of them
 _SPIKE: Final = 3.0  # widths of the ordinary range: 12 standard deviations of normal values
+_SPIKE_ON_LEVEL: Final = 6.0  # twice that: the sudden turns of a level are no spikes
 _DAY, _HOUR = 86_400.0, 3_600.0
 
 _BATCH: Final = 64  # segments that are compared with the same past
@@ -54,8 +55,9 @@ def anomaly_scores(
     - how extreme the value is: its distance to the minimum or the maximum of all earlier values,
       whichever is farther, divided by the difference between that maximum and minimum;
     - whether it is a spike: the same ratio for the range of the last 1200 values without their
-      rare extremes, divided by 3. So one spike does not hide the next. This ratio does not count
-      within 24 values of another spike, nor if there was one at that hour of the day before.
+      rare extremes, divided by 3; or for their distances from the median of the 24 values before
+      each, divided by 6. So neither a spike nor a daily cycle hides the next spike. This does not
+      count within 24 values of another spike, nor if there was one at that hour of the day before.
 
     The scores of the 24 values after an anomaly are divided by 1.5. A lasting fault is therefore
     flagged only at its start, but a stronger fault that follows is still flagged.
@@ -122,6 +124,8 @@ def may_be_anomalies(values: Numbers, times: Numbers) -> Numbers:
 
 def _scores(values: Numbers, times: Numbers) -> Numbers:
     """Return score, expected value and band of each of some finite numbers in order of time."""
+    if len(values) <= _FEWEST_VALUES:
+        return np.full((len(values), len(_RESULTS)), np.nan)
     distances, expected = _distances(values)
     with np.errstate(divide="ignore", invalid="ignore"):
         novelty = distances / _largest_before(distances, _MOST_DISTANCES)
@@ -151,16 +155,29 @@ def _extremeness(values: Numbers) -> Numbers:
 
 def _spikes(values: Numbers, times: Numbers) -> Numbers:
     """Return a ratio above 1 for each value that begins a spike, and 0 for all others."""
-    low, high = -_ordinary_maximum(-values), _ordinary_maximum(values)
-    distance, width = np.maximum(values - low, high - values), high - low
-    has_noise = width > _PRECISION * np.abs(high)
-    ratios = np.divide(distance, _SPIKE * width, out=np.zeros(len(values)), where=has_noise)
+    medians = pl.Series(values).rolling_median(_SEGMENT, min_samples=1)
+    level = medians.shift(1, fill_value=values[0]).to_numpy()
+    # Without noise, a count can differ by 1, and any other value is measured by its level.
+    step = np.where((values % 1 == 0) & (level % 1 == 0), 1.0, np.abs(level))
+    ratios = np.maximum(
+        _in_widths(values, step) / _SPIKE,
+        _in_widths(values - level, step) / _SPIKE_ON_LEVEL,
+    )
     is_spike = ratios > _MARGIN
-    continues = _largest_before(is_spike, _SEGMENT) > 0
+    begins = is_spike & (_largest_before(is_spike, _SEGMENT) == 0)
     day_before = times - _DAY
-    first, last = np.searchsorted(times[is_spike], [day_before - _HOUR, day_before + _HOUR])
+    first, last = np.searchsorted(times[begins], [day_before - _HOUR, day_before + _HOUR])
     is_daily = last > first
-    return np.where(is_spike & ~continues & ~is_daily, ratios, 0.0)
+    return np.where(begins & ~is_daily, ratios, 0.0)
+
+
+def _in_widths(values: Numbers, step: Numbers) -> Numbers:
+    """Return `_extremeness` for the ordinary range, whose width is `step` if it has no noise."""
+    low, high = -_ordinary_maximum(-values), _ordinary_maximum(values)
+    distance = np.maximum(values - low, high - values)
+    has_noise = np.abs(high - low) > _PRECISION * np.maximum(np.abs(high), step)
+    width = np.where(has_noise, high - low, step)
+    return np.divide(distance, width, out=np.zeros(len(values)), where=width > 0)
 
 
 def _ordinary_maximum(values: Numbers) -> Numbers:

@@ -96,6 +96,25 @@ def test_long_and_strong_fault_does_not_hide_weaker_spikes(chance):
     assert set(spikes) <= set(found(series(latencies)))
 
 
+@pytest.mark.parametrize("ground", ["daily cycle", "jump", "no errors", "fixed latency"])
+def test_spikes_are_seen_on_a_level_that_moves_or_has_no_noise(chance, ground):
+    minutes, spikes = np.arange(2880), [300, 900, 1400, 2000, 2600]
+    values = {
+        "daily cycle": chance.normal(50 + 20 * np.sin(minutes / 1440 * 2 * np.pi)),
+        "jump": chance.normal(40 * (minutes > 400)),
+        "no errors": np.zeros(2880),
+        "fixed latency": np.full(2880, 0.02),
+    }[ground]
+    values[spikes] += 50
+    assert set(spikes) <= set(anomalies(series(values), "value")["time"] // 60)
+
+
+def test_single_rare_events_are_no_spikes():
+    counts = np.zeros(3000)
+    counts[100::250] = 1
+    assert found(series(counts)) == [100]
+
+
 def test_nightly_job_is_an_anomaly_once_and_another_spike_is_one_too(chance):
     values = chance.normal(10, 1, 5 * 288)
     values[[200, 489, 775, 1064, 1200]] = 60
