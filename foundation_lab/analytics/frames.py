@@ -48,7 +48,7 @@ _GIVEN = "__given_"
 
 _SUBSTITUTES = ("start", "timestamp")
 _MICROSECONDS = 1e6
-_HOUR = 3_600
+_HOUR, _DAY = 3_600, 86_400
 _WITH_OFFSET = r"(:\d\d(?:\.\d+)?) ?(?:Z|[-+]\d\d(?::?\d\d)?)$"
 
 _SMALLER_UNIT = re.compile(r"(?i)(^|[\W_])[mµun]s(ec)?\W?$|milli|micro|nano")
@@ -192,6 +192,7 @@ class Timed(Generic[Frame]):
     about: About
     _given: object
     _convert_back: Callable[[pl.DataFrame], Frame]
+    _local_zone: str | None = None  # if the seconds are those of the local clock; see `on_calendar`
 
     @classmethod
     def of(
@@ -276,6 +277,28 @@ class Timed(Generic[Frame]):
         """The date of second 0, if the frame has dates."""
         return None if self._first is None else self._first.item()
 
+    def on_calendar(self, length: float) -> Timed[Frame]:
+        """Return the frame by its local clock, if it has a zone and windows last whole days.
+
+        Such windows are then days of the calendar, also if the clocks change.
+        """
+        zone = getattr(self._dtype, "time_zone", None)
+        if zone in {None, "UTC"} or self._first is None or length % _DAY:
+            return self
+        first = self._first.dt.replace_time_zone(None)
+        times = _seconds(self._given_times().dt.replace_time_zone(None), first)
+        return replace(
+            self, rows=self.rows.with_columns(time=times), _first=first, _local_zone=zone
+        )
+
+    def with_true_rates(self, windows: pl.DataFrame) -> pl.DataFrame:
+        """Return windows with the `rate` of their real length; a day may have 23 or 25 hours."""
+        if self._local_zone is None:
+            return windows
+        dates = self._with_given_times(windows, "start", "end")
+        lengths = dataframes.in_seconds(dates["end"] - dates["start"])
+        return windows.with_columns(rate=pl.col("count") / lengths)
+
     def start_of_windows(self, length: float) -> float | None:
         """Return where windows of whole hours or days begin in dated rows; else ``None``.
 
@@ -317,7 +340,7 @@ class Timed(Generic[Frame]):
         """Return dates as seconds since 1970, by the local clock or in UTC; else the seconds."""
         if self._first is None:
             return self.rows["time"].cast(pl.Float64)
-        given = self.rows[f"{_GIVEN}time" if self.name == "time" else self.name]
+        given = self._given_times()
         dates = _parsed(given)
         if is_local:
             dates = dates if given.dtype.is_temporal() else _local(given.cast(pl.String), dates)
@@ -342,6 +365,9 @@ class Timed(Generic[Frame]):
             return seconds_in(self._given, self.rows["time"], moment, argument)
         if isinstance(given := wall_time(moment), datetime) and given.tzinfo is None:
             moment = given.replace(tzinfo=first.tzinfo)  # with the offset of that day
+        elif isinstance(given, datetime) and self._local_zone is not None:
+            local = pl.Series([given.astimezone(UTC)]).dt.convert_time_zone(self._local_zone)
+            moment = local.dt.replace_time_zone(None).item()
         return Clock.of(first, self.rows.select(pl.max("time")).item()).seconds(moment, argument)
 
     def restored(self, result: pl.DataFrame, *values: str) -> Frame:
@@ -378,16 +404,30 @@ class Timed(Generic[Frame]):
             return frame
         return described(frame, replace(self.about, seconds=seconds))
 
+    def _given_times(self) -> pl.Series:
+        return self.rows[f"{_GIVEN}time" if self.name == "time" else self.name]
+
     def _with_given_times(self, result: pl.DataFrame, *columns: str) -> pl.DataFrame:
         """Return a result in which columns of seconds have the type of the frame's times."""
         if self._dtype is None:
             return result
-        dtype = pl.Datetime("us", getattr(self._dtype, "time_zone", None))
+        zone = None if self._local_zone else getattr(self._dtype, "time_zone", None)
+        dtype = pl.Datetime("us", zone)
         first = pl.duration() if self._first is None else pl.lit(self._first).min().cast(dtype)
         for name in columns:
             passed = (pl.col(name) * _MICROSECONDS).round().cast(pl.Int64)
-            result = result.with_columns((first + passed.cast(pl.Duration("us"))).alias(name))
+            times = first + passed.cast(pl.Duration("us"))
+            times = times if self._local_zone is None else _in_zone(times, self._local_zone)
+            result = result.with_columns(times.alias(name))
         return result
+
+
+def _in_zone(local: pl.Expr, zone: str) -> pl.Expr:
+    """Return the first instants with some local times; in a skipped hour, those an hour later."""
+    return pl.coalesce(
+        each.dt.replace_time_zone(zone, ambiguous="earliest", non_existent="null")
+        for each in (local, local + timedelta(hours=1))
+    )
 
 
 def time_column(rows: pl.DataFrame, time: str, given: object = None) -> pl.Series:

@@ -209,7 +209,7 @@ def heat_map(
         [(0.0, 1.0, 2.0, 2), (0.0, 2.0, 3.0, 0), (10.0, 1.0, 2.0, 0), (10.0, 2.0, 3.0, 1)]
     """
     length = positive_seconds("window", window)
-    timed = Timed.of(frame, time, column)
+    timed = Timed.of(frame, time, column).on_calendar(length)
     column = timed.column
     groups = group_columns(
         timed.rows,

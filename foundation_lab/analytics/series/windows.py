@@ -62,8 +62,8 @@ def tumbling(
     Window k is [start + k window, start + (k + 1) window). An event that lies before a boundary
     only because of float rounding counts as being on it. Events before `start`, and at or after
     `end`, are ignored. In a frame with dates, or a recording with a wall clock, windows of whole
-    days or hours begin at midnight or at the full hour, as in pandas. A window of ``"1d"`` has 24
-    hours, also on the day of a clock change.
+    days or hours begin at midnight or at the full hour, as in pandas. If the dates have a zone, a
+    day on which the clocks change has 23 or 25 hours; with `start`, each day has 24.
 
     Args:
         frame: Rows in any order; a frame of polars or pandas.
@@ -109,12 +109,14 @@ def tumbling(
         unmixed(frame, by) if chooses else frame, time, _column_or_series(frame, column)
     )
     length = round_window(timed.rows, by) if chooses else window_length(window, width)
+    timed = timed.on_calendar(length) if start is None else timed
     notes = _of_first_window(timed.start_of_windows(length), length) if start is None else []
     start = timed.start_of_windows(length) if start is None else timed.seconds(start, "start")
     end = timed.seconds(end, "end")
     windows = tumbled(
         timed.rows, length, timed.column or None, by, start=start, end=end, q=q, given=frame
     )
+    windows = timed.with_true_rates(windows)
     windows = windows if fill else windows.filter(pl.col("count") > 0)
     title = "Rate and {} over time" if timed.column else "Rate over time"
     timed = timed.used_by("tumbling", title, group_columns(timed.rows, by), window=length)
@@ -323,6 +325,7 @@ def align(
         unmixed(frame, by) if chooses else frame, time, _column_or_series(frame, column)
     )
     length = round_window(timed.rows, by) if chooses else window_length(window, width)
+    timed = timed.on_calendar(length) if start is None else timed
     column, by = timed.column or None, dataframes.column_name(by)
     require_columns(timed.rows, "by", [by])
     known = timed.rows
@@ -411,7 +414,7 @@ def red_metrics(
     """
     length = window_length(window, None)
     warn_of_sample(dataframes.sample_rate_of(frame))
-    timed = Timed.of(frame, time, column)
+    timed = Timed.of(frame, time, column).on_calendar(length)
     column, outcome = timed.column, dataframes.column_name(outcome)
     require_columns(timed.rows, "outcome", [outcome])
     groups = group_columns(timed.rows, by, reserved=["time", "error_ratio"], given=frame)
@@ -433,13 +436,17 @@ def red_metrics(
     rows = rows.with_columns(pl.when(is_success).then(_LENGTH).alias(_LENGTH))
     lengths = tumbled(rows, length, _LENGTH, groups, start=start, end=None, q=q, given=frame)
     summaries = lengths.columns[lengths.columns.index("mean") :]
-    result = ratios.select(
-        *groups,
-        pl.col("start").alias("time"),
-        "count",
-        "rate",
-        (1 - pl.col("mean")).alias("error_ratio"),
-    ).hstack(lengths.select(summaries))
+    result = (
+        timed.with_true_rates(ratios)
+        .select(
+            *groups,
+            pl.col("start").alias("time"),
+            "count",
+            "rate",
+            (1 - pl.col("mean")).alias("error_ratio"),
+        )
+        .hstack(lengths.select(summaries))
+    )
     notes = [*warnings, *_of_last_window(rows, ratios, length)]
     if not is_success.all():
         notes.append("durations are those of the successful calls")

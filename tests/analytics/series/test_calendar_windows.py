@@ -29,6 +29,37 @@ def test_windows_are_those_of_pandas(window, zone):
     assert list(analytics.align(frame, window).set_index("time").sum(axis=1).items()) == expected
 
 
+@pytest.mark.parametrize("first", ["2026-03-27 14:37", "2026-10-25 14:37"])
+def test_days_are_those_of_pandas_when_the_clocks_change(first):
+    frame = calls(first, "Europe/Berlin")
+    expected = list(frame.resample("1D", on="time").size().items())
+    days = analytics.tumbling(frame, "1d")
+    assert list(zip(days["start"], days["count"], strict=True)) == expected
+    seconds = (days["end"] - days["start"]).dt.total_seconds()
+    assert set(seconds / 3600) in ({23, 24}, {24, 25})
+    assert list(days["rate"]) == pytest.approx(list(days["count"] / seconds))
+    rates = analytics.red_metrics(frame, window="1d")
+    assert rates[["time", "count", "rate"]].equals(
+        days[["start", "count", "rate"]].rename(columns={"start": "time"})
+    )
+    cells = analytics.heat_map(frame, window="1d", bins=2)
+    assert list(cells.groupby("time")["count"].sum().items()) == expected
+    assert list(analytics.align(frame, "1d").set_index("time").sum(axis=1).items()) == expected
+    until = analytics.tumbling(frame, "1d", end=expected[4][0])
+    assert until.equals(days[:4])
+    since = analytics.tumbling(frame, "1d", start=frame["time"][0])
+    assert set(since["end"] - since["start"]) == {pd.Timedelta(hours=24)}
+
+
+def test_day_without_a_midnight_begins_when_the_clocks_jump():
+    days = analytics.tumbling(calls("2018-11-03 14:37", "America/Sao_Paulo"), "1d")
+    assert [str(each)[8:] for each in days["start"][:3]] == [
+        "03 00:00:00-03:00",
+        "04 01:00:00-02:00",
+        "05 00:00:00-02:00",
+    ]
+
+
 def test_first_day_begins_at_midnight_although_the_clocks_change_on_it():
     frame = calls("2026-03-29 14:37", "Europe/Berlin")
     assert str(analytics.tumbling(frame, "1d")["start"][0]) == "2026-03-29 00:00:00+01:00"
