@@ -155,15 +155,32 @@ def test_bottleneck_has_a_reservation_if_processes_wait_longer_for_plain_events(
     "wait",
     [
         lambda env, bed: [env.timeout(5) | bed],  # work that a signal may cut short
-        lambda env, bed: [env.event()],  # the end of its life
         lambda env, bed: [env.timeout(11.5 - env.now), bed],
     ],
-    ids=["working", "endless", "short"],
+    ids=["working", "short"],
 )
-def test_bottleneck_has_no_reservation_for_short_or_endless_waits(wait):
+def test_bottleneck_has_no_reservation_for_short_waits(wait):
     text, _ = finding(ward(lambda env, bed: (each for each in wait(env, bed))))
     assert text.startswith("the bottleneck is desk")
     assert "plain events" not in text
+
+
+def test_bottleneck_has_a_reservation_if_processes_still_wait_for_plain_events():
+    line = []
+
+    def wait_in_line(env, _bed):
+        line.append(env.event())
+        yield line[-1]
+
+    text, _ = finding(ward(wait_in_line))
+    assert "wait longer for plain events (patient: 18 time units on average)" in text
+
+
+def test_process_that_has_stopped_for_ever_does_not_wait():
+    def stop(env, _bed):
+        yield env.event()
+
+    assert "plain events" not in finding(ward(stop))[0]
 
 
 def test_waits_for_plain_events_count_from_the_warm_up():

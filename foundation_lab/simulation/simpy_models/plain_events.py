@@ -47,10 +47,14 @@ class Waiters(list[Any]):
         """Remove a callback. Its process went on for another reason, so it may not have waited."""
         self._waits.pop(id(self.pop(self.index(callback))), None)
 
+    def end_waits(self, run: Run) -> None:
+        """Record the waits for the event as ending now."""
+        waits, self._waits = self._waits, {}
+        for process, began in waits.values():
+            run.process_waited(process, began)
+
     def __iter__(self) -> Iterator[Any]:
         run = self._run_of(id(self._env))
         if run is not None and self._env._active_proc is None:  # not the model's own look at them
-            waits, self._waits = self._waits, {}
-            for process, began in waits.values():
-                run.process_waited(process, began)
+            self.end_waits(run)
         return super().__iter__()

@@ -14,7 +14,13 @@ import msgspec
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.simpy_models.assigned_items import AssignedItems
 from foundation_lab.simulation.simpy_models.names import Names, Origin
-from foundation_lab.simulation.simpy_models.watch import SlotWatch, StoreWatch, Watch
+from foundation_lab.simulation.simpy_models.plain_events import Waiters
+from foundation_lab.simulation.simpy_models.watch import (
+    SlotWatch,
+    StoreWatch,
+    Watch,
+    other_references,
+)
 from foundation_lab.telemetry.events.simpy import (
     UNKNOWN_FIGURES,
     PriorityGiven,
@@ -228,6 +234,7 @@ class Run:
         """Stop recording; the model may continue."""
         if self._final is not None:
             return
+        self._end_open_waits()
         self._final = self.recording()
         self._assigned.close()
         self._emit_process = self._emit_wait = self._emit_priority = _ignore
@@ -243,6 +250,18 @@ class Run:
             self._final.facts = msgspec.structs.replace(self._final.facts, notes=notes)
         for note in notes:
             warnings.warn(note, NotRecorded, stacklevel=1)
+
+    def _end_open_waits(self) -> None:
+        """Record the waits for plain events that are still going on.
+
+        An event that the model has not kept can never occur; its process has merely stopped.
+        """
+        if self.sim is self.env or not math.isfinite(self.env._now):
+            return
+        for process in self.living:
+            waiters = getattr(process._target, "callbacks", None)
+            if isinstance(waiters, Waiters) and other_references(vars(process), "_target"):
+                waiters.end_waits(self)
 
     def _losses(self) -> list[tuple[list[Watch], str, str]]:
         """Return the resources whose changes were missed, what was missed, and why."""

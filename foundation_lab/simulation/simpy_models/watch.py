@@ -93,7 +93,7 @@ class Watch:
         if type(attributes.get(name)) is not list:
             return False
         has_alias = self.kind == "resource" and attributes.get("queue") is attributes[name]
-        return _references(attributes, name) == _references({name: []}, name) + has_alias
+        return other_references(attributes, name) == has_alias
 
     def lost(self, what: str) -> None:
         """Emit that changes of the ``level``, or of ``all`` figures, were missed."""
@@ -229,9 +229,11 @@ class Watch:
         if self._withdrawn_at != self._env._now:
             self._withdrawn_at = self._env._now
             self._withdrawn.clear()
-        # A process may make requests for others; only one that it withdraws itself is its own.
-        process = self._env._active_proc
-        is_own = process is not None and request.proc is process
+        # A process may make requests for others; its own are those that it withdraws or waits for.
+        process = request.proc
+        is_own = process is not None and (
+            process is self._env._active_proc or process.target is request
+        )
         key = (process, since[3]) if is_own else request
         self._withdrawn.setdefault(key, {})[request] = since
         self._changed(change, since)
@@ -408,9 +410,10 @@ class _OwnCapacity:
         return self._resource.capacity
 
 
-def _references(attributes: dict[str, Any], name: str) -> int:
-    """Return the references to a value, plus a number that depends on the version of Python."""
-    return sys.getrefcount(attributes[name])
+def other_references(attributes: dict[str, Any], name: str) -> int:
+    """Return how many references there are to the value of an attribute, apart from that one."""
+    alone: dict[str, Any] = {name: []}
+    return sys.getrefcount(attributes[name]) - sys.getrefcount(alone[name])
 
 
 def _overrides_capacity(cls: Any) -> bool:

@@ -86,7 +86,7 @@ class PriorityGiven(Event, frozen=True):
 
 
 class ProcessWaited(Event, frozen=True):
-    """A process was woken by a plain event, which is no timeout, process, request, get or put."""
+    """A process waited until now for a plain event: no timeout, process, request, get or put."""
 
     event_name: ClassVar[str] = "foundation.simpy.wait"
     added_in_revision: ClassVar[int] = 3

@@ -108,6 +108,24 @@ def asks_before_it_cancels(model, ask, visit):
         yield from model.hold(visit)
 
 
+def is_sent_to_ask_again(model, ask, visit):
+    def nurse():
+        yield model.delay(2)
+        if not turn.triggered:
+            turn.cancel()
+            patient.interrupt()
+
+    patient, turn = model.env.active_process, ask(visit.priority)
+    model.env.process(nurse())
+    try:
+        yield turn
+    except simpy.Interrupt:
+        turn = ask(visit.priority - 1)
+        yield turn
+    with turn:
+        yield from model.hold(visit)
+
+
 def overlap(begin, end):
     return max(0, min(end, END) - max(begin, WARM_UP))
 
@@ -157,6 +175,7 @@ def assert_equal(recording, log, expected, *groupings):
         *(("PriorityResource", each) for each in (reneges, asks_again, asks_before_it_cancels)),
         *(("PreemptiveResource", each) for each in (waits, reneges, asks_again)),
         ("PreemptiveResource", asks_before_it_cancels),
+        ("PriorityResource", is_sent_to_ask_again),
     ],
 )
 @pytest.mark.parametrize("engine", ENGINES)
