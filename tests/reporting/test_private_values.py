@@ -23,6 +23,7 @@ KEYS = [
     *("blood.type", "oauth.state", "verification.code", "process.command_line", "url.fragment"),
     *("messaging.kafka.message.key", "graphql.document", "aws.s3.key", "pin", "Kennwort"),
     *("name", "code", "state", "device.id", "client_id", "marital.status"),
+    *("feature_flag.context.id", "process.environment"),
 ]
 ERRORS = [
     'password authentication failed for user "qqzann"',
@@ -204,6 +205,28 @@ def test_errors_without_values_stay_whole(text):
     assert shown_error(text) == text
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        *("Authorization: Bearer qqzab", "Authorization: Basic qqzab", "wrong login qqzabcde=="),
+        *("token `qqzab` expired", "rejected, password = qqzab"),
+    ],
+)
+def test_errors_lose_short_credentials(text):
+    assert MARK not in shown_error(text)
+
+
+@pytest.mark.parametrize("text", ["AUTH ann qqz", 'find {"pin": "qqz"}', 'WHERE name = "qqz"'])
+def test_operations_lose_logins_and_values_in_double_quotes(text):
+    assert MARK not in shown_operation(text)
+
+
 def test_usual_operations_stay_whole():
-    usual = ["GET /v1/k8s/x86_64/{id}", "S3.ListObjectsV2", 'SELECT "users"."id"', "oauth2/token"]
+    usual = [
+        'ON "a"."id" = "b"."id"',
+        "GET /v1/k8s/x86_64/{id}",
+        "S3.ListObjectsV2",
+        'SELECT "users"."id"',
+        "oauth2/token",
+    ]
     assert [shown_operation(each) for each in usual] == usual

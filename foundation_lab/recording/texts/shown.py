@@ -52,7 +52,7 @@ _QUALIFIERS: Final = (
 _LABEL: Final = re.compile(
     rf"(.* )?({_OF_DEPLOYMENT})( ?(name|id|uid|type|status|hit))?"
     rf"|(({_QUALIFIERS}) )*({_PLAIN})( ?(name|type))?"
-    r"|client|(host|server|model) id|(http|grpc) code|feature flag .*"
+    r"|client|(host|server|model) id|(http|grpc) code|feature flag (?!context).*"
     r"|(.* )?(server|upstream|pod|host) (addr\w*|ip|port)|http request header user agent"
 )
 _OF_METRICS: Final = frozenset({"code", "state", "name"})
@@ -60,13 +60,15 @@ _OF_METRICS: Final = frozenset({"code", "state", "name"})
 
 _FROM_CLIENTS: Final = re.compile(
     r"\b(headers?|metadata|baggage|param(eter)?s?|query|arg(ument)?s?|body|form|cookies?)\b"
-    r"(?! user agent)"
+    r"(?! user agent)|\bprocess env"
 )
 """Below these words, a client chooses the names; its ``version`` may hold anything."""
 
 _IN_ANY_TEXT: Final = (
     r"\B'(?:[^']|'')*(?:'|$)",  # a literal of SQL, or a quoted value
     r"[\w.+-]{1,64}(?:@|%40)[\w-]+\.[A-Za-z][\w.-]*",  # a mail address
+    r'(?:(?<=[:=])|(?<=[:=] ))"[^"]*(?:"(?![.\w])|$)',  # a value in JSON, or a literal of MySQL
+    r"(?<=^AUTH ).+",  # the login of Redis
     r"(?<=\)=)\([^)]*\)?",  # the value in a violated constraint
     r"(?<=\w=)(?!\d{1,3}\b)[^\s,;)\]}]+",  # a named value other than a status
     r"(?<![\w-])(?=[\w-]{12})(?=(?:[A-Za-z_-]*[A-Za-z]\d+[_-]*){3})[\w-]+",  # a random token
@@ -75,7 +77,11 @@ _IN_ANY_TEXT: Final = (
 _IN_MESSAGES: Final = (
     r'"[^"]*"?',
     r"\b\d{1,3}(?:\.\d{1,3}){3}\b",
+    r"`[^`]*`",
     r"(?i:(?<=password: )|(?<=secret: )|(?<=token: )|(?<=key: )|(?<=user: ))\S+",
+    r"(?i:(?<=password = )|(?<=secret = )|(?<=token = )|(?<=key = ))\S+",
+    r"(?:(?<=Bearer )|(?<=: Basic ))(?!token\b)\S+",
+    r"\b[A-Za-z0-9+/]{6,}==(?!\S)",  # Base64
     # A long word with a digit, unless it is a duration, a code like ORA-00942, or a type of error.
     r"(?<![\w-])(?!\d+[mµn]?s\b|[A-Z]{2,5}-\d{1,5}\b|\w*(?:Error|Exception)\b)(?=[\w-]*\d)[\w-]{7,}",
 )
