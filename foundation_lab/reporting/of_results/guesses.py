@@ -101,8 +101,10 @@ def require_measures(rows: pl.DataFrame, columns: Sequence[str]) -> None:
     """Raise a `ValueError` unless there are columns to draw, and the frame has them."""
     if not columns:
         raise ValueError(f"the frame has no column with numbers; it has {rows.columns}")
+    known = set(rows.columns)
     for column in columns:
-        value_column(rows, "time", column)
+        if column not in known:
+            value_column(rows, "time", column)  # raises the error that lists the others
 
 
 def value_column(rows: pl.DataFrame, time: str, given: str | None) -> str:
