@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 import program
 from row import Row
-from timing import timed
+from timing import Times, timed
 from traces import SERVICES, TRACES_IN_LINE, write
 
 from foundation_lab import lab
@@ -96,10 +96,9 @@ def measure(rounds: int, size: int) -> list[Row]:
             importing = cost_of("import", spans, "--out", folder / "imported")
             measured.append((*learning, *importing))
 
-    medians = map(statistics.median, zip(*measured, strict=True))
-    time, memory, import_time, import_memory = medians
+    time, memory, import_time, import_memory = zip(*measured, strict=True)
     runs = [[*map(seconds_of_run, scenarios)] for _ in range(RUNS * rounds)]
-    run, written_run = map(statistics.median, zip(*runs, strict=True))
+    run, written_run = zip(*runs, strict=True)
     note = f"{traces * len(SERVICES):,} spans"
     rows = (
         ("foundation-lab learn", "s", time, import_time, "import", LEARN_BAR, note),
@@ -107,7 +106,16 @@ def measure(rounds: int, size: int) -> list[Row]:
         ("run a learned model", "s", run, written_run, "the written one", RUN_BAR, "exact form"),
     )
     return [
-        Row(what=what, unit=unit, ours=ours, theirs=theirs, beside=peer, at_least=1 / bar, note=on)
+        Row(
+            what=what,
+            unit=unit,
+            ours=statistics.median(ours),
+            theirs=statistics.median(theirs),
+            spread=Times({"ours": ours, "theirs": theirs}).spread("ours", "theirs"),
+            beside=peer,
+            at_least=1 / bar,
+            note=on,
+        )
         for what, unit, ours, theirs, peer, bar, on in rows
     ]
 
