@@ -31,6 +31,7 @@ PROGRAMS = (
     "traces",
     "learning",
     "imports",
+    "import_report",
     "command",
     "memory",
     "assertions",

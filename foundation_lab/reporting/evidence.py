@@ -122,13 +122,22 @@ class Evidence:
         spans = periods.select("start", "end").rows()
         return periods.filter([not self._is_part_of(drift, *each) for each in spans])
 
+    @property
+    def incidents(self) -> pl.DataFrame:
+        """The incidents of `found` that are among the `periods`."""
+        return self.found.incidents.join(
+            self.periods, on=["start", "end"], how="semi", maintain_order="left"
+        )
+
     @cached_property
     def bursts(self) -> list[tuple[float, float, str]]:
-        """Start, end and finding of the anomalies of requests, if `found` has no period."""
+        """Start, end and finding of the anomalies of requests, that `found` does not explain."""
         is_searched = self.weight == 1 and 0 < len(self.requests) <= _MOST_SEARCHED
         if not is_searched or self.found.status != "unchanged":
             return []
         found = analytics.anomalies(self.requests).sort("score", "time", descending=[True, False])
+        for start, end in self.found.other_changes.select("start", "end").rows():
+            found = found.filter((pl.col("end") < start) | (pl.col("time") > end))
         return found.select("time", "end", "finding").rows()
 
     @cached_property

@@ -94,10 +94,10 @@ def write_report(
     unusual". It says "No period stands out" instead if faults were injected, and "Too few requests"
     if there were too few to detect a change.
 
-    Next come key figures, your own sections, objectives, latency and throughput over time; the
-    trend, correlations between services and unusual periods; routes, `views.playback`,
-    `views.explore`, further charts and tables, and a folded appendix on the components. The page
-    is readable without JavaScript.
+    Next come the timeline of incidents, key figures, your own sections, objectives, latency and
+    throughput over time; the trend, correlations between services and unusual periods; routes,
+    `views.playback`, `views.explore`, further charts and tables, and a folded appendix on the
+    components. The page is readable without JavaScript. A click on an incident selects its period.
     To see a chart's values, hover over it or use the arrow keys. To zoom, drag
     or press ``+`` and ``-``; all time axes follow, and so does the period of `views.explore`.
 
@@ -229,6 +229,7 @@ def render(
         question=str((facts.scenario or {}).get("description", "")).strip(),
         answer=answer(evidence, summary),
         reasons=reasons(evidence, summary),
+        timeline=_timeline(evidence, clock),
         cards=_cards(evidence, summary),
         own="" if sections is None else sections.html(),
         views=_resources(recording, summary) + _views(evidence),
@@ -387,6 +388,13 @@ def _within_memory(recording: Recording) -> Recording:
     sample = between(recording, *recording.horizon, share=share)
     sample.facts = msgspec.structs.replace(sample.facts, notes=recording.facts.notes)
     return sample
+
+
+def _timeline(evidence: Evidence, clock: Clock) -> list[Section]:
+    from foundation_lab.reporting.views.incidents import timeline
+
+    view = timeline(evidence, clock)
+    return [] if view is None else [Section("timeline", view.title, view.fragment())]
 
 
 def _resources(recording: Recording, summary: Summary) -> list[Section]:

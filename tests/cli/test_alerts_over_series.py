@@ -59,6 +59,10 @@ def test_files_of_rules_are_compared_by_the_incidents_they_find(tmp_path: Path) 
     assert found[str(slow)]["recall"] == 0
     assert document["incidents"][0]["incident"] == "bad disk"
 
+    searched = json.loads(CliRunner().invoke(app, [*command, "found", "--json"]).stdout)
+    assert [each["recall"] for each in searched["assessment"]] == [1, 0]
+    assert "of the requests failed" in searched["incidents"][0]["incident"]
+
     shown = CliRunner().invoke(app, [*command, str(table)])
     assert "1 of 1" in shown.stdout
     refused = CliRunner().invoke(app, [*command, "faults"])

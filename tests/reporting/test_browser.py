@@ -7,7 +7,7 @@ import nbformat
 import polars as pl
 import pytest
 
-from foundation_lab import formats
+from foundation_lab import analytics, formats
 from foundation_lab.reporting import charts, views, write_report
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
@@ -124,6 +124,25 @@ def test_dragging_selects_the_requests_that_the_filter_returns(page):
     assert requests.sort("duration")["correlation_id"][-1] in first.inner_text()
     page.get_by_label("failed only").check()
     assert page.locator("details:visible").count() == 0
+
+
+@pytest.mark.parametrize("is_report", [True, False])
+def test_click_on_an_incident_selects_its_period(page, recordings, tmp_path, is_report):
+    recording = recordings["five"]
+    found = analytics.investigate(recording)
+    if is_report:
+        page.goto(write_report(recording, tmp_path / "report.html").as_uri())
+    else:
+        page.set_content(views.explore(recording).output())
+    whole = page.locator(".filter").input_value()
+    page.locator(".timeline button").first.press("Enter")
+    bounds = re.search(r"between\(([\d.]+), ([\d.]+)", page.locator(".filter").input_value())
+    assert tuple(map(float, bounds.groups())) == pytest.approx((found.start, found.end), abs=2)
+    assert page.locator(".timeline .chosen").count() == 2  # the row and its band
+    if is_report:
+        assert page.locator("#chart-latency").get_by_role("button").is_visible()
+    page.locator("u.chosen").click()
+    assert page.locator(".filter").input_value() == whole
 
 
 def test_filter_shows_the_requests_that_its_line_of_python_returns(page):

@@ -20,11 +20,12 @@ from foundation_lab.analytics.investigation.replicas import ReplicaSets
 from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.search.episodes import BASELINE
 from foundation_lab.analytics.investigation.search.incidents import Change, find_changes, unit_of
+from foundation_lab.analytics.investigation.search.queues import mark_queues
 from foundation_lab.analytics.investigation.search.windows import Table
 from foundation_lab.analytics.investigation.shapes import list_steps
 from foundation_lab.analytics.investigation.sources.logs import LOG, Logs
 from foundation_lab.analytics.investigation.sources.metrics import Metrics
-from foundation_lab.analytics.investigation.sources.requests import Slices
+from foundation_lab.analytics.investigation.sources.requests import Slices, find_rise_of_traffic
 from foundation_lab.analytics.investigation.traces import place_calls
 from foundation_lab.analytics.investigation.verdict import Verdict, reach_verdict
 from foundation_lab.recording.schema import SAMPLE
@@ -71,8 +72,9 @@ class Inquiry:
 
     @cached_property
     def changes(self) -> list[Change]:
-        """The incidents, the most harmful first, and then the other changes."""
-        return find_changes(self.table, is_simulated=self._is_simulated)
+        """The incidents, the most harmful first, among the other changes."""
+        changes = find_changes(self.table, is_simulated=self._is_simulated)
+        return mark_queues(changes, self.recording.calls)
 
     def judge_period(self, period: Period) -> Verdict:
         """Return the verdict on a period that is compared with all other usual times."""
@@ -90,6 +92,11 @@ class Inquiry:
         if not table.has_several_services:
             return self._judge(period, has_suspects=False).without_cause()
         return self._judge(period).with_any_candidate()
+
+    def find_rise_of_traffic(self, period: Period, weight: float) -> Clue | None:
+        """Return a clue if more requests arrived in a period; each stands for `weight` of them."""
+        starts = self.requests["start"].fill_null(self.requests["time"])
+        return find_rise_of_traffic(starts, period, weight)
 
     @property
     def _is_simulated(self) -> bool:

@@ -15,13 +15,13 @@ from foundation_lab.analytics.investigation.inquiry import Inquiry
 from foundation_lab.analytics.investigation.period import ENOUGH_REQUESTS, Period
 from foundation_lab.analytics.investigation.result import SERVICES, Investigation, Requests
 from foundation_lab.analytics.investigation.search.reach import describe_reach
-from foundation_lab.analytics.investigation.sources.requests import find_rise_of_traffic
 from foundation_lab.analytics.investigation.survey import Survey, is_large
 from foundation_lab.analytics.investigation.timeline import (
     INCIDENTS,
     describe_incident,
     list_other_changes,
 )
+from foundation_lab.analytics.series.drift import drift_of
 from foundation_lab.analytics.series.windows import red_metrics
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.overview import sample_text
@@ -75,9 +75,9 @@ def investigate(
 
     An incident is a sudden rise over the time just before it, or a silence that is far longer than
     the gaps around it. Each request is measured against its own route. Daily jobs, warm-ups, slight
-    shifts and changes of the mix are listed apart. To rule out a change, `investigate` needs at
-    least 300 requests to one service. If you give a period, it needs at least 30 requests inside
-    the period and 30 outside instead.
+    shifts, slow rises, changes of the mix and queues that grew by chance are listed apart. To rule
+    out a change, `investigate` needs at least 300 requests to one service. If you give a period, it
+    needs at least 30 requests inside the period and 30 outside instead.
 
     | observation | is charged to |
     |---|---|
@@ -271,7 +271,11 @@ def _report_search(
         describe_incident(incident, verdict, table, weight)
         for incident, verdict in zip_longest(incidents, verdicts)
     ]
+    for row, verdict in zip_longest(rows, verdicts):
+        has_queue = verdict is not None and verdict.has_queue
+        row["is_overload"] = has_queue and bool(inquiry.find_rise_of_traffic(verdict.period, 1))
     frame = pl.DataFrame(rows, schema=INCIDENTS)
+    drift = None if incidents or inquiry.requests.is_empty() else drift_of(inquiry.requests)
     if verdicts:
         in_details = max(weight, _weight_of(inquiry.recording))  # an excerpt may be thinned
         found = _report_verdict(inquiry, verdicts[0], in_details, is_change=True)
@@ -282,7 +286,7 @@ def _report_search(
         found,
         incidents=frame,
         periods=frame.select(*_PERIODS),
-        other_changes=list_other_changes([] if only else changes, weight),
+        other_changes=list_other_changes([] if only else changes, weight, drift),
         has_one_service=not table.has_several_services,
     )
 
@@ -322,7 +326,7 @@ def _report_verdict(
     if has_requests or any(each.source == "traces" for each in verdict.clues):
         examined.insert(0, "traces")
     slices = [each.clue for each in inquiry.slices.find_worse(period)]
-    rise = find_rise_of_traffic(requests["start"].fill_null(requests["time"]), period, weight)
+    rise = inquiry.find_rise_of_traffic(period, weight)
     evidence: Literal["strong", "weak"] | None = None
     if verdict.service is not None:
         evidence = "strong" if verdict.is_clear else "weak"

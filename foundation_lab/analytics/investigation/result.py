@@ -108,12 +108,12 @@ class Investigation:
             to any. `harm` counts the requests that failed or are missing; one that is ten times as
             slow counts a quarter. `confidence` (``high`` or ``low``) is that this is an incident,
             `cause_confidence` that `service` caused it, and `evidence` is ``strong`` if both are
-            high. A recording of one service names no cause. The frame can be given to
-            `alerting.assess` as it is.
+            high. `is_overload` is as above. A recording of one service names no cause. The frame
+            can be given to `alerting.assess` as it is.
         other_changes: The changes that are no incidents, in the order of time: `start`, `end`,
             `text` and `kind`, which is ``recurring`` (at the same time each day), ``warm-up``,
-            ``shift`` (for good, and slight or for the better), ``drift`` (without an edge) or
-            ``mix`` (of routes).
+            ``shift`` (for good, and slight or for the better), ``drift`` (without an edge), ``mix``
+            (of routes) or ``queue`` (one that grew by chance).
         reach: If no incident was found, says how short one could have been and still be found.
         has_one_service: Whether the search saw too few services to choose a cause among them.
     """

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.investigation.search import signals
-from foundation_lab.analytics.wording import share_text
+from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.recording.texts.secrets import without_secrets
 
 if TYPE_CHECKING:
@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.investigation.search.incidents import Change
     from foundation_lab.analytics.investigation.search.windows import Table
     from foundation_lab.analytics.investigation.verdict import Verdict
+    from foundation_lab.analytics.series.drift import Drift
 
 INCIDENTS: Final = {
     "start": pl.Float64,
@@ -29,6 +30,7 @@ INCIDENTS: Final = {
     "confidence": pl.String,
     "cause_confidence": pl.String,
     "evidence": pl.String,
+    "is_overload": pl.Boolean,
 }
 """The columns of `Investigation.incidents`."""
 
@@ -47,6 +49,7 @@ _MEANINGS: Final = {
     "warm-up": "this is a warm-up, or began before the recording",
     "drift": "this came and went gradually, as with the daily load",
     "mix": "the mix of requests changed",
+    "queue": "a queue grew as it does by chance at this load",
 }
 
 
@@ -85,9 +88,14 @@ def describe_incident(
     return row
 
 
-def list_other_changes(changes: list[Change], weight: float) -> pl.DataFrame:
-    """Return `Investigation.other_changes`."""
+def list_other_changes(changes: list[Change], weight: float, drift: Drift | None) -> pl.DataFrame:
+    """Return `Investigation.other_changes`, with a steady rise that no change explains."""
     rows = []
+    is_explained = any(each.kind in {"drift", "shift", "mix"} for each in changes)
+    if drift is not None and drift.is_steady and drift.rises and not is_explained:
+        first, last = duration_text(drift.first), duration_text(drift.last)
+        text = f"latency rose steadily from about {first} to {last}"
+        rows.append((drift.series["time"][0], drift.series["time"][-1], "drift", text))
     for change in changes:
         if change.kind != "incident":
             text = f"{describe_symptom(change, weight)}; {_meaning_of(change)}"

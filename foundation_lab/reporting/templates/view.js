@@ -34,11 +34,28 @@
 
   // The time axes of a page share one zoom, and each output of a notebook has its own.
   // `from` and `span` are the visible part of an axis, as shares of it.
-  // `follow` receives the zoom of the others; the result sends a view's own.
+  // `follow` receives the zoom of the others, and the `period` of an incident that it shows.
+  // The result sends a view's own.
   function linkZoom(view, follow) {
     const page = view.closest(".fl-page") ?? view;
-    page.addEventListener("fl-zoom", ({ detail }) => detail.view !== view && follow(detail.from, detail.span));
+    page.addEventListener("fl-zoom", ({ detail }) => detail.view !== view && follow(detail.from, detail.span, detail.period));
     return (from, span) => page.dispatchEvent(new CustomEvent("fl-zoom", { detail: { view, from, span } }));
+  }
+
+  function timeline(list, view) { // a click shows a period with as much time on each side
+    const page = view.closest(".fl-page") ?? view, marks = all(list, "[data-period]");
+    page.addEventListener("fl-zoom", ({ detail }) => {
+      for (const mark of marks) mark.classList.toggle("chosen", mark.dataset.period === detail.chosen);
+    });
+    for (const mark of marks) {
+      const chosen = mark.dataset.period, [start, end] = chosen.split(" ").map(Number);
+      const margin = Math.max(end - start, 0.02), from = Math.max(start - margin, 0);
+      const part = { from, span: Math.min(end + margin, 1) - from, period: [start, end], chosen };
+      mark.onclick = () => {
+        const detail = mark.classList.contains("chosen") ? { from: 0, span: 1 } : part;
+        page.dispatchEvent(new CustomEvent("fl-zoom", { detail }));
+      };
+    }
   }
 
   // Returns a function that shows a part of an axis, whose windows have the width `share`.
@@ -205,9 +222,9 @@
     }
 
     const shares = edges.map((edge) => (edge - edges[0]) / (edges[count] - edges[0] || 1)), ROUNDING = 1e-9;
-    const announce = linkZoom(view, (start, span) => select( // the windows that the zoom touches
+    const announce = linkZoom(view, (left, span, [start, end] = [left, left + span]) => select( // the windows that it touches
       clamp(shares.findLastIndex((share) => share <= start + ROUNDING), count - 1),
-      clamp(shares.findLastIndex((share) => share < start + span - ROUNDING), count - 1)));
+      clamp(shares.findLastIndex((share) => share < end - ROUNDING), count - 1)));
     function selectAndZoom(one, other) {
       select(one, other);
       announce(shares[from.value], shares[+to.value + 1] - shares[from.value] || 1);
@@ -228,7 +245,7 @@
     failedOnly.onchange = () => select(+from.value, +to.value);
     if (only) only.onchange = chooseFilter;
     code.onfocus = () => code.select();
-    view.querySelector("button").onclick = () => selectAndZoom(0, count - 1);
+    view.querySelector(".bar button").onclick = () => selectAndZoom(0, count - 1);
     select(0, count - 1);
   }
 
@@ -285,6 +302,7 @@
     const data = JSON.parse(source.textContent), view = host.querySelector(".fl") ?? unpack(host);
     view.className = "fl ready";
     view.dataset.lmSuppressShortcuts = host.dataset.lmSuppressShortcuts = "true"; // those of JupyterLab
+    for (const list of all(view, ".timeline")) timeline(list, view);
     if (data.services) playback(view, data);
     if (data.edges) explore(view, data);
     if (data.values) chart(view, data);

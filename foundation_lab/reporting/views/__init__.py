@@ -6,7 +6,7 @@ same fragments.
 
 Start with `view`. `services` draws the playback, from `activity`. `latencies` draws
 the explorer, from `filters`, `examples`, `listing` and `waterfalls`. `live` draws a running
-simulation. All use `drawing`.
+simulation, and `incidents` the timeline. All use `drawing`.
 `resources` draws the queues of a SimPy model.
 """
 

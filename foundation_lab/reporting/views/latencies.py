@@ -35,6 +35,7 @@ from foundation_lab.reporting.views.examples import (
     slowest_of,
 )
 from foundation_lab.reporting.views.filters import Filters, filters_of
+from foundation_lab.reporting.views.incidents import timeline
 from foundation_lab.reporting.views.listing import listing
 from foundation_lab.reporting.views.view import (
     MESSAGE_HEIGHT,
@@ -104,8 +105,9 @@ _NO_FILTERS: Final = Filters()
 def explore(recording: Calls, requests: int = EXAMPLES) -> View:
     """Return latencies and failures over time, and the slowest requests of a selected period.
 
-    Drag to select a period, and choose a filter: a route, the service that received the requests,
-    a service that they called, or the value of an attribute. The counts are exact, and a line of
+    The incidents of `analytics.investigate` stand at the top, if there are any. Click one, or drag,
+    to select a period, and choose a filter: a route, the service that received the requests, a
+    service that they called, or the value of an attribute. The counts are exact, and a line of
     Python below the figure returns the same requests. There are at most 40 filters.
 
     Expand a request to see its calls, its critical path and, in simulations, the events that led to
@@ -133,6 +135,8 @@ def explore(recording: Calls, requests: int = EXAMPLES) -> View:
         >>> views.explore(lab.run("slow_payments", until=2), requests=10)  # a notebook draws it
         Requests of slow_payments
     """
+    from foundation_lab.reporting.evidence import Evidence  # noqa: PLC0415  (it imports this module)
+
     is_given_as_frame = is_frame(recording)
     recording = as_recording(recording)
     if not isinstance(requests, Integral) or requests < 1:
@@ -144,7 +148,8 @@ def explore(recording: Calls, requests: int = EXAMPLES) -> View:
     filters = filters_of(recording, rows)
     if is_given_as_frame:  # the line of Python reads a recording
         filters = filters._replace(source="")
-    return explore_of(recording, rows, found, filters)
+    top = timeline(Evidence(recording), recording.clock)
+    return explore_of(recording, rows, found, filters, top)
 
 
 def windows_of(recording: Recording) -> Windows:
@@ -157,10 +162,11 @@ def explore_of(
     requests: pl.DataFrame,
     found: list[Example],
     filters: Filters = _NO_FILTERS,
+    top: View | None = None,
 ) -> View:
     """Return `explore` for the `time`, `outcome` and `duration` of requests, and some examples.
 
-    With filters, the requests are whole rows of `Recording.calls`.
+    With filters, the requests are whole rows of `Recording.calls`. `top` stands above the figure.
     """
     title = f"Requests of {recording.facts.name}"
     if not found:
@@ -172,6 +178,9 @@ def explore_of(
     counts = _Counts(requests, windows)
     total, failed = counts.totals(counts.every)
     figure = _chart(counts, windows, windows.faults(recording)) + _controls(filters)
+    height = _EXPLORE_HEIGHT
+    if top is not None:
+        figure, height = top.body + figure, top.height + height
     data = {
         "edges": [*windows.bounds[:-1].tolist(), recording.horizon[1]],
         "clock": [windows.text(edge) for edge in windows.edges],
@@ -197,7 +206,7 @@ def explore_of(
         f"The list chooses from {len(listed):,} slow or failed examples. {filters.note}"
         f"{f' Counts are those of {sample}.' if sample else ''}</p>"
     )
-    return View(title, body, rows.height + _EXPLORE_HEIGHT, data | rows.data)
+    return View(title, body, rows.height + height, data | rows.data)
 
 
 def distribution(usual: pl.DataFrame, during: pl.DataFrame | None) -> View | None:

@@ -111,6 +111,7 @@ def test_every_kind_of_service_has_an_entry():
     assert {KINDS[kind].call_position for kind in WITHOUT_CALLS} == {CallPosition.OUTSIDE}
 
 
+@pytest.mark.grid
 @pytest.mark.parametrize("kind", [*AROUND_DB, *AT_THE_END])
 def test_service_that_crashes_is_named(kind):
     assert analytics.investigate(run(*with_kind(kind), crash("it"))).service == "it"
@@ -123,6 +124,7 @@ def test_crash_behind_a_queue_is_named(kind):
     assert found.service == named
 
 
+@pytest.mark.grid
 @pytest.mark.parametrize(
     ("kind", "fault"),
     [
@@ -136,6 +138,7 @@ def test_service_with_a_fault_that_it_supports_is_named(kind, fault):
     assert analytics.investigate(run(*with_kind(kind), injected)).service == "it"
 
 
+@pytest.mark.grid
 @pytest.mark.parametrize("kind", [*AROUND_DB, "load_balancer", "queue", "server"])
 @pytest.mark.parametrize("fault", ["error_rate", "slow_down"])
 def test_service_is_not_named_for_a_fault_behind_it(kind, fault):
@@ -143,6 +146,7 @@ def test_service_is_not_named_for_a_fault_behind_it(kind, fault):
     assert analytics.investigate(run(*with_kind(kind), injected)).service == "db"
 
 
+@pytest.mark.grid
 @pytest.mark.parametrize("kind", [*AROUND_DB, *AT_THE_END])
 @pytest.mark.parametrize("form", ["exact", "readable"])
 def test_model_that_is_learned_from_a_run_has_its_requests(kind, form):

@@ -3,4 +3,6 @@
 `windows` turns every source into series over windows of time; `signals` says what these measure.
 `episodes` finds the rises in one series. `incidents` joins the episodes of all series, separates
 incidents from harmless changes, and ranks them. Start with `signals`.
+
+`queues` takes a second look at slow periods, and `reach` says what a search could have found.
 """

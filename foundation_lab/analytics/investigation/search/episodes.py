@@ -13,7 +13,6 @@ import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
-import polars as pl
 
 from foundation_lab.analytics.investigation.chance import score_of_shares
 from foundation_lab.analytics.investigation.period import Period
@@ -176,9 +175,8 @@ class _Blocks:
     """
 
     def __init__(self, levels: Numbers, sampling: Numbers) -> None:
-        medians = pl.Series(levels).rolling_median(BASELINE, min_samples=1).to_numpy()
         self.levels = levels
-        self.usual = np.concatenate([levels[:1], medians[:-1]])
+        self.usual = np.concatenate([levels[:1], _running_medians(levels[:-1])])
         self.rises = levels - self.usual
         self.jitter = np.maximum(_spread(np.diff(levels)) / math.sqrt(2), sampling)
 
@@ -308,6 +306,18 @@ class _Windows:
     def _restore(self, levels: Numbers) -> Numbers:
         """Undo `_stabilise`."""
         return np.sin(levels / 2) ** 2 if self.is_share else levels
+
+
+def _running_medians(values: Numbers) -> Numbers:
+    """Return the median of each value and those before it, of at most `BASELINE` in all.
+
+    The rolling median of polars takes four times as long for the many short series of a table.
+    """
+    places = np.arange(len(values))
+    padded = np.concatenate([np.full(BASELINE - 1, np.inf), values])
+    ordered = np.sort(padded[places[:, None] + np.arange(BASELINE)])
+    counts = np.minimum(places + 1, BASELINE)
+    return np.asarray(ordered[places, (counts - 1) // 2] + ordered[places, counts // 2]) / 2
 
 
 def _log_odds(share: float, count: float) -> float:

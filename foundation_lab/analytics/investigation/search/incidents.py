@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.investigation.search.signals import Series
     from foundation_lab.analytics.investigation.search.windows import Table
 
-Kind = Literal["incident", "recurring", "warm-up", "shift", "drift", "mix"]
+Kind = Literal["incident", "recurring", "warm-up", "shift", "drift", "mix", "queue"]
 
 _HICCUP: Final = 60.0
 """The seconds for which an episode must last to weigh its size, unless the recording is short.

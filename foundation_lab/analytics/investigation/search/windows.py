@@ -68,8 +68,8 @@ class Table:
     @cached_property
     def step(self) -> float:
         """The seconds between samples if all series are sampled at regular times, and else 0."""
-        steps = [_step_of(each) for each in self.series if len(each.first) > 1]
-        return min(steps, default=0.0)
+        repeated = [each for each in self.series if len(each.first) > 1]
+        return min(map(_step_of, repeated)) if repeated and all(map(_step_of, repeated)) else 0.0
 
     @property
     def has_several_services(self) -> bool:

@@ -1,0 +1,80 @@
+"""Whether slow requests are only a queue that grew by chance, as in every system at a high load.
+
+The length of such a queue is a random walk. Its excursions look like incidents in the table of
+windows, but single calls tell them apart: the steps are the usual ones, and the height is what
+these steps reach by chance in that time.
+
+The figures below are from 43 excursions in simulated queues with 1 and 4 servers, at loads of 70 %
+and 90 %.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.investigation.search import signals
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.floats import Numbers
+    from foundation_lab.analytics.investigation.search.incidents import Change
+
+_FEWEST_CALLS: Final = 30
+"""Fewer calls, within a period or outside, show neither their steps nor their correlation."""
+
+_QUEUEING: Final = 0.5
+"""The rank correlation of successive durations from which a service queues at usual times. It was
+at least 0.56, and is 0 without a queue."""
+
+_LARGER_STEPS: Final = 1.35
+"""A service that is slower by a factor makes steps that are larger by it. By chance, they were at
+most 1.23 times as large as usual."""
+
+_LOWEST, _HIGHEST = 0.2, 1.6
+"""The mean backlog of an excursion, in roots of its number of calls. For Poisson arrivals and
+exponential service times it is 0.89 with a standard deviation of 0.22 (the Airy distribution). An
+overload exceeds that. A lasting delay stays below it, but so do a few excursions in a row."""
+
+_FASTEST: Final = 0.1
+"""The share of the usual calls that are taken not to have waited."""
+
+
+def mark_queues(changes: list[Change], calls: pl.DataFrame) -> list[Change]:
+    """Return the changes, with the kind ``queue`` for the incidents that are no more than that."""
+    incidents = [each for each in changes if each.kind == "incident"]
+    queues = [each for each in incidents if _is_queue_by_chance(each, calls)]
+    return [replace(each, kind="queue") if each in queues else each for each in changes]
+
+
+def _is_queue_by_chance(change: Change, calls: pl.DataFrame) -> bool:
+    if any(each.signal not in {signals.LATENCY, signals.OWN_TIME} for each in change.episodes):
+        return False
+    service = (change.suspects or change.episodes)[0].service
+    own = calls.filter(pl.col("service") == service, pl.col("duration").is_finite(), outcome="ok")
+    by_arrival = own.select("time", "duration").sort(pl.col("time") - pl.col("duration"), "time")
+    times, durations = by_arrival["time"].to_numpy(), by_arrival["duration"].to_numpy()
+    is_inside = (change.start <= times) & (times <= change.end)
+    during, usual = durations[is_inside], durations[~is_inside]
+    usual_seconds = np.ptp(times) - change.period.length if len(times) else 0.0
+    if min(len(during), len(usual)) < _FEWEST_CALLS or usual_seconds <= 0:
+        return False
+    if _mean_step(during) >= _LARGER_STEPS * _mean_step(usual) or _likeness(usual) < _QUEUEING:
+        return False
+    # By Little's law, the rate times the wait is the number of calls that wait.
+    backlog = len(usual) / usual_seconds * (during.mean() - np.quantile(usual, _FASTEST))
+    return bool(_LOWEST <= backlog / math.sqrt(len(during)) <= _HIGHEST)
+
+
+def _mean_step(durations: Numbers) -> float:
+    return float(np.abs(np.diff(durations)).mean())
+
+
+def _likeness(durations: Numbers) -> float:
+    """Return the rank correlation of each duration with the next; they must not all be equal."""
+    ranks = pl.Series(durations).rank().to_numpy()
+    deviations = ranks - ranks.mean()
+    return float(deviations[1:] @ deviations[:-1] / (deviations @ deviations))

@@ -1,0 +1,122 @@
+"""The timeline of incidents, at the top of the report and of `explore`.
+
+Each band and row knows its period as shares of the time axis. On a click, ``view.js`` sends these
+to the charts and to the list of requests.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.analytics.wording import length_text
+from foundation_lab.reporting.views.drawing import Windows, legend, safe, some_names
+from foundation_lab.reporting.views.view import View
+
+if TYPE_CHECKING:
+    from foundation_lab.clock import Clock
+    from foundation_lab.reporting.evidence import Evidence
+    from foundation_lab.reporting.views.drawing import Row
+
+_MOST_ROWS: Final = 40
+"""The rows of each list on the page. With so many, the timeline takes about 40 kB."""
+
+_HEADINGS: Final = ("start", "length", "what users saw", "requests", "routes", "cause")
+_STYLES: Final = {"high": "sure", "low": "unsure", None: "harmless"}
+"""The class of a band in ``view.css``, by the confidence that it is an incident."""
+
+_KEYS: Final = {
+    "sure": ("var(--bad)", "incident"),
+    "unsure": ("var(--wait)", "may be chance"),
+    "harmless": ("var(--line)", "no incident"),
+}
+
+# Heights in a picture, in pixels, which follow from ``view.css``; a longer list scrolls.
+_STRIP_HEIGHT, _HEADING_HEIGHT, _ROW_HEIGHT, _LIST_HEIGHT = 90, 55, 44, 250
+
+
+def timeline(evidence: Evidence, clock: Clock) -> View | None:
+    """Return the incidents and the other changes; ``None`` if there are none."""
+    incidents, others = evidence.incidents, evidence.found.other_changes
+    if incidents.is_empty() and others.is_empty():
+        return None
+    windows = Windows(evidence.recording.horizon, clock)
+    serious, harmless = (each.head(_MOST_ROWS).to_dicts() for each in (incidents, others))
+    parts = [_draw_strip([*serious, *harmless], windows)]
+    if serious:
+        rows = [_row(each, windows, _describe_incident(each)) for each in serious]
+        parts.append("<p><b>Incidents</b>, the most harmful first</p>")
+        parts.append(_list(_HEADINGS, rows, len(incidents), "incidents"))
+    if harmless:
+        rows = [_row(each, windows, [safe(each["text"])]) for each in harmless]
+        parts.append("<p><b>Changes that are no incidents</b></p>")
+        parts.append(_list((*_HEADINGS[:2], "what changed"), rows, len(others), "other_changes"))
+    lists = [min(_ROW_HEIGHT * len(each), _LIST_HEIGHT) for each in (serious, harmless) if each]
+    height = _STRIP_HEIGHT + _HEADING_HEIGHT * len(lists) + sum(lists)
+    return View("Timeline", f'<div class="timeline">{"".join(parts)}</div>', height)
+
+
+def _draw_strip(changes: list[Row], windows: Windows) -> str:
+    """Return all periods as bands; a short one lies on top of a long one."""
+    bands, styles = "", set()
+    for change in sorted(changes, key=lambda each: each["start"] - each["end"]):
+        style = _STYLES[change.get("confidence")]
+        tip = safe(change.get("symptom") or change["text"])
+        left, right = _shares_of(change, windows)
+        place = f"left:{100 * left:.4g}%;width:{100 * (right - left):.4g}%"
+        bands += f'<u class="{style}" title="{tip}" style="{place}" {_period(change, windows)}></u>'
+        styles.add(style)
+    keys = legend(key for style, key in _KEYS.items() if style in styles)
+    hint = '<small class="control">Click a period to select it, and again to see all.</small>'
+    return f'<div class="strip"><div>{bands}</div>{windows.axis()}</div>{keys}{hint}'
+
+
+def _describe_incident(incident: Row) -> list[str]:
+    """Return the cells that follow the start and the length."""
+    symptom = safe(incident["symptom"])
+    if incident["confidence"] == "low":
+        symptom += " <small>(may be chance)</small>"
+    requests = f"{incident['requests']:,}" if incident["requests"] else ""
+    routes = some_names(incident["routes"]) or ("all" if incident["harm"] else "")
+    return [symptom, requests, safe(routes), safe(_describe_cause(incident))]
+
+
+def _describe_cause(incident: Row) -> str:
+    """Name a service only if it is clearly the cause, as the answer does."""
+    if incident["is_overload"]:
+        return "probably the traffic"
+    if incident["cause_confidence"] == "high":
+        return f"probably {incident['service']}"
+    return "unknown" if incident["service"] is None else "unclear"
+
+
+def _row(change: Row, windows: Windows, cells: list[str]) -> str:
+    start = f"<button>{safe(windows.text(change['start']))}</button>"
+    length = length_text(_round_length(change["end"] - change["start"]))
+    texts = "".join(f"<td>{each}</td>" for each in (start, length, *cells))
+    return f"<tr {_period(change, windows)}>{texts}</tr>"
+
+
+def _round_length(seconds: float) -> float:
+    """Return whole hours or minutes if there are at least three."""
+    unit = next((each for each in (3_600, 60) if seconds >= 3 * each), None)
+    return seconds if unit is None else unit * round(seconds / unit)
+
+
+def _shares_of(change: Row, windows: Windows) -> tuple[float, float]:
+    start, end = (min(max(windows.scale.share(change[key]), 0), 1) for key in ("start", "end"))
+    return start, end
+
+
+def _period(change: Row, windows: Windows) -> str:
+    """Return the attribute from which the script reads a period."""
+    start, end = _shares_of(change, windows)
+    return f'data-period="{start:.7f} {end:.7f}"'
+
+
+def _list(headings: tuple[str, ...], rows: list[str], total: int, frame: str) -> str:
+    """Return a table; `frame` is the attribute of an investigation that has all `total` rows."""
+    head = "".join(f"<th>{each}</th>" for each in headings)
+    html = f'<div class="list"><table><tr>{head}</tr>{"".join(rows)}</table></div>'
+    if total > len(rows):
+        html += f"<small>All {total:,} are in analytics.investigate(recording).{frame}.</small>"
+    return html

@@ -1,0 +1,187 @@
+"""The incidents of long logs and metrics, and the changes that are none. Seed 1 unless stated."""
+
+import numpy as np
+import polars as pl
+import pytest
+
+from foundation_lab import analytics, formats
+from foundation_lab.alerting import AlertRule, assess, backtest_series
+from foundation_lab.telemetry.metrics import Series
+
+HOUR, DAY = 3_600, 86_400
+TIME = pl.col("time")
+
+
+def traffic(seconds=DAY, count=15_000, seed=1):
+    """Return healthy requests for three routes, of which 0.2 % fail."""
+    dice = np.random.default_rng(seed)
+    columns = {
+        "time": np.sort(dice.uniform(0, seconds, count)),
+        "duration": 0.08 * dice.lognormal(0, 0.4, count),
+        "outcome": np.where(dice.random(count) < 0.002, "error", "ok"),
+        "operation": dice.choice(["GET /home", "GET /search", "GET /cart"], count),
+        "service": "web",
+    }
+    return pl.DataFrame(columns)
+
+
+def during(start, length):
+    return TIME.is_between(start, start + length)
+
+
+def failing(rows, when):
+    return rows.with_columns(outcome=pl.when(when).then(pl.lit("error")).otherwise("outcome"))
+
+
+def slower(rows, when, factor):
+    return rows.with_columns(pl.col("duration") * pl.when(when).then(factor).otherwise(1))
+
+
+def read(rows, folder):
+    rows.sort("time").write_csv(folder / "calls.csv")
+    return formats.read_calls(folder / "calls.csv", unit="s")
+
+
+def periods(frame):
+    return [pytest.approx(each, abs=150) for each in frame.select("start", "end").rows()]
+
+
+def troubled_day():
+    rows = failing(traffic(), during(15 * HOUR, 300))
+    rows = failing(rows, during(3 * HOUR, HOUR) & (pl.col("operation") == "GET /cart"))
+    return slower(rows, during(9 * HOUR, HOUR), 4)
+
+
+@pytest.fixture(scope="module")
+def troubled():
+    return analytics.investigate(troubled_day())
+
+
+def test_incidents_are_ranked_by_harm_and_say_whom_they_hit(troubled):
+    incidents = troubled.incidents
+    expected = [(3 * HOUR, 4 * HOUR), (9 * HOUR, 10 * HOUR), (15 * HOUR, 15 * HOUR + 300)]
+    assert sorted(incidents["start", "end"].rows()) == [pytest.approx(e, abs=90) for e in expected]
+    assert incidents["harm"].is_sorted(descending=True)
+    worst = incidents.row(0, named=True)
+    assert worst["routes"] == ["GET /cart"]
+    assert worst["harm"] == pytest.approx(15_000 / 24 / 3, rel=0.15)
+    assert worst["requests"] == pytest.approx(15_000 / 24, rel=0.1)
+    assert incidents["routes"].list.len().to_list() == [1, 0, 0]
+
+
+def test_one_service_gives_a_sure_incident_but_no_cause(troubled):
+    figures = troubled.incidents["confidence", "service", "cause_confidence", "evidence"]
+    assert set(figures.rows()) == {("high", None, None, None)}
+
+
+def test_incidents_are_given_to_the_assessment_of_rules_as_they_are(troubled):
+    depth = Series("depth", {}, [0, 9 * HOUR + 60, 9 * HOUR + 120], [0, 9, 0])
+    history = backtest_series([depth], [AlertRule("Deep", "depth > 1", interval=60)], until=DAY)
+    for frame in (troubled.incidents, troubled.incidents.drop("routes").to_pandas()):
+        found = assess(history, frame).incidents
+        assert found["alerts"].to_list() == [0, 1, 0]
+        assert found["incident"][1].startswith("requests took")
+    with pytest.raises(ValueError, match="need the columns start and end"):
+        assess(history, troubled.incidents.drop("end"))
+
+
+def test_silence_is_an_incident(tmp_path):
+    found = analytics.investigate(read(traffic().filter(~during(12 * HOUR, 2400)), tmp_path))
+    assert periods(found.incidents) == [(12 * HOUR, 12 * HOUR + 2400)]
+    assert found.incidents["requests"][0] == pytest.approx(15_000 * 2400 / DAY, rel=0.2)
+    assert "no request was recorded" in found.sentences[0]
+
+
+def test_pauses_that_a_log_always_has_are_no_silence(tmp_path):
+    in_bursts = traffic().filter(TIME % HOUR < 1200)
+    assert analytics.investigate(read(in_bursts, tmp_path)).incidents.is_empty()
+
+
+def test_daily_rhythm_is_no_incident():
+    rhythm = 1 - 0.3 * (2 * np.pi * TIME / DAY).cos()
+    rows = traffic(2 * DAY).with_columns(pl.col("duration") * rhythm)
+    assert analytics.investigate(rows).incidents.is_empty()
+
+
+@pytest.mark.parametrize(
+    ("kind", "when", "factor"),
+    [
+        ("recurring", (TIME % DAY).is_between(2 * HOUR, 3 * HOUR), 4),
+        ("warm-up", TIME < 1800, 5),
+        ("shift", TIME > DAY, 1.4),
+        ("shift", TIME < DAY, 2),
+    ],
+    ids=["nightly job", "warm-up", "slightly slower release", "faster release"],
+)
+def test_harmless_change_is_listed_apart(tmp_path, kind, when, factor):
+    found = analytics.investigate(read(slower(traffic(3 * DAY), when, factor), tmp_path))
+    assert found.incidents.is_empty()
+    assert set(found.other_changes["kind"]) == {kind}
+    assert found.sentences[0] == "No incident stands out."
+
+
+def test_batch_on_its_own_slow_route_is_a_change_of_the_mix():
+    batch = traffic(HOUR, 1200, seed=2).with_columns(
+        TIME + 2 * HOUR, pl.col("duration") * 30, operation=pl.lit("GET /export")
+    )
+    found = analytics.investigate(pl.concat([traffic(), batch]).sort("time"))
+    assert found.incidents.is_empty()
+    assert found.other_changes["kind"].to_list() == ["mix"]
+    assert periods(found.other_changes) == [(2 * HOUR, 3 * HOUR)]
+
+
+def test_steady_rise_is_not_called_unchanged():
+    rows = traffic(600, 4000).with_columns(pl.col("duration") * (1 + TIME / 1200))
+    assert "latency rose steadily from about" in str(analytics.investigate(rows))
+
+
+def test_calm_answer_names_an_outage_that_would_be_found():
+    healthy = traffic()
+    reach = analytics.investigate(healthy).reach
+    number, unit = reach.partition("an outage for ")[2].partition(",")[0].split()
+    length = float(number) * {"s": 1, "min": 60}[unit]
+    assert 20 < length <= 300
+    assert len(analytics.investigate(failing(healthy, during(DAY / 2, length))).incidents) == 1
+
+
+def test_incidents_in_one_metric_do_not_hide_each_other(tmp_path):
+    dice, minutes = np.random.default_rng(1), np.arange(360)
+    is_high = (minutes - 40) % 120 < 12
+    series = [
+        pl.DataFrame({"minute": minutes, "service": name, "cpu_usage": usage})
+        for name, factor in (("cart", 1), ("search", 1), ("pay", np.where(is_high, 30, 1)))
+        for usage in [0.01 * factor * dice.lognormal(0, 0.05, len(minutes))]
+    ]
+    time = pl.datetime(2026, 3, 2, time_zone="UTC") + pl.duration(minutes="minute")
+    pl.concat(series).select(time.alias("time"), "service", "cpu_usage").write_csv(
+        tmp_path / "m.csv"
+    )
+    found = analytics.investigate(formats.read(tmp_path / "m.csv")).incidents.sort("start")
+    assert periods(found) == [(60 * first, 60 * (first + 11)) for first in (40, 160, 280)]
+    assert set(found["service", "evidence"].rows()) == {("pay", "strong")}
+
+
+def queue(load, seed, slowdown=1.0, delay=0.0):
+    """Return 300 s of a queue with one server, which may have a fault from 150 s to 210 s."""
+    dice = np.random.default_rng(seed)
+    arrivals = np.cumsum(dice.exponential(0.1, 3000))
+    has_fault = (arrivals > 150) & (arrivals < 210)
+    work = dice.exponential(0.1 * load, 3000) * np.where(has_fault, slowdown, 1)
+    # Lindley's recursion: a request ends after all the work since the server was last idle.
+    done = np.cumsum(work)
+    ends = done + np.maximum.accumulate(arrivals - (done - work)) + delay * has_fault
+    columns = {"time": ends, "duration": ends - arrivals, "outcome": "ok", "service": "db"}
+    return pl.DataFrame(columns).sort("time")
+
+
+@pytest.mark.parametrize("load", [0.7, 0.9])
+def test_queue_that_grows_by_chance_is_no_incident(load):
+    found = [analytics.investigate(queue(load, seed)) for seed in range(5)]
+    assert not any(len(each.incidents) for each in found)
+    assert any("queue" in each.other_changes["kind"] for each in found)
+
+
+@pytest.mark.parametrize("fault", [{"slowdown": 1.6}, {"slowdown": 3}, {"delay": 2}], ids=str)
+def test_fault_of_a_busy_queue_is_an_incident(fault):
+    found = analytics.investigate(queue(0.7, 0, **fault))
+    assert found.start == pytest.approx(160, abs=20)

@@ -1,0 +1,52 @@
+"""The timeline at the top of the report and of `explore`."""
+
+import polars as pl
+import pytest
+from bs4 import BeautifulSoup
+
+from foundation_lab import formats
+from foundation_lab.reporting import views
+from foundation_lab.reporting.report import render
+from tests.analytics.investigation.test_incidents import DAY, HOUR, slower, traffic, troubled_day
+from tests.reporting.views.reading import parsed
+from tests.reporting.worlds import incident
+
+
+def rows_of(html):
+    rows = BeautifulSoup(html, "html.parser").select(".timeline tr[data-period]")
+    return [[cell.text for cell in row.select("td")] for row in rows]
+
+
+@pytest.fixture(scope="module")
+def day():
+    rows = slower(troubled_day(), pl.col("time") < 1200, 5)
+    return rows.with_columns(pl.col("operation").replace("GET /cart", "GET /<b>"))
+
+
+def test_report_lists_the_incidents_after_the_answer_and_a_warm_up_apart(day, tmp_path):
+    day.write_csv(tmp_path / "calls.csv")
+    page = BeautifulSoup(
+        render(formats.read_calls(tmp_path / "calls.csv", unit="s")), "html.parser"
+    )
+    assert [each["id"] for each in page.select("main > section")[:2]] == ["answer", "timeline"]
+    incidents, others = page.select("#timeline table")
+    worst = [cell.text for cell in incidents.select("tr")[1].select("td")]
+    assert worst[2].startswith("100 % of the requests for GET /<b> failed")
+    assert worst[4:] == ["GET /<b>", "unknown"]
+    assert len(incidents.select("tr[data-period]")) == 3
+    assert "warm-up" in others.text
+
+
+def test_bands_stand_at_the_times_of_the_incidents(day):
+    view = views.explore(day)
+    bands = [each for each in parsed(view.body).iter("u") if each.get("class") == "sure"]
+    starts = sorted(float(each.get("style")[5:].partition("%")[0]) / 100 * DAY for each in bands)
+    assert starts[-3:] == pytest.approx([3 * HOUR, 9 * HOUR, 15 * HOUR], abs=90)
+
+
+def test_timeline_names_a_clear_cause():
+    assert rows_of(views.explore(incident()).body)[0][-1] == "probably db"
+
+
+def test_calm_recording_has_no_timeline():
+    assert "timeline" not in views.explore(traffic(600, 1000)).body
