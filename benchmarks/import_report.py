@@ -1,8 +1,8 @@
 """Search and report: what they add to the CPU time of `foundation-lab import --no-report`.
 
-The access log covers a day, with ten minutes of failures and an hour of slow requests. The spans are
-half as many as its lines; they are those of `traces.py`, with a service that fails for a while. Each
-import is a process of its own, and its workers count.
+The access log covers a day, with ten minutes of failures and an hour of slow requests. The spans
+are half as many as its lines; they are those of `traces.py`, with a service that fails for a while.
+Each import is a process of its own, and its workers count.
 
     python benchmarks/import_report.py [ROUNDS] [LINES]
 """

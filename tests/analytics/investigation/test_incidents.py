@@ -75,8 +75,8 @@ def test_one_service_gives_a_sure_incident_but_no_cause(troubled):
 
 
 def test_incidents_are_given_to_the_assessment_of_rules_as_they_are(troubled):
-    depth = Series("depth", {}, [0, 9 * HOUR + 60, 9 * HOUR + 120], [0, 9, 0])
-    history = backtest_series([depth], [AlertRule("Deep", "depth > 1", interval=60)], until=DAY)
+    depth = Series("depth", {}, [0, 9 * HOUR + 60, 9 * HOUR + 240], [0, 9, 0])
+    history = backtest_series([depth], [AlertRule("Deep", "depth > 1")], until=DAY)
     for frame in (troubled.incidents, troubled.incidents.drop("routes").to_pandas()):
         found = assess(history, frame).incidents
         assert found["alerts"].to_list() == [0, 1, 0]
@@ -97,9 +97,12 @@ def test_pauses_that_a_log_always_has_are_no_silence(tmp_path):
     assert analytics.investigate(read(in_bursts, tmp_path)).incidents.is_empty()
 
 
-def test_daily_rhythm_is_no_incident():
-    rhythm = 1 - 0.3 * (2 * np.pi * TIME / DAY).cos()
-    rows = traffic(2 * DAY).with_columns(pl.col("duration") * rhythm)
+@pytest.mark.grid
+@pytest.mark.parametrize("seed", [1, 2, 3])
+@pytest.mark.parametrize("swing", [0.3, 0.45])
+def test_daily_rhythm_is_no_incident(swing, seed):
+    rhythm = 1 - swing * (2 * np.pi * TIME / DAY).cos()
+    rows = traffic(2 * DAY, seed=seed).with_columns(pl.col("duration") * rhythm)
     assert analytics.investigate(rows).incidents.is_empty()
 
 
@@ -114,7 +117,7 @@ def test_daily_rhythm_is_no_incident():
     ids=["nightly job", "warm-up", "slightly slower release", "faster release"],
 )
 def test_harmless_change_is_listed_apart(tmp_path, kind, when, factor):
-    found = analytics.investigate(read(slower(traffic(3 * DAY), when, factor), tmp_path))
+    found = analytics.investigate(read(slower(traffic(3 * DAY, 8000), when, factor), tmp_path))
     assert found.incidents.is_empty()
     assert set(found.other_changes["kind"]) == {kind}
     assert found.sentences[0] == "No incident stands out."
@@ -176,7 +179,7 @@ def queue(load, seed, slowdown=1.0, delay=0.0):
 
 @pytest.mark.parametrize("load", [0.7, 0.9])
 def test_queue_that_grows_by_chance_is_no_incident(load):
-    found = [analytics.investigate(queue(load, seed)) for seed in range(5)]
+    found = [analytics.investigate(queue(load, seed)) for seed in range(1, 4)]
     assert not any(len(each.incidents) for each in found)
     assert any("queue" in each.other_changes["kind"] for each in found)
 

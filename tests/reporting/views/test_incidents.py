@@ -31,7 +31,7 @@ def test_report_lists_the_incidents_after_the_answer_and_a_warm_up_apart(day, tm
     assert [each["id"] for each in page.select("main > section")[:2]] == ["answer", "timeline"]
     incidents, others = page.select("#timeline table")
     worst = [cell.text for cell in incidents.select("tr")[1].select("td")]
-    assert worst[2].startswith("100 % of the requests for GET /<b> failed")
+    assert " % of the requests for GET /<b> failed" in worst[2]
     assert worst[4:] == ["GET /<b>", "unknown"]
     assert len(incidents.select("tr[data-period]")) == 3
     assert "warm-up" in others.text

@@ -54,9 +54,10 @@ the time in which a queue builds up."""
 _FEWEST_HITS: Final = 5
 """Fewer failures or errors are single events, however unlikely."""
 
-_EDGE: Final = 0.1
-"""The share of an episode's length within which half of its rise must happen to be an edge. A sine
-gains a quarter of its rise in that time."""
+_EDGE, _SUDDEN = 0.1, 0.75
+"""At an edge, the second share of the rise happens within the first share of the episode's length.
+A step has all of it and a sine none, but bounds are put where the noise jumps: with a half, 2 of 9
+daily rhythms in sparse logs had an edge."""
 
 _QUARTILE: Final = 1.15
 """Three quarters of a normal distribution lie within so many standard deviations."""
@@ -283,8 +284,14 @@ class _Windows:
         high, low = self._stabilise(np.array([level, elsewhere]))
         gain = count * (high - low) ** 2
         step = max(round(_EDGE * (stop - first)), 1)
-        sharpest = max(self._jump(first, step), -self._jump(stop, step))
-        return _Span(first, stop, level, usual, rise, score, gain, sharpest >= (level - usual) / 2)
+        sharpest = max(self._edge(first, step), -self._edge(stop, step))
+        has_edge = sharpest >= _SUDDEN * (level - usual)
+        return _Span(first, stop, level, usual, rise, score, gain, has_edge)
+
+    def _edge(self, window: int, step: int) -> float:
+        """Return the jump at a window, less the slope that the series has on both sides of it."""
+        beside = [self._jump(window + each, step) for each in (-step, step)]
+        return self._jump(window, step) - sum(beside) / 2
 
     def _jump(self, window: int, step: int) -> float:
         """Return by how much the mean of some windows exceeds that of as many before them."""

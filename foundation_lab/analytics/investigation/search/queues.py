@@ -34,6 +34,9 @@ _LARGER_STEPS: Final = 1.35
 """A service that is slower by a factor makes steps that are larger by it. By chance, they were at
 most 1.23 times as large as usual."""
 
+_JUMP: Final = 2
+"""The largest of n exponential steps is twice the largest of n others in about 2 of n cases."""
+
 _LOWEST, _HIGHEST = 0.2, 1.6
 """The mean backlog of an excursion, in roots of its number of calls. For Poisson arrivals and
 exponential service times it is 0.89 with a standard deviation of 0.22 (the Airy distribution). An
@@ -64,9 +67,18 @@ def _is_queue_by_chance(change: Change, calls: pl.DataFrame) -> bool:
         return False
     if _mean_step(during) >= _LARGER_STEPS * _mean_step(usual) or _likeness(usual) < _QUEUEING:
         return False
+    if _has_jump(durations, is_inside):
+        return False
     # By Little's law, the rate times the wait is the number of calls that wait.
     backlog = len(usual) / usual_seconds * (during.mean() - np.quantile(usual, _FASTEST))
     return bool(_LOWEST <= backlog / math.sqrt(len(during)) <= _HIGHEST)
+
+
+def _has_jump(durations: Numbers, is_inside: Numbers) -> bool:
+    """Return whether a step in or near a period is far larger than any other, as of a delay."""
+    steps, places = np.abs(np.diff(durations)), np.flatnonzero(is_inside)
+    near = slice(max(places[0] - _FEWEST_CALLS, 0), places[-1] + _FEWEST_CALLS)
+    return bool(steps[near].max() > _JUMP * np.delete(steps, near).max(initial=0))
 
 
 def _mean_step(durations: Numbers) -> float:
