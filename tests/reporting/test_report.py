@@ -96,8 +96,8 @@ def test_page_shows_the_answer_latency_and_throughput_before_the_views(page: Pag
     without_data = ("replicas", "queue_depth", "hit_ratio")
     charts = [f"chart-{name.replace('_', '-')}" for name in CHARTS if name not in without_data]
     views = ["playback", "explore", "distribution"]
-    first = ["answer", "chart-latency", "chart-throughput"]
-    assert sections[:7] == [*first, charts[2], *views]
+    first = ["answer", "timeline", "chart-latency", "chart-throughput"]
+    assert sections[:8] == [*first, charts[2], *views]
 
 
 def test_charts_and_tables_show_the_wall_clock_unless_it_is_turned_off(shop, page) -> None:

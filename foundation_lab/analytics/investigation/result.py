@@ -103,9 +103,9 @@ class Investigation:
         unexamined: The sources that the recording has, but with too little data to be judged.
         scope: Says on which period or sample the result rests, unless it is all of the traffic.
         incidents: All incidents that the search found, the most harmful first. `start`, `end` and
-            `length` are in seconds. `symptom` says what users saw, `requests` how many there were
-            (in a silence, how many are missing), and `routes` to which routes it was confined, if
-            to any. `harm` counts the requests that failed or are missing; one that is ten times as
+            `length` are in seconds. `symptom` says what users saw, `routes` to which routes it was
+            confined, if to any, and `requests` how many they had (in a silence, how many they
+            lack). `harm` counts the requests that failed or are missing; one that is ten times as
             slow counts a quarter. `confidence` (``high`` or ``low``) is that this is an incident,
             `cause_confidence` that `service` caused it, and `evidence` is ``strong`` if both are
             high. `is_overload` is as above. A recording of one service names no cause. The frame

@@ -69,14 +69,12 @@ def describe_incident(
     else:
         suspects = change.suspects if table.has_several_services else []
         service, is_clear = suspects[0].service if suspects else None, False
-    is_gap = change.lead.signal is signals.SILENCE
-    requests = change.lead.observations if is_gap else table.count_requests(change.period)
     row: dict[str, object] = {
         "start": change.start,
         "end": change.end,
         "length": change.end - change.start,
         "symptom": describe_symptom(change, weight),
-        "requests": round(weight * requests),
+        "requests": round(weight * _count_requests(change, table)),
         "harm": weight * change.harm,
         "routes": list_routes(change),
         "confidence": "high" if change.is_sure else "low",
@@ -120,6 +118,17 @@ def list_routes(change: Change) -> list[str]:
     if change.lead.signal not in signals.SEEN_BY_USERS:
         return []
     return _confining_routes([e for e in change.episodes if e.signal is change.lead.signal])
+
+
+def _count_requests(change: Change, table: Table) -> float:
+    """Return the requests that are missing, or those of the routes that an incident concerned."""
+    lead = change.lead
+    if lead.signal is signals.SILENCE:
+        return lead.observations
+    if list_routes(change):
+        of_routes = [each for each in change.episodes if each.signal is lead.signal and each.name]
+        return sum(each.observations for each in of_routes)
+    return table.count_requests(change.period)
 
 
 def _confining_routes(episodes: list[Episode]) -> list[str]:

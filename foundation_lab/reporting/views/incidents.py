@@ -27,7 +27,7 @@ _STYLES: Final = {"high": "sure", "low": "unsure", None: "harmless"}
 _KEYS: Final = {
     "sure": ("var(--bad)", "incident"),
     "unsure": ("var(--wait)", "may be chance"),
-    "harmless": ("var(--line)", "no incident"),
+    "harmless": ("var(--soft)", "no incident"),
 }
 
 # Heights in a picture, in pixels, which follow from ``view.css``; a longer list scrolls.

@@ -65,7 +65,7 @@ def test_incidents_are_ranked_by_harm_and_say_whom_they_hit(troubled):
     worst = incidents.row(0, named=True)
     assert worst["routes"] == ["GET /cart"]
     assert worst["harm"] == pytest.approx(15_000 / 24 / 3, rel=0.15)
-    assert worst["requests"] == pytest.approx(15_000 / 24, rel=0.1)
+    assert sorted(incidents["requests"]) == pytest.approx([52, 208, 625], rel=0.15)
     assert incidents["routes"].list.len().to_list() == [1, 0, 0]
 
 
