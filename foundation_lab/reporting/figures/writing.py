@@ -324,6 +324,8 @@ def _axis(axis: Axis) -> Attributes:
         options["dtick"] = axis.step
     if axis.is_timeline and axis.scale == "linear":
         options["hoverformat"] = ".6~g"
+    if axis.scale == "log":
+        options["tickformat"] = ",.4~r"  # without a format, plotly labels 200 and 500 as 2 and 5
     return options | _visibility(axis)
 
 
