@@ -3,7 +3,7 @@
     python docs/notebook_pages.py [NOTEBOOK ...]
 
 The pages go to ``notebooks/with_outputs``, where a code host or an editor shows them. Charts and
-views become SVG files, a recording's summary plain HTML, and all other outputs text.
+views become SVG files, summaries and results plain HTML, and all other outputs text.
 Without arguments, all notebooks run.
 """
 
@@ -15,6 +15,7 @@ import shutil
 import sys
 from collections.abc import Iterator
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import nbformat
 from bs4 import BeautifulSoup
@@ -50,14 +51,21 @@ def main(names: list[str]) -> None:
     PAGES.mkdir(exist_ok=True)
     for path in map(Path, names) if names else sorted(NOTEBOOKS.glob("*.ipynb")):
         notebook = nbformat.read(path, as_version=4)
-        place = {"metadata": {"path": str(path.parent)}}
-        NotebookClient(notebook, timeout=CELL_SECONDS, resources=place).execute()
-        shutil.rmtree(PAGES / path.stem, ignore_errors=True)
-        for name, text in files(path.stem, notebook).items():
-            (PAGES / name).parent.mkdir(exist_ok=True)
-            (PAGES / name).write_text(text, encoding="utf-8", newline="\n")
+        with TemporaryDirectory() as folder:  # for the reports that notebooks write
+            shutil.copytree(NOTEBOOKS / "data", Path(folder, "data"))
+            place = {"metadata": {"path": folder}}
+            NotebookClient(notebook, timeout=CELL_SECONDS, resources=place).execute()
+        write_page(path.stem, notebook)
         print(PAGES / f"{path.stem}.md")
     (PAGES / "README.md").write_text(index(), encoding="utf-8", newline="\n")
+
+
+def write_page(name: str, notebook: NotebookNode) -> None:
+    """Replace the page of an executed notebook and its pictures."""
+    shutil.rmtree(PAGES / name, ignore_errors=True)
+    for path, text in files(name, notebook).items():
+        (PAGES / path).parent.mkdir(exist_ok=True)
+        (PAGES / path).write_text(text, encoding="utf-8", newline="\n")
 
 
 def files(name: str, notebook: NotebookNode) -> dict[str, str]:
@@ -108,10 +116,17 @@ def _outputs(cell: NotebookNode) -> Iterator[tuple[str, str]]:
         text = _COLOURS.sub("", output.get("text") or data.get("text/plain", "")).rstrip()
         if SVG in data:
             yield SVG, data[SVG]
-        elif HTML in data and text.startswith("<Recording"):
+        elif not text or _NO_TEXT.fullmatch(text):
+            continue
+        elif HTML in data and not _is_plain_frame(data[HTML]):
             yield HTML, data[HTML]
-        elif text and not _NO_TEXT.fullmatch(text):
+        else:
             yield "text/plain", _LOCAL_FOLDERS.sub("…", text)
+
+
+def _is_plain_frame(html: str) -> bool:
+    """Return whether an output is a table of polars or pandas, without a caption or units."""
+    return 'class="dataframe"' in html
 
 
 def _without_styles(html: str) -> str:

@@ -1,11 +1,10 @@
 """The README's examples run, and it shows their current outputs and picture."""
 
-import shlex
-
+import nbformat
 import pytest
 
 from tests.manual import outputs
-from tests.manual.blocks import COMMAND, README, ROOT, blocks_of, run_page
+from tests.manual.blocks import README, ROOT, blocks_of, run_command, run_page
 
 TEXT = (ROOT / "README.md").read_text(encoding="utf-8")
 
@@ -14,15 +13,22 @@ def test_readme_shows_what_its_examples_give(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     names = run_page(README, tmp_path)
 
-    assert names["sim"].recording.calls.height > 3000
+    assert names["change"].findings
+    assert not names["change"].regressions
     picture = outputs.picture_line(tmp_path / outputs.REPORT)
     assert picture in TEXT, "the picture is out of date: run `make outputs`"
 
 
-def test_installation_ends_with_the_first_example():
-    example, installation, *_ = blocks_of(README)
-    shown = shlex.split(COMMAND.match(example.text)[1])
-    assert shlex.split(installation.text.splitlines()[-1]) == [*shown, "--force"]
+def test_installation_ends_with_a_command_that_runs(tmp_path):
+    command = blocks_of(README)[0].text.splitlines()[-1]
+    code, printed = run_command(f"{command} --until 5 --no-report", tmp_path)
+    assert code == 0, printed
+
+
+def test_readme_and_tour_have_the_same_model():
+    model = blocks_of(README)[1].text.partition("def library")[2].strip()
+    tour = nbformat.read(ROOT / "notebooks/01_tour.ipynb", as_version=4)
+    assert tour.cells[1].source.partition("def library")[2] == model
 
 
 @pytest.mark.parametrize(

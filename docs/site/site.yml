@@ -11,20 +11,23 @@ nav:
       - evidence.md
       - glossary.md
   - Questions:
-      - start/slower_endpoint.md
+      - start/explore.md
+      - start/one_change.md
+      - start/test_without_sleep.md
+      - start/find_a_race.md
+      - start/report.md
       - start/what_broke.md
+      - start/slower_endpoint.md
       - start/replicas.md
       - start/alert_rule.md
-      - start/find_a_race.md
-      - start/simpy_clinic.md
-      - start/test_without_sleep.md
       - start/running_application.md
-  - Telemetry:
+      - start/simpy_clinic.md
+  - Analysis:
+      - analytics.md
+      - views.md
       - telemetry_files.md
       - large_files.md
       - servers.md
-      - views.md
-      - analytics.md
   - Models:
       - learning.md
       - scenarios.md

@@ -55,15 +55,15 @@ RECIPES = sorted({block.page for block in BLOCKS if block.language == "console"}
 
 
 README = "../README"
-"""The front page. Its commands use the files of the recipes to which it links."""
+"""The front page, whose blocks also run in order."""
 
 
 def prepare(page, folder):
     """Put the files into a folder that the commands of a page read."""
     shutil.copytree(ROOT / "notebooks/data", folder / "notebooks/data")
-    sources = ["start/find_a_race", "start/alert_rule"] if page == README else [page]
-    for block in (block for source in sources for block in blocks_of(source) if block.file):
-        (folder / block.file).write_text(block.text, encoding="utf-8")
+    for block in blocks_of(page):
+        if block.file:
+            (folder / block.file).write_text(block.text, encoding="utf-8")
 
 
 def run_page(page, folder):

@@ -28,10 +28,10 @@ from tests.manual.blocks import (
 )
 
 PICTURE = "docs/report.png"
-PICTURE_SIZE = "1300,762"
+PICTURE_SIZE = "1300,1215"
 """The window, in pixels, that shows a report's answer, its main figures and its first chart."""
-REPORT = "runs/shop_incident/report.html"
-"""The report that the README's first command writes."""
+REPORT = "library.html"
+"""The report that the README's example writes."""
 GAP = re.compile(r"^(\.\.\.\n)", re.MULTILINE)
 
 

@@ -1,4 +1,5 @@
 import re
+import shutil
 from base64 import b64decode
 from pathlib import Path
 
@@ -15,7 +16,7 @@ FIGURE = "application/vnd.plotly.v1+json"
 
 
 def executed(path: Path) -> nbformat.NotebookNode:
-    """Run all cells of a notebook; retry once if its kernel died or timed out."""
+    """Run a notebook in the current folder; retry once if its kernel died or timed out."""
     for attempt in (1, 2):
         notebook = nbformat.read(path, as_version=4)  # type: ignore[no-untyped-call]
         client = NotebookClient(
@@ -23,7 +24,6 @@ def executed(path: Path) -> nbformat.NotebookNode:
             timeout=120,
             startup_timeout=120,
             kernel_name="python3",
-            resources={"metadata": {"path": str(path.parent)}},
         )
         try:
             return client.execute()
@@ -51,13 +51,6 @@ def views(notebook: nbformat.NotebookNode) -> list[str]:
     return [re.sub("<.*?>", "", b64decode(each).decode()) for each in pictures]
 
 
-def check_what_went_wrong(notebook: nbformat.NotebookNode) -> None:
-    _, playback, explore = views(notebook)
-    assert "The cause is probably db" in str(displayed(notebook))
-    assert "12/12 busy" in playback
-    assert "waiting for a connection of db_pool" in explore
-
-
 def check_real_telemetry(notebook: nbformat.NotebookNode) -> None:
     assert "The cause is probably stock" in str(displayed(notebook))
     assert "waits for stock" in views(notebook)[0]
@@ -66,15 +59,26 @@ def check_real_telemetry(notebook: nbformat.NotebookNode) -> None:
     assert all(float(low) <= float(measured) <= float(high) for measured, _, low, high in rows)
 
 
-def check_first_run(notebook: nbformat.NotebookNode) -> None:
-    """Polars and pandas frames, the live figure and the explorer."""
-    shown = displayed(notebook)
-    pages = [str(bundle.get("text/html", "")) for bundle in shown]
-    assert len(views(notebook)) == 2
-    assert any("shape: (5, 9)" in page for page in pages), "a polars frame of events"
-    assert any("<th>75%</th>" in page for page in pages), "a pandas description"
-    assert any("<b>first_run</b> · seed" in page for page in pages), "the cell of a recording"
-    assert any("<b>Simulation</b>" in page for page in pages)
+def check_tour(notebook: nbformat.NotebookNode) -> None:
+    """Readers wait in a queue, which a larger database shortens; votes lose messages."""
+    shown = str(displayed(notebook))
+    assert "the cause is probably db" in shown
+    assert "Duration has no steady trend" in shown
+    assert "in the queue of db" in views(notebook)[0]
+    assert "Lost: vote" in shown
+    assert {"text/plain": "True"} in displayed(notebook)
+    assert "median 49.8 ms instead of 169 ms" in shown
+    assert "four requests at once" in Path("library.html").read_text(encoding="utf-8")
+
+
+def check_analyses_to_report(notebook: nbformat.NotebookNode) -> None:
+    """The shop slows down, payments fail, and the alert escalates three minutes after it fired."""
+    shown = str(displayed(notebook))
+    assert "Duration rises by" in shown
+    assert "The cause is probably payments" in shown
+    assert re.search(r"09:09:00 UTC +┆ on call +┆ firing", shown)
+    assert re.search(r"09:12:00 UTC +┆ team lead +┆ firing", shown)
+    assert "team lead" in Path("morning.html").read_text(encoding="utf-8")
 
 
 def check_what_if(notebook: nbformat.NotebookNode) -> None:
@@ -151,14 +155,14 @@ def check_simpy_clinic(notebook: nbformat.NotebookNode) -> None:
 
 
 CHECKS = {
-    "01_first_run": check_first_run,
-    "02_what_if": check_what_if,
+    "01_tour": check_tour,
+    "02_analyses_to_report": check_analyses_to_report,
     "03_tests_without_sleep": check_tests_without_sleep,
     "04_agents_under_failure": check_agents_under_failure,
     "05_alert_rules": check_alert_rules,
     "06_from_traces": check_from_traces,
     "07_experiments": check_experiments,
-    "08_what_went_wrong": check_what_went_wrong,
+    "08_what_if": check_what_if,
     "09_real_telemetry": check_real_telemetry,
     "10_simpy_clinic": check_simpy_clinic,
 }
@@ -169,8 +173,12 @@ CHECKS = {
 @pytest.mark.filterwarnings("ignore::DeprecationWarning", "ignore::ResourceWarning")
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
 @pytest.mark.grid
-def test_notebook_runs_and_displays_its_results(path: Path) -> None:
+def test_notebook_runs_and_displays_its_results(path, tmp_path, monkeypatch) -> None:
+    shutil.copytree(FOLDER / "data", tmp_path / "data")
+    monkeypatch.chdir(tmp_path)
     notebook = executed(path)
+    outputs = [output for cell in notebook.cells for output in cell.get("outputs", [])]
+    assert [output.text for output in outputs if "Warning" in output.get("text", "")] == []
     assert displayed(notebook)
     assert all("image/svg+xml" in each for each in displayed(notebook) if FIGURE in each)
     CHECKS[path.stem](notebook)

@@ -53,6 +53,8 @@ def test_page_has_each_text_and_picture_after_its_cell():
     outputs = [
         new_output("stream", text=f"\x1b[31m```\x1b[0m {sys.base_prefix}/a.py\n"),
         new_output("display_data", {"text/plain": "<IPython.core.display.HTML object>"}),
+        new_output("display_data", {"text/html": "<style></style>"}),
+        new_output("display_data", {"text/plain": "Trend()", "text/html": "<p>It rises.</p>"}),
         new_output("display_data", {"text/plain": "Figure", "image/svg+xml": "<svg/>"}),
     ]
     cells = [new_markdown_cell("# Why?"), new_code_cell("draw()", outputs=outputs)]
@@ -61,6 +63,7 @@ def test_page_has_each_text_and_picture_after_its_cell():
         "# Why?",
         "```python\ndraw()\n```",
         "````text\n``` …/a.py\n````",
+        "<blockquote><p>It rises.</p></blockquote>",
         "![Figure 1](why/1.svg)\n",
     ]
     assert written == {"why/1.svg": "<svg/>"}
