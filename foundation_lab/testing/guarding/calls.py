@@ -15,6 +15,7 @@ from itertools import islice
 from types import CodeType, FunctionType, MethodType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from foundation_lab.services import Server
 from foundation_lab.testing.guarding.activity import is_unstarted, unstarted
 from foundation_lab.testing.guarding.vacuous import VacuousWait
 
@@ -48,6 +49,8 @@ class CallLedger:
         attributes = getattr(component, "__dict__", None)
         for name in _call_methods(type(component)) if attributes is not None else ():
             vars(component).setdefault(name, MethodType(self._noting(component, name), component))
+        if isinstance(component, Server):
+            vars(component).setdefault("endpoint", self._following_endpoints(component))
 
     def settle(self, call: object) -> None:
         """Take a call as started, because it was handed over to be run."""
@@ -92,6 +95,24 @@ class CallLedger:
             return result
 
         return call
+
+    def _following_endpoints(self, server: Server) -> Any:
+        """Return the method `endpoint` of a server, whose functions note their calls."""
+
+        @wraps(server.endpoint)
+        def endpoint(*args: Any, **kwargs: Any) -> Any:
+            request: Any = type(server).endpoint(server, *args, **kwargs)
+
+            @wraps(request)
+            def call(*args: Any, **kwargs: Any) -> Any:
+                __tracebackhide__ = True
+                result, caller = request(*args, **kwargs), sys._getframe(1)
+                self._note(Place(caller.f_code, caller.f_lineno, request.name), result)
+                return result
+
+            return call
+
+        return endpoint
 
     def _note(self, place: Place, call: object) -> None:
         for _, earlier in list(islice(reversed(self._open.values()), _LOOKED_AT)):

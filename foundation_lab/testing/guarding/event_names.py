@@ -6,6 +6,7 @@ name without a class is in doubt only if it resembles a name that is known.
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
 from foundation_lab.telemetry.event import NAMESPACE, catalogue
@@ -100,6 +101,7 @@ def _is_related(stem: list[str], name: str) -> bool:
     """Return whether some words begin with the family of a name, or are its last word."""
     *groups, last = name.split(".")[1:]
     short = [group.rpartition("_")[2] for group in groups]  # "breaker" for "circuit_breaker"
-    if any(is_misspelt(stem[0], group) for group in groups) or letters(stem[0]) in short:
+    first = re.sub(r"ies$", "y", stem[0])  # other plurals differ by one letter, as slips do
+    if any(is_misspelt(first, group) for group in groups) or letters(first) in short:
         return True
     return len(stem) == 1 and is_misspelt(stem[0], last)

@@ -13,10 +13,14 @@ from datetime import date, timedelta
 from numbers import Real
 from typing import TYPE_CHECKING, Any, Final, get_origin
 
-from foundation_lab.errors import ServiceError
+from foundation_lab.errors import ServiceError, SessionFailed
 from foundation_lab.telemetry.event import OUTCOMES, Field, catalogue, fields_of
 from foundation_lab.testing.formatting import describe_got, describe_wanted
-from foundation_lab.testing.guarding.predicates import compared_texts, uses_only_its_argument
+from foundation_lab.testing.guarding.predicates import (
+    compared_texts,
+    returns_nothing,
+    uses_only_its_argument,
+)
 from foundation_lab.testing.guarding.spelling import choices, is_misspelt, is_misspelt_value
 from foundation_lab.testing.guarding.subject import (
     INTRODUCTIONS,
@@ -55,6 +59,8 @@ _OF_AGENTS: Final = ("agent_id", "from", "to", "session_id")
 
 def why_no_match(wanted: Wanted, subject: Subject) -> str | None:
     """Return why no event can have the expected fields, or ``None`` if one can."""
+    for predicate in filter(returns_nothing, [wanted.where, *wanted.conditions.values()]):
+        return f"{describe_wanted(predicate)} returns nothing, so no event fits; add 'return'"
     expected = wanted.conditions.items()
     compared = [pair for name, value in expected for pair in compared_texts(value, name)]
     for name, value in (*compared, *compared_texts(wanted.where), *expected):
@@ -115,14 +121,18 @@ class _Expected:
         family = "agent" if is_of_a_protocol else family_of(event)
         if not isinstance(self._value, str) or family is None:
             return None
-        if self._name in {"error", "final_error"} and family not in {"coordination", "telemetry"}:
-            return self._unknown_exception()
+        if self._name in {"error", "final_error"} and family != "telemetry":
+            return self._unknown_error(family)
         if event in INTRODUCTIONS:
             return None
-        if (family, self._name) == ("service", "kind"):
-            return self._none_of("kind of service", [part.kind for part in self._subject.parts])
-        if (family, self._name) == ("resource", "resource"):
-            return self._none_of("resource", self._subject.resources)
+        subject = self._subject
+        listed = {
+            ("service", "kind"): ("kind of service", [part.kind for part in subject.parts]),
+            ("resource", "resource"): ("resource", subject.resources),
+            ("server", "endpoint"): ("endpoint", subject.endpoints),
+        }
+        if (family, self._name) in listed:
+            return self._none_of(*listed[family, self._name])
         return self._unknown_name(family)
 
     def _none_of(self, what: str, known: list[str]) -> str | None:
@@ -154,11 +164,14 @@ class _Expected:
                 return f"{self._name} is never {given}; {choices(self._value, values)}"
         return None
 
-    def _unknown_exception(self) -> str | None:
+    def _unknown_error(self, family: str) -> str | None:
         if self._subject.is_imported:
             return None
         if any(cls.__name__ == self._value for cls in subclasses(BaseException)):
             return None
+        if family == "coordination":
+            reasons = [cls.reason for cls in subclasses(SessionFailed)] + ["cancelled"]
+            return self._none_of("error of a session", reasons)
         hint = choices(self._value, [cls.__name__ for cls in subclasses(ServiceError)])
         return f"{self._name} names an exception class, and none is called {self._value!r}; {hint}"
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import dis
-from itertools import takewhile
+from itertools import pairwise, takewhile
 from types import FunctionType
 from typing import TYPE_CHECKING, Final
 
@@ -22,6 +22,21 @@ def uses_only_its_argument(function: object) -> bool:
     if not isinstance(function, FunctionType) or function.__closure__ or function.__defaults__:
         return False
     return all(each.opname != "LOAD_GLOBAL" for each in dis.get_instructions(function))
+
+
+def returns_nothing(function: object) -> bool:
+    """Return whether a function returns ``None`` on every path, as one without ``return`` does."""
+    if not isinstance(function, FunctionType):
+        return False
+    steps = list(dis.get_instructions(function))
+    results = []
+    for before, step in pairwise(steps):
+        if step.opname == "RETURN_CONST":
+            results.append(step.argval is None)
+        elif step.opname == "RETURN_VALUE":
+            is_none = before.opname == "LOAD_CONST" and before.argval is None
+            results.append(is_none and not step.is_jump_target)
+    return bool(results) and all(results)
 
 
 def compared_texts(function: object, field: str | None = None) -> Iterator[tuple[str, str]]:

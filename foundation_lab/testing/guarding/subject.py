@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import cache, cached_property
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
-from foundation_lab.services import Backend, ResourceManager, Service
+from foundation_lab.services import Backend, ResourceManager, Server, Service
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import NAMESPACE, Event, catalogue
@@ -113,6 +113,12 @@ class Subject:
         managers = [each for each in components if isinstance(each, ResourceManager)]
         metrics = [name for each in managers for name in each.metrics()]
         return [name.removesuffix(".used") for name in metrics if name.endswith(".used")]
+
+    @cached_property
+    def endpoints(self) -> list[str]:
+        """The endpoints of the servers of a simulation."""
+        components = self._run.components.values() if isinstance(self._run, Simulation) else ()
+        return [name for each in components if isinstance(each, Server) for name in each.endpoints]
 
     def frames(self, names: list[str]) -> list[pl.DataFrame]:
         """Return the recorded events of each name."""

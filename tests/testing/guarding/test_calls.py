@@ -63,6 +63,11 @@ def of_a_server(sim, db, breaker):
     api.request()
 
 
+def of_an_endpoint(sim, db, breaker):
+    pay = Server(sim, "api").endpoint(lambda call: db.request(), "pay")
+    pay()
+
+
 def beside_a_sound_call(sim, db, breaker):
     sim.process(db.request())
     db.request()
@@ -72,7 +77,7 @@ def beside_a_sound_call(sim, db, breaker):
     "action",
     [
         bare, collected, without_yield_from, without_return, in_a_timer, in_a_coroutine,
-        of_a_server, beside_a_sound_call,
+        of_a_server, of_an_endpoint, beside_a_sound_call,
     ],
 )  # fmt: skip
 def test_call_that_never_started_warns_once(action) -> None:

@@ -18,6 +18,7 @@ from foundation_lab import (
     Event,
     ResourceManager,
     Retry,
+    Server,
     Service,
     ServiceError,
     Simulation,
@@ -164,6 +165,8 @@ IMPOSSIBLE = [
     ("shop.order.paid", {"status": ["settled", "open"]}, "lambda value"),
     ("shop.order.paid", {"items": "7"}, "of type float"),
     ("shop.order.paid", {"amount": 0.3}, "pytest.approx"),
+    ("mabeam.coordination.failed", {"error": "timed_out"}, "did you mean 'timeout'"),
+    ("circuit_breakers.*", {}, "no event is called"),
     (Door, {"position": "closed"}, "there are: 'open', 'shut'"),
 ]
 
@@ -202,7 +205,9 @@ POSSIBLE = [
     ("mabeam.agent.registered", {"agent_id": "dave"}),
     ("mabeam.agent.registered", {"capabilities": ["fly"]}),
     ("mabeam.agent.state_change", {"agent_id": "bob", "to": AgentState.FAILED}),
-    ("mabeam.coordination.failed", {"error": "no_majority_at_all"}),
+    ("mabeam.coordination.failed", {"error": "agent_lost"}),
+    ("mabeam.coordination.failed", {"error": "cancelled"}),
+    ("mabeam.coordination.failed", {"error": "ConnectionError"}),
     (DROPPED, {"to": "ann", "reason": "receiver_failed"}),
     (DROPPED, {"from_": "coordinator"}),
     ("shop.order.unpaid", {}),
@@ -301,6 +306,32 @@ def test_predicates_with_possible_texts_are_sound(recording) -> None:
         always("request.finished", outcome=lambda outcome: outcome != "cancelled"),
     ]
     assert [each.holds for each in judge(recording, *claims)] == [True] * 4
+
+
+def test_predicate_without_a_result_warns(recording) -> None:
+    def is_open(record):
+        _ = record["to"] == "open"
+
+    with pytest.warns(VacuousWait, match="is_open returns nothing"):
+        judge(recording, never(CHANGE, where=is_open)).check()
+
+
+def test_predicate_that_returns_on_one_path_only_is_sound(recording) -> None:
+    def is_late(record):
+        return True if record.time > 100 else None
+
+    judge(recording, never(CHANGE, where=is_late)).check()
+
+
+def test_endpoint_must_be_one_of_a_server_and_a_family_is_named_in_the_singular() -> None:
+    sim = shop()
+    Server(sim, "api").endpoint(lambda _: None, "pay")
+    Retry(sim, "again")
+    refuted(sim, "server.finished", {"endpoint": "pay"})
+    with pytest.warns(VacuousWait, match="no endpoint 'payment'"):
+        refuted(sim, "server.finished", {"endpoint": "payment"})
+    with pytest.warns(VacuousWait, match="no event is called 'retries"):
+        refuted(sim, "retries.*", {})
 
 
 def test_violation_that_nobody_reads_warns(recording) -> None:
