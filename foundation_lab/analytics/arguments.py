@@ -18,6 +18,9 @@ from foundation_lab.recording.dataframes import column_name, index_columns, is_p
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
 
+_ATTRIBUTES = ("route", "node")
+"""The columns that `Recording.with_attributes` adds to all calls."""
+
 _TABLES: Final = {
     "calls": "a recording, or rows of recording.calls",
     "events": "a recording, or rows of recording.events",
@@ -51,8 +54,10 @@ def require_columns(frame: pl.DataFrame, argument: str, names: Iterable[str]) ->
         if name not in frame.columns and argument in _TABLES:
             raise ValueError(f"{argument} has no column {name!r}; give {_TABLES[argument]}")
         if name not in frame.columns:
-            near = difflib.get_close_matches(name, frame.columns, n=3, cutoff=0.5)
+            near = difflib.get_close_matches(name, frame.columns, n=3)
             hint = f"did you mean {_listed(near)}" if near else f"it has {_listed(frame.columns)}"
+            if name in _ATTRIBUTES and {"sequence", "operation"} <= set(frame.columns):
+                hint = "recording.with_attributes() has the requests with this column"
             raise ValueError(f"{argument}={name!r} is not a column of the frame; {hint}")
 
 

@@ -18,6 +18,7 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.display import About, about_of, described, statistics_of
 from foundation_lab.analytics.subjects import (
+    are_samples,
     failures,
     refuse_several,
     rows_of,
@@ -266,7 +267,7 @@ class Timed(Generic[Frame]):
 
     def of_rows(self, rows: pl.DataFrame) -> Timed[Frame]:
         """Return the frame with only those of its rows that an analysis has chosen."""
-        return replace(self, rows=rows, _given=None)
+        return replace(self, rows=rows, _given=dataframes.with_facts_of(self._given, rows))
 
     def noting(self, *notes: str) -> Timed[Frame]:
         """Return the frame with further notes for the caption of its results."""
@@ -607,10 +608,15 @@ def as_floats(argument: str, values: Any) -> NDArray[np.float64]:
 
 
 def _value_name(rows: pl.DataFrame, given: object, column: str) -> str:
-    """Return the column to analyse; `duration` takes the place of a missing column `value`."""
+    """Return the column to analyse; `duration` takes the place of a missing column `value`.
+
+    Of the samples of imported metrics, `value` takes the place of `duration`.
+    """
     name = dataframes.column_name(column)
     if name in rows.columns:
         return name
+    if name == "duration" and are_samples(rows):
+        return "value"
     has_substitute = name == "value" and "duration" in rows.columns
     return dataframes.series_name(given) or ("duration" if has_substitute else name)
 

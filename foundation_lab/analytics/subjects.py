@@ -37,13 +37,15 @@ _ELSEWHERE: Final = {
         "analytics.messages(recording) gives the messages of its agents"
     ),
     SAMPLE: (
-        "its metrics are in recording.frame('metric.sample'); analyse its column 'value', with "
+        "its metrics are in recording.frame('metric.sample'); analyse that frame, with "
         "by=['metric', 'labels']"
+    ),
+    "log.record": (
+        "analytics.investigate(recording) finds new errors in its log messages, and "
+        "analytics.tumbling(recording.frame('log.record'), by='level') counts them over time"
     ),
 }
 """Where the data of a recording without calls are, by an event that it has."""
-
-_SESSIONS_ELSEWHERE: Final = "for the sessions of its agents, give recording.sessions"
 
 _IDENTIFIER: Final = re.compile(
     r"(?i)sequence|parent|cause|pid|(.*[\W_])?(id|port|status|status_code)"
@@ -117,13 +119,24 @@ def warn_of_rows(source: object, groups: Sequence[str] = ()) -> tuple[str, ...]:
         return ()
     if note := _mixture(source, groups):
         warn(note)
-    lacks_sessions = not (source.calls.is_empty() or source.sessions.is_empty())
-    return tuple(filter(None, [note, _SESSIONS_ELSEWHERE if lacks_sessions else None]))
+    return (*filter(None, [note]), *note_on_sessions(source))
+
+
+def note_on_sessions(source: object) -> list[str]:
+    """Return a note if a recording stands for its calls, although it has sessions of agents."""
+    if not isinstance(source, Recording) or source.calls.is_empty() or source.sessions.is_empty():
+        return []
+    return ["for the sessions of its agents, give recording.sessions"]
+
+
+def are_samples(rows: pl.DataFrame) -> bool:
+    """Return whether some rows are samples of imported metrics."""
+    return {"sequence", "metric", "labels", "value"} <= set(rows.columns)
 
 
 def warn_of_metrics(rows: pl.DataFrame, groups: Sequence[str]) -> tuple[str, ...]:
     """Warn if the groups mix the samples of several imported metrics; return the warning."""
-    if not {"sequence", "metric", "labels"} <= set(rows.columns) or "metric" in groups:
+    if not are_samples(rows) or "metric" in groups:
         return ()
     if (count := rows["metric"].n_unique()) <= 1:
         return ()

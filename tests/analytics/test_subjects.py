@@ -82,7 +82,7 @@ def test_remedies_for_recordings_without_calls_give_figures():
     assert waits["mean"][0] == pytest.approx(usage["mean_wait"][0])
     assert "model time" in waits._repr_html_()
 
-    with pytest.raises(ValueError, match=r"'metric.sample'.*'value'.*\['metric', 'labels'\]"):
+    with pytest.raises(ValueError, match=r"'metric.sample'.*\['metric', 'labels'\]"):
         analytics.trends(kinds.metrics())
     samples = kinds.metrics().frame("metric.sample")
     found = analytics.trends(samples, "value", by=["metric", "labels"])
@@ -139,7 +139,7 @@ def test_correlations_of_a_recording_are_those_of_durations_between_services():
     means = windows.pivot("service", index="window", values="duration").drop_nulls()
     for found in (analytics.correlations(recording), analytics.correlations(recording.calls)):
         together = found.filter(pl.col("p_value") < 0.05)
-        assert {*together["first"], *together["second"]} == {"api", "db", "readers"}
+        assert {*together["first"], *together["second"]} == {"api", "db"}
         pair = together.filter(first="db", second="api")
         assert pair["correlation"][0] == pytest.approx(np.corrcoef(means["db"], means["api"])[0, 1])
 

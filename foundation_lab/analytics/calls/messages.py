@@ -16,7 +16,7 @@ from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, as_polars, require_recording, seconds_in
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.sessions.table import sessions_of
+from foundation_lab.recording.sessions.table import TOO_LATE, sessions_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -272,8 +272,15 @@ def _described(rows: pl.DataFrame, title: str = "Messages between agents") -> pl
 
 
 def _counted(rows: pl.DataFrame) -> str:
+    """Count messages as the report does: a dropped one is late if its session had ended."""
     dropped = int((rows["outcome"] == "dropped").sum())
-    return count_text(len(rows), "message") + (f", {dropped:,} dropped" if dropped else "")
+    counts = {"dropped": dropped}
+    if "reason" in rows.columns:
+        reasons = rows.filter(outcome="dropped")["reason"].cast(pl.String)
+        late = int((reasons == TOO_LATE).sum())
+        counts = {"lost": dropped - late, "late": late}
+    details = [f"{count:,} {name}" for name, count in counts.items() if count]
+    return ", ".join([count_text(len(rows), "message"), *details])
 
 
 def _messages_of(given: Frame) -> Frame:

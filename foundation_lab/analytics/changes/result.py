@@ -9,10 +9,14 @@ from typing import TYPE_CHECKING, Final, Literal
 
 import polars as pl
 
+from foundation_lab.analytics.changes.search import LEAST_RATIO
 from foundation_lab.analytics.wording import duration_text, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
+
+_FEW_FAILURES: Final = 0.01
+"""A share of failures that is not worth a sentence while it may be chance."""
 
 _TABLE: Final = {
     "measure": pl.String(),
@@ -119,6 +123,15 @@ class Changes:
         return tuple(each for each in self.findings if each.is_regression)
 
     @property
+    def _doubtful(self) -> list[Change]:
+        """The rise of all failures, if it is large, may be chance, and nothing else names it."""
+        if any(each.measure == "errors" for each in (*self.findings, *self.undecided)):
+            return []
+        failures = [each for each in self.overall if each.measure == "errors"]
+        least = LEAST_RATIO["errors"]
+        return [each for each in failures if each.after > least * each.before + _FEW_FAILURES]
+
+    @property
     def table(self) -> pl.DataFrame:
         """The findings: measure, slice, before, after, ratio, low, high, requests and same_as."""
         columns = {name: [getattr(each, name) for each in self.findings] for name in _TABLE}
@@ -132,7 +145,13 @@ class Changes:
             return list(self.notes)
         lines = [str(each) for each in self.findings]
         lines += [_undecided_text(each) for each in self.undecided]
-        if not lines:
+        if lines:
+            lines += [
+                f"{share_text(each.after)} of {each.slice} failed instead of "
+                f"{share_text(each.before)}, but failures vary as much over time."
+                for each in self._doubtful
+            ]
+        else:
             lines = ["No slice changed by more than it varies over time."]
             lines += [
                 f"For all {self.noun}s: {each.summary}."

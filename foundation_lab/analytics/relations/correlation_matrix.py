@@ -9,8 +9,8 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.arguments import (
+    group_columns,
     positive_seconds,
-    require_columns,
     require_not_negative,
 )
 from foundation_lab.analytics.calls.call_trees import TREE
@@ -25,10 +25,11 @@ from foundation_lab.analytics.series.windows import (
     red_metrics,
     round_window,
 )
-from foundation_lab.analytics.subjects import measures_of, require_calls, unmixed, warn
+from foundation_lab.analytics.subjects import are_samples, measures_of, require_calls, unmixed, warn
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
+from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.recording import Recording
 
 if TYPE_CHECKING:
@@ -59,7 +60,7 @@ _SCHEMA = {
 def correlations(
     frame: Frame,
     column: str | Sequence[str] | None = None,
-    by: str | None = None,
+    by: str | Sequence[str] | None = None,
     window: float | str | None = None,
     *,
     max_lag: float | str | None = None,
@@ -73,6 +74,8 @@ def correlations(
 
     Of a recording or its calls, the series are the mean durations of the services; those of a
     single service are its rate, its error ratio and the mean duration of its successful calls.
+    Clients, and wrappers such as retries, repeat the durations of what they call. They are left out
+    if two other services remain, unless both `by` and `window` are given.
 
     The p-value is that of Pearson's correlation, using the effective sample size to account for
     autocorrelation (Bartlett, Journal of the Royal Statistical Society 98, 1935). It is multiplied
@@ -86,8 +89,8 @@ def correlations(
         column: With `by`, the numeric column to average. If it is omitted, rows are counted in the
             given `window`; without one, `value` or `duration` is averaged. Without `by`, the
             columns to compare; if omitted, all with numbers or durations, except identifiers.
-        by: Column whose values name the series. Of more than 500, those with the most rows are
-            compared, with a warning.
+        by: Columns whose values name the series. Of more than 500 series, those with the most rows
+            are compared, with a warning.
         window: Length of a window and step between lags, in seconds or as text: ``"5m"``. The
             default is that of `tumbling`, or for columns the usual distance between two rows.
         max_lag: Largest lag, likewise; by default 60 windows, and at most a quarter of the series.
@@ -116,7 +119,9 @@ def correlations(
         timed, series, length = _without_groups(frame, column, window, time)
     else:
         source = unmixed(frame, by) if window is None else frame
-        timed, series, length = _of_groups(source, column, by, window, time)
+        timed, series, length = _of_groups(
+            source, column, by, window, time, keeps_all=window is not None
+        )
     columns = [values.cast(pl.Float64).to_numpy() for values in series]
     values = np.array(columns).reshape(series.width, series.height)
     values = np.where(np.isfinite(values), values, np.nan)
@@ -168,6 +173,8 @@ def _without_groups(
 ) -> tuple[Timed[Frame], pl.DataFrame, float]:
     """Return the input, a column for each series with a row for each window, and their length."""
     timed = Timed.of(frame, time)
+    if column is None and are_samples(timed.rows):
+        return _of_groups(frame, "value", ["metric", "labels"], window, time)
     if column is not None:
         labels = [column] if isinstance(column, (str, int)) else column
         names = [dataframes.column_name(label) for label in labels]
@@ -185,15 +192,27 @@ def _without_groups(
 
 
 def _of_groups(
-    frame: Frame, column: Any, by: str, window: float | str | None, time: str
+    frame: Frame,
+    column: Any,
+    groups: str | Sequence[str],
+    window: float | str | None,
+    time: str,
+    *,
+    keeps_all: bool = False,
 ) -> tuple[Timed[Frame], pl.DataFrame, float]:
-    """Return what `_without_groups` returns, with a series for each value of `by`."""
+    """Return what `_without_groups` returns, with a series for each group."""
     timed = Timed.of(frame, time, column or dataframes.series_name(frame))
     if not timed.column and window is None:
         usual = [name for name in ("value", "duration") if name in timed.rows.columns]
         timed = Timed.of(frame, time, usual[0]) if usual else timed
-    require_columns(timed.rows, "by", [by])
-    rows = _keep_largest_groups(timed.rows, by)
+    groups = group_columns(timed.rows, groups)
+    if not groups:
+        raise ValueError("by is empty; name a column, or leave it out")
+    by, notes = groups[0], []
+    if groups == ["service"] and timed.column == "duration":
+        timed, notes = _set_aside_relays(timed, keeps_all=keeps_all)
+    rows = timed.rows.with_columns(_name_of_group(groups)) if groups[1:] else timed.rows
+    rows = _keep_largest_groups(rows, by)
     length = round_window(rows, by) if window is None else seconds(window, "window")
     rows = rows.with_columns(pl.col("time") - (timed.start_of_windows(length) or 0))
     needed = dict.fromkeys(filter(None, ["time", by, timed.column]))
@@ -206,7 +225,35 @@ def _of_groups(
             "of their durations, give column='duration'"
         )
     title = "Correlations of mean {}" if timed.column else "Correlations of counts"
-    return timed.used_by("correlations", title, [by], window=length), series, length
+    timed = timed.used_by("correlations", title, groups, window=length)
+    return timed.noting(*notes), series, length
+
+
+def _name_of_group(groups: Sequence[str]) -> pl.Expr:
+    """Return the values of several columns as one text; a metric without labels is just a name."""
+    values = [pl.col(name).cast(pl.String).replace("{}", None) for name in groups]
+    return pl.concat_str(values, separator=" ", ignore_nulls=True).alias(groups[0])
+
+
+def _set_aside_relays(timed: Timed[Frame], *, keeps_all: bool) -> tuple[Timed[Frame], list[str]]:
+    """Return the calls without the services that only pass calls on, and a note that names them."""
+    calls = timed.rows
+    if not {"kind", "sequence", "parent"} <= set(calls.columns) or not calls["parent"].count():
+        return timed, []
+    passes_on = (has_role("client") | has_role("wrapper")).all()
+    parents = calls["parent"].drop_nulls().cast(calls.schema["sequence"], strict=False)
+    has_callees = pl.col("sequence").is_in(parents.implode()).any()
+    services = calls.drop_nulls("service").group_by("service", maintain_order=True)
+    services = services.agg(is_relay=passes_on & has_callees)
+    relays = services.filter("is_relay")["service"]
+    if relays.is_empty():
+        return timed, []
+    names = ", ".join(relays.head(_NAMED)) + ", ..." * (len(relays) > _NAMED)
+    reason = "clients and wrappers repeat the durations of what they call"
+    if keeps_all or len(services) - len(relays) < 2:
+        return timed, [f"{reason}: {names}"]
+    others = calls.filter(~pl.col("service").is_in(relays.implode()))
+    return timed.of_rows(others), [f"left out: {names}, because {reason}"]
 
 
 def _keep_largest_groups(rows: pl.DataFrame, by: str) -> pl.DataFrame:

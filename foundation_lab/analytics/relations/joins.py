@@ -14,6 +14,7 @@ from foundation_lab.analytics.frames import Frame, Timed, as_polars, events_of, 
 from foundation_lab.analytics.subjects import lack_of_calls, warn
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.calls import IMPORTED
+from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.telemetry.events import coordination
@@ -182,6 +183,8 @@ def causes(events: Frame, sequence: int | str) -> Frame:
     """
     if isinstance(sequence, str):
         return cast("Frame", _causes_of_session(events, sequence))
+    if is_frame(sequence) or isinstance(sequence, dict):
+        raise TypeError("give one value, not rows: a session_id, or the sequence of an event")
     rows, back = as_polars(events_of(events))
     cause_of = _cause_of(rows, sequence)
     chain: list[int] = []
@@ -272,7 +275,7 @@ def _cause_of(events: pl.DataFrame, sequence: int) -> dict[int, int | None]:
     cause_of: dict[int, int | None] = dict(known.iter_rows())
     if sequence not in cause_of:
         raise ValueError(
-            f"sequence={sequence!r} is not an event of the frame; give one of its column"
+            f"sequence={sequence!r} is not an event of the frame; choose one of its values"
         )
     return cause_of
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
@@ -21,6 +22,8 @@ from foundation_lab.analytics.series.segmentation import (
     without_spikes,
 )
 from foundation_lab.analytics.subjects import unmixed
+from foundation_lab.analytics.wording import value_text
+from foundation_lab.clock import Clock
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.floats import Numbers
@@ -29,6 +32,10 @@ MAX_VALUES: Final = 20_000
 """The largest number of values: the search takes seconds for as many."""
 
 _LIKELIHOOD: Final = 7.35  # -2 log(1 - sqrt(0.95)), see `change_points`
+
+
+_NAMED: Final = 4
+"""The number of changes that the caption describes."""
 
 
 def change_points(
@@ -118,10 +125,26 @@ def change_points(
     found = pl.DataFrame(rows, schema=schema, orient="row")
     instants = points["time"]
     dated = found.with_columns(instants[found[name]].alias(name) for name in names)
-    return timed.summary(dated, *names)
+    return timed.noting(*_list_changes(dated, timed)).summary(dated, *names)
 
 
 # -- private ---------------------------------------------------------------------------------------
+
+
+def _list_changes(found: pl.DataFrame, timed: Timed[Frame]) -> list[str]:
+    """Return a sentence for each of the first changes, or that there is none."""
+    if found.is_empty():
+        return ["no change of level was found"] * bool(len(timed.rows))
+    clock = Clock.of(timed.origin or timed.about.start, timed.rows["time"][-1])
+    as_text = partial(value_text, is_seconds=timed.about.is_seconds)
+    sentences = []
+    for time, before, after in found.select("time", "before", "after").head(_NAMED).rows():
+        when = f"{clock.text(time)} {clock.zone}".rstrip()
+        verb = "rose" if after > before else "fell"
+        sentences.append(f"at {when}, the mean {verb} from {as_text(before)} to {as_text(after)}")
+    if len(found) > _NAMED:
+        sentences.append(f"these are the first of {len(found):,} changes")
+    return sentences
 
 
 def _interval(part: Numbers, change: int, least: int) -> tuple[int, int]:

@@ -8,6 +8,7 @@ dissolve by chance. So the series is its own yardstick:
 2. A candidate is an excursion if it lies far higher than any stretch of its length in the rest.
 3. Excursions would hide each other if they counted as the rest. So all candidates are set aside,
    and the weakest is put back until one passes the test, as in Rosner's test for several outliers.
+4. Two excursions become one if the values between them may be a lucky streak within it.
 
 The margins were measured on simulated queues; docs/evidence.md has the rates of error.
 """
@@ -110,7 +111,7 @@ def find_excursions(values: Numbers, scale: Scale) -> list[Excursion]:
         score = _score(blocks[candidate], rest, scale)
         if score and affected >= _FEWEST_AFFECTED:
             found.append(Excursion(begin, end, score))
-    return sorted(found)
+    return _join_across_streaks(values, sorted(found), scale.least_noise * math.sqrt(size))
 
 
 def fit_drift(values: Numbers) -> Numbers:
@@ -134,6 +135,29 @@ def fit_drift(values: Numbers) -> Numbers:
 
 
 # -- private ---------------------------------------------------------------------------------------
+
+
+def _join_across_streaks(
+    values: Numbers, excursions: list[Excursion], least_noise: float
+) -> list[Excursion]:
+    """Return the excursions, with those joined between which the values are low only by chance.
+
+    While half of the calls fail, ten may well succeed in a row; that is no recovery.
+    """
+    joined = excursions[:1]
+    for later in excursions[1:]:
+        earlier = joined[-1]
+        gap = values[earlier.end : later.begin]
+        inside = np.append(values[earlier.begin : earlier.end], values[later.begin : later.end])
+        is_streak = False
+        if 0 < len(gap) < len(inside):
+            standard_error = max(inside.std(), least_noise) / math.sqrt(len(gap))
+            is_streak = inside.mean() - gap.mean() < _LEAST_SCORE * standard_error
+        if is_streak:
+            joined[-1] = Excursion(earlier.begin, later.end, max(earlier.score, later.score))
+        else:
+            joined.append(later)
+    return joined
 
 
 def _find_candidates(blocks: Numbers, scale: Scale) -> list[slice]:

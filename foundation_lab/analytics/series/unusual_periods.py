@@ -17,7 +17,7 @@ from foundation_lab.analytics.series.excursions import (
     find_excursions,
     fit_drift,
 )
-from foundation_lab.analytics.subjects import lack_of_calls, unmixed
+from foundation_lab.analytics.subjects import lack_of_calls, note_on_sessions, unmixed
 from foundation_lab.analytics.wording import count_text, duration_text, share_text
 from foundation_lab.clock import Clock
 from foundation_lab.recording.sessions.table import are_sessions
@@ -100,7 +100,8 @@ def find_unusual_periods(frame: Frame, by: str | Sequence[str], time: str) -> Fr
     if max(drifts, default=0.0) > math.log(_NOTABLE_DRIFT):
         notes.append("a steady change of the durations counts as usual; analytics.trend shows it")
     series = cast("pl.DataFrame", timed.about.series).with_columns(calls["outcome"])
-    timed = replace(timed, about=replace(timed.about, series=series, time="time")).noting(*notes)
+    timed = replace(timed, about=replace(timed.about, series=series, time="time"))
+    timed = timed.noting(*notes, *note_on_sessions(frame))
     seconds = ["duration", "baseline"] if timed.about.is_seconds else []
     return timed.converted(found, "time", "end", seconds=seconds)
 
@@ -186,7 +187,7 @@ def _list_periods(found: pl.DataFrame, timed: Timed[Any]) -> list[str]:
     """Return a sentence for each of the clearest periods."""
     if found.is_empty():
         return ["no period was unusually slow or had unusually many failures"]
-    clock = Clock.of(timed.origin, timed.rows["time"][-1])
+    clock = Clock.of(timed.origin or timed.about.start, timed.rows["time"][-1])
     as_text = duration_text if timed.about.is_seconds else "{:.3g}".format
     clearest = found.sort("score", descending=True, maintain_order=True).head(_MOST_SENTENCES)
     sentences = []

@@ -51,6 +51,7 @@ def _verdict(result: Changes) -> str:
     doubt = "That came in a few bursts, so it may be chance."
     sentences += [f"{_finding(each)} {doubt}" for each in result.undecided[:_NAMED]]
     if sentences:
+        sentences += [f"{_finding(each)} That may be chance." for each in result._doubtful]
         return " ".join(sentences)
     differing = [each for each in result.overall if len(set(_values(each))) > 1]
     if not differing:

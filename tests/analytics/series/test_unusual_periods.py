@@ -1,7 +1,7 @@
 """Unusual periods of calls: injected faults are found, and healthy queues have none."""
 
 import os
-from datetime import datetime
+from datetime import UTC, datetime
 
 import numpy as np
 import polars as pl
@@ -16,6 +16,7 @@ from foundation_lab import (
     Window,
     Workload,
     exponential,
+    formats,
     inject,
     lab,
     poisson,
@@ -23,6 +24,7 @@ from foundation_lab import (
 from foundation_lab.analytics import anomalies
 from foundation_lab.analytics.display import about_of
 from foundation_lab.reporting import charts
+from tests.recording.sessions import teams
 
 TRIALS = int(os.environ.get("FOUNDATION_LAB_TRIALS", "10"))
 ROWS = np.arange(2000)
@@ -207,3 +209,29 @@ def test_fault_is_found_and_chance_is_not(kind):
     print(kind, false_alarms, found)  # noqa: T201 - for -s
     assert false_alarms <= 0.1
     assert found >= (0.3 if kind == "90 % busy" else 0.8)
+
+
+def test_a_lucky_streak_does_not_split_a_period_of_failures():
+    failed = FAULT & (ROWS % 5 < 2) & ~((ROWS >= 890) & (ROWS < 912))
+    found = anomalies(calls(np.full(len(ROWS), 0.1), failed))
+    assert found.select("time", "end").rows() == [(800, 996)]
+
+
+def test_a_short_recovery_from_an_outage_splits_it():
+    failed = FAULT & ~((ROWS >= 890) & (ROWS < 912))
+    found = anomalies(calls(np.full(len(ROWS), 0.1), failed))
+    assert found.select("time", "end").rows() == [(800, 889), (912, 999)]
+
+
+def test_periods_of_a_recording_with_a_date_have_clock_times():
+    rows = calls(np.full(len(ROWS), 0.1), FAULT)
+    ends = pl.lit(datetime(2026, 5, 4, 9, tzinfo=UTC)) + pl.duration(seconds="sequence")
+    log = rows.select("outcome", time=ends, duration_ms=100)
+    found = anomalies(formats.read_calls(log))
+    assert "From 09:13:20 to 09:16:39 UTC" in about_of(found).caption
+    assert charts.plot(found).layout.xaxis.type == "date"
+
+
+def test_periods_of_requests_say_that_they_leave_out_the_sessions():
+    sim, _ = teams.votes(loss=0.2, until=30, with_requests=True)
+    assert "recording.sessions" in about_of(anomalies(sim.recording)).caption

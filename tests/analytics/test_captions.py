@@ -1,0 +1,85 @@
+"""A caption names what an engineer would point at, and a remedy that it gives works."""
+
+import polars as pl
+import pytest
+
+from foundation_lab import analytics, formats
+from foundation_lab.analytics.display import about_of
+from foundation_lab.reporting.documents.comparison import comparison
+from tests.analytics import kinds
+
+
+def caption(result):
+    return about_of(result).caption
+
+
+def names(pairs):
+    return {*pairs["first"], *pairs["second"]}
+
+
+def test_a_client_is_not_correlated_with_what_it_calls():
+    pairs = analytics.correlations(kinds.nested())
+    assert names(pairs) == {"api", "db", "index"}
+    assert "Left out: readers" in caption(pairs)
+
+
+def test_with_a_window_the_client_stays_and_the_caption_says_what_it_is():
+    pairs = analytics.correlations(kinds.nested(), "duration", by="service", window="2s")
+    assert "readers" in names(pairs)
+    assert "repeat the durations of what they call: readers" in caption(pairs)
+
+
+@pytest.mark.parametrize(
+    "analysis", [analytics.percentiles, analytics.moving_average, analytics.trends]
+)
+def test_the_remedy_for_imported_metrics_works(analysis):
+    samples = kinds.metrics().frame("metric.sample")
+    result = analysis(samples, by=["metric", "labels"])
+    assert set(result["metric"]) == {"cpu", "queue"}
+
+
+@pytest.mark.parametrize("by", [None, ["metric", "labels"]])
+def test_imported_metrics_are_correlated_with_each_other(by):
+    table = pl.DataFrame({"time": range(60)}).with_columns(cpu=pl.col("time") ** 2 % 17)
+    recording = formats.read_series(table.with_columns(idle=100 - pl.col("cpu")))
+    pairs = analytics.correlations(recording.frame("metric.sample"), by=by)
+    assert pairs.select("first", "second", "correlation").rows() == [
+        ("cpu", "idle", pytest.approx(-1))
+    ]
+
+
+def test_a_missing_route_leads_to_the_frame_that_has_it():
+    with pytest.raises(ValueError, match=r"recording.with_attributes\(\)"):
+        analytics.percentiles(kinds.access_log(), by="route")
+    assert len(analytics.percentiles(kinds.access_log().with_attributes(), by="route")) == 1
+
+
+def test_change_points_say_when_and_how_much():
+    load = pl.DataFrame({"time": range(40), "value": [5, 6] * 10 + [9, 8] * 10})
+    assert "At 20 s, the mean rose from 5.5 to 8.5" in caption(analytics.change_points(load))
+    assert "No change of level" in caption(analytics.change_points(load.head(20)))
+
+
+def test_messages_are_counted_as_lost_or_late_as_in_the_report():
+    lost, late = kinds.agents().sessions.select("lost", "late").sum().row(0)
+    assert f"{lost} lost, {late} late" in caption(analytics.messages(kinds.agents()))
+
+
+def test_causes_of_a_row_name_the_column_to_give():
+    recording = kinds.agents()
+    with pytest.raises(TypeError, match="session_id"):
+        analytics.causes(recording, recording.sessions.head(1))
+
+
+def test_a_rise_of_failures_that_may_be_chance_is_not_hidden_by_another_finding():
+    number = pl.int_range(600, eager=True)
+    outage = number.is_between(200, 259)
+
+    def side(duration, failed):
+        outcome = pl.when(failed).then(pl.lit("error")).otherwise(pl.lit("ok"))
+        return pl.select(time=number, duration=duration + number % 7 / 1000, outcome=outcome)
+
+    changes = analytics.what_changed(side(0.1, outage), side(0.3, outage | (number % 6 == 0)))
+    assert [each.measure for each in changes.findings] == ["latency"]
+    assert "25 % of all requests failed instead of 10 %" in repr(changes)
+    assert "25 % failed instead of 10 %" in comparison(changes).opening.sentence
