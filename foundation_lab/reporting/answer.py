@@ -257,10 +257,7 @@ def _other_trouble(evidence: Evidence, summary: Summary) -> list[str]:
     found, requests, run = [], summary.requests, summary.run
     if run.error is not None:
         found.append("the run ended with an error")
-    if failed := sum(each.failed for each in summary.protocols):
-        started = sum(each.started for each in summary.protocols)
-        found.append(f"{failed:,} of {count_text(started, 'session')} of agents failed")
-    found += of_agents.changes_for_the_worse(evidence.recording)
+    found += of_agents.trouble(evidence.recording, summary)
     # By Little's law, the rate times the latency are in flight at any time.
     usual = (requests.throughput or 0) * (requests.latency.max or 0)
     if requests.in_flight > 2 * usual + 10:

@@ -301,7 +301,7 @@ def _view_of(subject: object, title: str | None) -> View:
         hint = "; give its .recording" if hasattr(subject, "recording") else ""
         raise TypeError(
             "a report is about a recording, a sweep or the result of what_changed, not about "
-            f"a {type(subject).__name__}{hint or '; other results go into sections=[...]'}"
+            f"this {type(subject).__name__}{hint or '; other results go into sections=[...]'}"
         )
     return view if title is None else replace(view, title=title)
 

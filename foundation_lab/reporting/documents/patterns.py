@@ -12,14 +12,17 @@ import polars as pl
 
 from foundation_lab import analytics
 from foundation_lab.analytics.display import About
-from foundation_lab.analytics.series.drift import LEAST_CHANGE
+from foundation_lab.analytics.series.drift import LEAST_CHANGE, Drift
+from foundation_lab.analytics.series.excursions import FEWEST_VALUES
 from foundation_lab.recording.call_roles import kinds_with_role
 from foundation_lab.recording.calls import incoming_among
+from foundation_lab.recording.sessions.table import noun_for
 from foundation_lab.reporting.answer import drift_text, listed
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, period
 from foundation_lab.reporting.drawing.timeline import TimeColumn, Timeline
+from foundation_lab.reporting.of_agents import findings as of_agents
 from foundation_lab.reporting.of_results import series_plots
 from foundation_lab.reporting.of_results.plots import plot
 from foundation_lab.reporting.palette import BLACK, BLUE, RED, translucent
@@ -27,6 +30,7 @@ from foundation_lab.reporting.units import duration_text, share_text, unit_of
 
 if TYPE_CHECKING:
     from foundation_lab.clock import Clock
+    from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.drawing.chart import Chart
     from foundation_lab.reporting.evidence import Evidence
 
@@ -39,7 +43,9 @@ _STRONG: Final = 0.5
 _CHANCE: Final = 0.01
 """The p-value, corrected for the number of pairs, below which a correlation is named."""
 
-_NAMED: Final = 3
+_IS_STRONG: Final = (pl.col("correlation").abs() >= _STRONG) & (pl.col("p_value") < _CHANCE)
+
+_HEADINGS: Final = ("Trend", "Correlations", "Unusual periods")
 
 
 class Pattern(NamedTuple):
@@ -51,21 +57,49 @@ class Pattern(NamedTuple):
 
 
 def patterns(evidence: Evidence, clock: Clock) -> list[Pattern]:
-    """Return the three findings; none for a recording without requests."""
-    if evidence.requests.is_empty():
+    """Return the three findings on requests, or else on sessions of agents, or else none."""
+    recording = evidence.recording
+    if len(evidence.requests):
+        trend = _trend(
+            evidence.drift, recording, "latency", has_periods=bool(evidence.passing_periods)
+        )
+        findings = [trend, _correlations(evidence), _periods(evidence, clock)]
+    elif len(recording.sessions):
+        findings = _of_sessions(recording, clock)
+    else:
         return []
-    return [
-        Pattern("Trend", *_trend(evidence)),
-        Pattern("Correlations", *_correlations(evidence)),
-        Pattern("Unusual periods", *_periods(evidence, clock)),
-    ]
+    return [Pattern(heading, *each) for heading, each in zip(_HEADINGS, findings, strict=True)]
 
 
-def _trend(evidence: Evidence) -> tuple[str, Chart | None]:
-    drift = evidence.drift
+def _of_sessions(recording: Recording, clock: Clock) -> list[tuple[str, Chart | None]]:
+    sessions, periods = recording.sessions, of_agents.unusual_periods(recording)
+    subject = f"the duration of {noun_for(sessions['protocol'].unique())}s"
+    trend = _trend(of_agents.drift(recording), recording, subject, has_periods=len(periods) > 0)
+    if len(sessions) < FEWEST_VALUES:
+        too_few = "There are too few sessions to find one.", None
+        return [trend, too_few, too_few]
+
+    pairs = analytics.correlations(sessions, ["duration", "lost"], max_lag=0)
+    correlation = f"{subject.capitalize()} does not clearly follow the number of lost messages."
+    for strength in pairs.filter(_IS_STRONG)["correlation"]:
+        correlation = (
+            f"{subject.capitalize()} follows the number of lost messages ({strength:.2f})."
+        )
+    worst_first = periods.sort("score", descending=True, maintain_order=True)
+    spans = worst_first.select("time", "end", "finding").rows()
+    unusual = (
+        (_spans_text(spans, clock), plot(periods)) if spans else ("No period stands out.", None)
+    )
+    return [trend, (correlation, None), unusual]
+
+
+def _trend(
+    drift: Drift | None, recording: Recording, subject: str, *, has_periods: bool
+) -> tuple[str, Chart | None]:
     if drift is None:
-        return "Too few successful requests have a duration to look for a trend.", None
-    start = "Apart from the unusual periods, latency" if evidence.passing_periods else "Latency"
+        rows = "requests" if subject == "latency" else "sessions"
+        return f"Too few successful {rows} have a duration to look for a trend.", None
+    start = f"Apart from the unusual periods, {subject}" if has_periods else subject.capitalize()
     if drift.trend is None:
         if max(drift.first, drift.last) <= LEAST_CHANGE * min(drift.first, drift.last):
             return f"{start} has no trend of more than {share_text(LEAST_CHANGE - 1)}.", None
@@ -76,9 +110,7 @@ def _trend(evidence: Evidence) -> tuple[str, Chart | None]:
         )
     about = About(column="duration", is_seconds=True)
     chart = series_plots.trend(drift.trend, drift.series, about)
-    ends = TimeColumn(drift.series["time"]).at(
-        pl.Series(evidence.recording.horizon, dtype=pl.Float64)
-    )
+    ends = TimeColumn(drift.series["time"]).at(pl.Series(recording.horizon, dtype=pl.Float64))
     (panel,) = chart.panels
     x = Axis(range=(ends[0], ends[1]), is_timeline=True)
     y = replace(
@@ -108,7 +140,7 @@ def _correlations(evidence: Evidence) -> tuple[str, Chart | None]:
     if not pairs["correlation"].count():
         return "The services have too few calls, or too even durations, to compare them.", None
     strength = pl.col("correlation").abs()
-    strong = pairs.filter(strength >= _STRONG, pl.col("p_value") < _CHANCE)
+    strong = pairs.filter(_IS_STRONG)
     scope = f", among the {_MOST_SERVICES} busiest of {len(counts):,}" * (
         len(counts) > _MOST_SERVICES
     )
@@ -138,11 +170,15 @@ def _periods(evidence: Evidence, clock: Clock) -> tuple[str, Chart | None]:
         spans.append((start, end, f"probably {service}" if is_named else ""))
     if not spans:
         return f"No period stands out{' from the trend' * (found.start is not None)}.", None
+    return _spans_text(spans, clock), _chart_of_periods(evidence, spans)
+
+
+def _spans_text(spans: list[tuple[float, float, str]], clock: Clock) -> str:
     texts = [clock.period(start, end) + f" ({note})" * bool(note) for start, end, note in spans]
     count = (
         f"{len(spans)} periods stand out, the worst first" if spans[1:] else "One period stands out"
     )
-    return f"{count}: {listed(texts)}.", _chart_of_periods(evidence, spans)
+    return f"{count}: {listed(texts)}."
 
 
 def _chart_of_periods(evidence: Evidence, spans: list[tuple[float, float, str]]) -> Chart | None:

@@ -109,10 +109,9 @@ def with_incidents_drawn(chart: Chart) -> Chart:
 
 
 def _fault_bands(chart: Chart) -> list[Box]:
-    bands = (
-        period(fault.start, fault.end, FAULT_FILL, outline=_FAULT_OUTLINE, panel=None)
-        for fault in chart.faults
-    )
+    """Return a band for each period of a fault; faults of the same period share one."""
+    spans = dict.fromkeys((fault.start, fault.end) for fault in chart.faults)
+    bands = (period(*span, FAULT_FILL, outline=_FAULT_OUTLINE, panel=None) for span in spans)
     return [replace(band, name="fault on") for band in bands]
 
 

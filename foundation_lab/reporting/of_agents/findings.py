@@ -9,17 +9,23 @@ from weakref import WeakKeyDictionary
 import polars as pl
 
 from foundation_lab.analytics.calls.session_causes import absences, ending_text, explain
-from foundation_lab.analytics.investigation import Investigation, investigate
-from foundation_lab.analytics.series.drift import drift_of
+from foundation_lab.analytics.series.anomalies import anomalies
+from foundation_lab.analytics.series.drift import Drift, drift_of
 from foundation_lab.recording.sessions.table import noun_for, sessions_of
-from foundation_lab.reporting.units import duration_text, share_text
+from foundation_lab.reporting.units import count_text, duration_text, share_text
+from foundation_lab.telemetry.events import agent
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.calls.session_causes import Explanation
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.summary.summary import Summary
 
-_INVESTIGATED: Final[WeakKeyDictionary[Recording, Investigation]] = WeakKeyDictionary()
+_PERIODS: Final[WeakKeyDictionary[Recording, pl.DataFrame]] = WeakKeyDictionary()
+
+_MODEL_CALL: Final = "foundation.model.call"
+
+_NAMED: Final = 2
+"""The number of unusual periods that the answer describes."""
 
 
 class KeyFigure(NamedTuple):
@@ -53,27 +59,42 @@ def key_figures(recording: Recording, summary: Summary) -> list[KeyFigure]:
     return figures
 
 
-def changes_for_the_worse(recording: Recording) -> list[str]:
-    """Describe a steady rise of the sessions' durations, and the period that stands out."""
-    found = _investigation(recording)
-    if found is None:
-        return []
-    noun, drift = noun_for(recording.sessions["protocol"].unique()), drift_of(recording.sessions)
-    clauses, changes = [], []
-    during, usual = found.during, found.before
-    if drift is not None and drift.rises and drift.is_steady:
-        first, last = duration_text(drift.first), duration_text(drift.last)
-        clauses.append(f"the duration of {noun}s rose steadily from about {first} to {last}")
-    elif during.p50 is not None and usual.p50 is not None and during.p50 > usual.p50:
-        times = duration_text(during.p50), duration_text(usual.p50)
-        changes.append(f"the median {noun} took {times[0]} instead of {times[1]}")
-    if during.errors > usual.errors:
-        shares = share_text(during.errors), share_text(usual.errors)
-        changes.insert(0, f"{shares[0]} of the {noun}s failed instead of {shares[1]}")
-    if changes and found.start is not None and found.end is not None:
-        period = recording.clock.period(found.start, found.end)
-        clauses.append(f"from {period}, {' and '.join(changes)}")
+def trouble(recording: Recording, summary: Summary) -> list[str]:
+    """Return what went wrong with agents, their sessions and their language models, as clauses."""
+    clauses = []
+    if failed := sum(each.failed for each in summary.protocols):
+        started = sum(each.started for each in summary.protocols)
+        clauses.append(f"{failed:,} of {count_text(started, 'session')} of agents failed")
+    if len(recording.sessions):
+        clauses += _changes_for_the_worse(recording)
+    elif lost := sum(each.lost for each in summary.protocols):  # no outcome shows their effect
+        sent = sum(each.sent for each in summary.protocols)
+        clauses.append(f"agents lost {lost:,} of {count_text(sent, 'message')}")
+    if agent.StateChange.event_name in recording.counts:
+        states = recording.frame(agent.StateChange).unique("agent_id", keep="last")
+        if down := states.filter(to="failed").height:
+            clauses.append(f"{count_text(down, 'agent')} crashed and stayed down")
+    if _MODEL_CALL in recording.counts and not summary.requests.started:
+        outcomes = recording.frame(_MODEL_CALL)["outcome"]
+        if failed := int((outcomes != "ok").sum()):
+            calls = count_text(len(outcomes), "call")
+            clauses.append(f"{failed:,} of {calls} to language models failed")
     return clauses
+
+
+def unusual_periods(recording: Recording) -> pl.DataFrame:
+    """Return the result of `anomalies` for the sessions of a recording."""
+    if recording not in _PERIODS:
+        _PERIODS[recording] = anomalies(recording.sessions)
+    return _PERIODS[recording]
+
+
+def drift(recording: Recording) -> Drift | None:
+    """Return the drift of the durations of sessions, apart from their unusual periods."""
+    rows = recording.sessions
+    for start, end in unusual_periods(recording).select("time", "end").rows():
+        rows = rows.filter(~pl.col("time").is_between(start, end))
+    return drift_of(rows)
 
 
 def reasons(recording: Recording, summary: Summary) -> list[tuple[str, str]]:
@@ -92,28 +113,43 @@ def telling_session(recording: Recording) -> Explanation | None:
 
     It is the middle one of the failures in the period that stands out, or else of all failures.
     """
-    found = _investigation(recording)
-    if found is None:
+    if recording.sessions.is_empty():
         return None
     ended = sessions_of(recording).ended
     failed = ended.drop_nulls("error")
     if failed.is_empty():
         return explain(recording, ended.sort("duration", maintain_order=True).row(-1, named=True))
-    if found.start is not None:
-        during = failed.filter(pl.col("time").is_between(found.start, found.end))
+    periods = unusual_periods(recording).filter(pl.col("finding").str.contains("failing"))
+    if len(periods):
+        start, end = periods.sort("score").select("time", "end").row(-1)
+        during = failed.filter(pl.col("time").is_between(start, end))
         failed = failed if during.is_empty() else during
     alike = failed.filter(error=Counter(failed["error"]).most_common(1)[0][0])
     return explain(recording, alike.row(len(alike) // 2, named=True))
 
 
-def _investigation(recording: Recording) -> Investigation | None:
-    """Return the investigation of the sessions as if they were requests, if there are any."""
-    if recording.sessions.is_empty():
-        return None
-    if recording not in _INVESTIGATED:
-        rows = recording.sessions.select("start", "time", "duration", "outcome", route="protocol")
-        _INVESTIGATED[recording] = investigate(rows)
-    return _INVESTIGATED[recording]
+def _changes_for_the_worse(recording: Recording) -> list[str]:
+    """Describe a rise of the sessions' durations, and the clearest of their unusual periods."""
+    noun, clauses = noun_for(recording.sessions["protocol"].unique()), []
+    if (course := drift(recording)) is not None and course.rises:
+        first, last = duration_text(course.first), duration_text(course.last)
+        verb = "rose steadily" if course.is_steady else "rose"
+        clauses.append(f"the duration of {noun}s {verb} from about {first} to {last}")
+    periods = unusual_periods(recording)
+    clearest = periods.sort("score", descending=True, maintain_order=True).head(_NAMED)
+    for row in clearest.sort("time").iter_rows(named=True):
+        changes = []
+        if "failing" in row["finding"]:
+            shares = share_text(row["error_ratio"]), share_text(row["usual_error_ratio"])
+            changes.append(f"{shares[0]} of the {noun}s failed instead of {shares[1]}")
+        if "slow" in row["finding"]:
+            times = duration_text(row["duration"]), duration_text(row["baseline"])
+            changes.append(f"the median {noun} took {times[0]} instead of {times[1]}")
+        period = recording.clock.period(row["time"], row["end"])
+        clauses.append(f"from {period}, {' and '.join(changes)}")
+    if others := len(periods) - len(clearest):
+        clauses.append(f"{noun}s were unusual in {count_text(others, 'other period')}")
+    return clauses
 
 
 def _failures(recording: Recording) -> str:

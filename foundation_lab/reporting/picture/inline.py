@@ -153,10 +153,11 @@ def _incidents(chart: Chart, scale: Scale) -> str:
             first_in_percent.setdefault(int(100 * at), stripe(at, at, tip, style))
         return list(first_in_percent.values())
 
-    bands = [
-        stripe(scale.share(fault.start), scale.share(fault.end), _fault_text(fault))
-        for fault in chart.faults
-    ]
+    at_once: dict[tuple[float, float], list[str]] = {}  # their bands would add up to a dark one
+    for fault in chart.faults:
+        span = scale.share(fault.start), scale.share(fault.end)
+        at_once.setdefault(span, []).append(_fault_text(fault))
+    bands = [stripe(*span, some_names(texts)) for span, texts in at_once.items()]
     fired = [(alert.start, alert.description) for alert in chart.alerts]
     resolved = [(alert.end, alert.description) for alert in chart.alerts if alert.end is not None]
     return "".join([*bands, *lines("fires", fired), *lines("resolved", resolved)])

@@ -5,8 +5,8 @@ from html import unescape
 
 import pytest
 
-from foundation_lab import Crash, constant, inject
-from foundation_lab.agents import Coordinator, MajorityVote
+from foundation_lab import Crash, Latency, Simulation, constant, inject
+from foundation_lab.agents import Coordinator, MajorityVote, ModelError, ModelServer, Network
 from foundation_lab.reporting import charts, summarise, tables
 from foundation_lab.reporting.answer import answer
 from foundation_lab.reporting.evidence import Evidence
@@ -59,6 +59,40 @@ def test_votes_that_take_steadily_longer_are_not_called_usual():
     sim.run(until=599)
     found = answer(Evidence(sim.recording), summarise(sim.recording))
     assert found.sentence.startswith("The duration of votes rose steadily from about 43")
+
+
+def test_the_answer_and_the_patterns_have_every_unusual_period_of_the_votes():
+    sim, registry, agents = teams.team()
+    Coordinator(sim, registry).repeat(teams.NAMES, teams.unanimous(), interval=5, timeout=2)
+    for agent in agents[2:]:
+        inject(sim, agent, Crash(start=99, down_for=75))
+        inject(sim, agent, Latency(delay=0.5, start=399, duration=75))
+    sim.run(until=599)
+    page = render(sim.recording)
+    text = words(page)
+    assert "100 % of the votes failed instead of 0 %; from 401 s to 471 s, the median vote" in text
+    assert "Trend. Apart from the unusual periods, the duration of votes has no trend" in text
+    assert "Unusual periods. 2 periods stand out" in text
+    tips = re.findall(r'title="(crash of [^"]*)"', page)
+    assert tips
+    assert all("chen" in tip and "emil" in tip for tip in tips), "faults share one band"
+
+
+def test_without_sessions_the_answer_names_lost_messages_crashes_and_failed_model_calls():
+    sim = Simulation(seed=1)
+    network, model = Network(sim, loss=1), ModelServer(sim, [ModelError(500), "Yes"])
+
+    async def ask(mailbox):
+        await model.client().responses.create(model="small", input="Ready?")
+        await mailbox.request("bela", "Ready?", timeout=1)
+
+    network.mailbox("bela")
+    network.mailbox("ada", main=ask)
+    sim.run(until=60)
+    assert answer(Evidence(sim.recording), summarise(sim.recording)).sentence == (
+        "Agents lost 1 of 1 message; 1 agent crashed and stayed down; "
+        "1 of 2 calls to language models failed."
+    )
 
 
 def test_each_agent_has_its_part(outage):
