@@ -94,7 +94,7 @@ def test_comparison_opens_in_plain_words(run, tmp_path):
 
 
 def test_other_subjects_and_options_without_effect_are_refused(sweep, tmp_path):
-    with pytest.raises(TypeError, match="not about a DataFrame; other results go into sections"):
+    with pytest.raises(TypeError, match="not about this DataFrame; other results go into sections"):
         write_report(pl.DataFrame(), tmp_path / "r.html")
     with pytest.raises(ValueError, match="wall_clock applies only to the report of a recording"):
         write_report(sweep, tmp_path / "r.html", wall_clock=False)
