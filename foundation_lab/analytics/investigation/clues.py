@@ -21,6 +21,8 @@ CLUES: Final = {"service": str, "source": str, "strength": pl.Float64, "text": s
 """The columns of `Investigation.clues`."""
 
 USUAL: Final = 1.0
+"""The strength of a value at the edge of its usual range."""
+
 NOTABLE: Final = 2.0
 """The strength from which a clue of logs or metrics is listed and makes its service a candidate."""
 

@@ -28,7 +28,11 @@ SERVICES: Final = {
 """The columns of `Investigation.services`."""
 
 _SHOWN: Final = 5
+"""The events, and the further incidents, that the sentences list."""
+
 _MORE_ERRORS, _SLOWER = 0.01, 1.15
+"""The rise of the share of failures, and the factor of latency, from which they are stated. From
+these, the search counts failures and a service becomes a suspect."""
 
 _BEYOND_CHANCE: Final = 3.5
 """The score from which more errors are stated. It is high, because the search chose the period."""

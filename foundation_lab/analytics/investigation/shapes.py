@@ -25,7 +25,11 @@ RARE: Final = 0.2
 ENDPOINT: Final = ("service", "operation")
 
 _FEWEST_VISITS: Final = 5
+"""In fewer visits, a single one is more than the share `RARE`."""
+
 _MOST_STEPS: Final = 50
+"""The most frequent steps of an endpoint that are listed; each adds a row for every visit."""
+
 _MISSING, _NEW = math.log(10), math.log(1.3)
 """The costs of changed visits, as `FAILURE`. New calls are often harmless, as after a release."""
 

@@ -28,6 +28,7 @@ _MEASURED, _AMBIGUOUS = 6.0, 3.0
 beyond chance, and otherwise. The second alone stays within that of a weak clue of other sources."""
 
 _LEAST_BLAME: Final = 0.01
+"""A service with less of the blame is not worth a line among the clues."""
 
 
 class Verdict(NamedTuple):

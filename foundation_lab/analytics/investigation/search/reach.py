@@ -36,8 +36,10 @@ _PLANTED: Final[dict[signals.Signal, tuple[str, _Fault]]] = {
     signals.RESOURCE_METRIC: ("twenty times the use of a resource", _multiply(20)),
     signals.LOGGED_ERROR: ("a burst of errors", lambda _, totals: 10 * totals + 1),
 }
+"""The faults that are tried, in this order, each with its name in the sentence."""
 
 _MOST_STATED: Final = 2
+"""The examples that fit into one sentence."""
 
 
 def describe_reach(table: Table) -> str | None:

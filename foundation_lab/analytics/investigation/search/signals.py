@@ -67,7 +67,11 @@ LOG_SILENCE: Final = Signal("log silence", "logs", SILENCE.factor)
 """The gaps between the records of a log, in a recording without requests."""
 
 ERROR_METRIC: Final = Signal("error metric", "metrics", 3)
+"""Errors, restarts, and what a rate of success lacks."""
+
 LATENCY_METRIC: Final = Signal("latency metric", "metrics", 3)
+"""Durations, and the lengths of queues."""
+
 OUTSIDE_METRIC: Final = Signal("metric of no service", "metrics", 3)
 """The latency that a client sees in its callees, and what a node measures for all its services."""
 
