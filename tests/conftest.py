@@ -102,7 +102,17 @@ def runs_default_tests(config: pytest.Config) -> bool:
     return not (config.option.file_or_dir or config.option.keyword or config.option.markexpr)
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption(
+        "--all-are-grids",
+        action="store_true",
+        help="treat every parametrized test as if it were marked grid",
+    )
+
+
 def pytest_configure(config: pytest.Config) -> None:
+    # Hypothesis looks for the owner of its generator, which `pytest_collection` may have hidden.
+    config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed")
     by_default = runs_default_tests(config) and not os.environ.get("CI")
     sizes.quick = by_default or config.option.markexpr == "not special"
     if runs_default_tests(config) or sizes.quick:
@@ -154,7 +164,7 @@ def further_cases_of_grids(items: list[pytest.Item]) -> Iterator[pytest.Item]:
     """
     grids = defaultdict(list)
     for item in items:
-        if item.get_closest_marker("grid"):
+        if item.get_closest_marker("grid") or item.config.getoption("all_are_grids"):
             function = item.nodeid.partition("[")[0]
             grids[function].append(item)
     for cases in grids.values():

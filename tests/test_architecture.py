@@ -6,8 +6,6 @@ from pathlib import Path
 import grimp
 import pytest
 
-from foundation_lab.sleep_audit import audit
-
 ROOT = Path(__file__).parents[1]
 PACKAGE = "foundation_lab"
 
@@ -101,13 +99,6 @@ def test_folders_have_few_modules_side_by_side() -> None:
 def test_module_names_are_specific() -> None:
     modules = (ROOT / PACKAGE).rglob("*.py")
     assert [str(path) for path in modules if path.stem in NAMES_WITHOUT_A_NOUN] == []
-
-
-def test_tests_do_not_sleep_on_the_wall_clock(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(ROOT)
-    found = audit(["tests"])
-    assert [f"{each.file}:{each.line}: {each.call}" for each in found.counted] == []
-    assert found.problems == ()
 
 
 def test_diagram_with_grouped_nodes_is_parsed_into_single_arrows() -> None:

@@ -177,6 +177,7 @@ def test_interval_of_a_busy_queue_holds_the_mean_wait_and_says_that_the_run_is_s
 
 
 @pytest.mark.parametrize("kind", [*NOISE, "queue"])
+@pytest.mark.grid
 def test_long_run_is_not_too_short(kind):
     noise = NOISE.get(kind, partial(waits, load=0.7))
     found = analytics.steady_state(frame(noise(np.random.default_rng(1), 50_000)))

@@ -112,6 +112,7 @@ def events(seed: int, error: type[Exception]) -> pl.DataFrame:
     [(BackendError, Declined), (BackendError, ConnectionResetError), (TimedOut, TimeoutError)],
 )
 @pytest.mark.parametrize("seed", range(4))
+@pytest.mark.grid
 def test_events_do_not_depend_on_the_type_of_a_failure(
     seed: int, ours: type[Exception], theirs: type[Exception]
 ) -> None:

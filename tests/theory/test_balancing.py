@@ -79,6 +79,7 @@ def test_short_run_with_two_choices_agrees_with_the_supermarket_model() -> None:
 @pytest.mark.parametrize(
     ("algorithm", "choices", "seed"), [("random", 1, 2), ("power_of_two", 2, 1)], ids=["one", "two"]
 )
+@pytest.mark.grid
 def test_queue_length_distribution_agrees_with_the_supermarket_model(
     algorithm: str, choices: int, seed: int, k: int
 ) -> None:

@@ -118,7 +118,7 @@ IMPOSSIBLE = [
     ("two_phase_commit.ended", {"outcome": "aborted"}, "did you mean 'abort'"),
     ("election.elected", {"agent_id": "dave"}, "nothing in this run is called 'dave'"),
     (CHANGE, {"cause": 1.5}, "of type int"),
-    ("**", {"to": "open", "outcome": "failure"}, "outcome is never 'failure'"),
+    ("foundation.**", {"to": "open", "outcome": "failure"}, "outcome is never 'failure'"),
     ("service.stopped", {"kind": "database"}, "no kind of service 'database'"),
     ("request.finished", {"client": "db"}, "'db' is a backend"),
     ("mabeam.coordination.failed", {"session_id": "vote"}, "nothing in this run is called 'vote'"),

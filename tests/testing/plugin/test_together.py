@@ -132,6 +132,7 @@ OTHERS = {
         if size != 2 or "xdist" in plugins
     ],
 )
+@pytest.mark.grid
 def test_the_plugin_works_with_other_plugins(pytester: Pytester, plugins: tuple[str, ...]) -> None:
     pytester.makepyfile(test_suite=SUITE)
     chosen = tuple(word for plugin in plugins for word in OTHERS[plugin])

@@ -132,6 +132,7 @@ def test_escape_hatch_of_time_machine_reads_the_real_clock():
 
 @pytest.mark.parametrize("name", ["_time_machine", "traveller_stack"])
 @pytest.mark.parametrize("options", [[], ["--lab-virtual"]], ids=["fixture", "suite"])
+@pytest.mark.grid
 def test_missing_private_name_of_time_machine_fails_only_tests_in_virtual_time(
     pytester, name, options
 ):
