@@ -166,8 +166,10 @@ def labels(settings: Sequence[Setting]) -> list[str]:
 
     >>> labels([{"variant": None}, {"variant": "cached", "services.db.concurrency": 2}])
     ['baseline', 'cached, concurrency=2']
+    >>> labels([{"what_if.slower.db": 2}])
+    ['slower.db=2']
     """
-    last_keys = {name: name.rpartition(".")[2] for setting in settings for name in setting}
+    last_keys = {name: _shortened(name) for setting in settings for name in setting}
     are_distinct = len(set(last_keys.values())) == len(last_keys)
     variants = {as_text(setting.get(VARIANT)) for setting in settings}
     baseline = "baseline (no variant)" if "baseline" in variants else "baseline"
@@ -183,6 +185,12 @@ def labels(settings: Sequence[Setting]) -> list[str]:
         return ", ".join(parts) or baseline
 
     return [label(setting) for setting in settings]
+
+
+def _shortened(path: str) -> str:
+    """Return the last key of a path; of a what-if also its kind, since that key is a service."""
+    section, _, rest = path.partition(".")
+    return rest if section == "what_if" and rest else path.rpartition(".")[2]
 
 
 def _as_data(value: Any) -> Any:

@@ -19,7 +19,7 @@ import re
 from collections import defaultdict
 from functools import lru_cache
 from heapq import heappop, heappush
-from itertools import compress
+from itertools import compress, starmap, zip_longest
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -407,11 +407,21 @@ def _choose_best(
     """Return the candidate with the most evidence, released early or as late as possible."""
     found = []
     for uses in candidates:
-        late = [use._replace(end=use.until) for use in uses]
+        late = list(starmap(_release_late, zip_longest(uses, uses[1:])))
         found.append(_Found(uses, _find_ceiling(uses, shifts)))
         found.append(_Found(late, _find_ceiling(late, shifts)))
     best = max(found, key=lambda each: each.evidence)
     return best if best.ceiling else None
+
+
+def _release_late(use: _Use, following: _Use | None) -> _Use:
+    """Return a use that ends as late as possible, but before its request asks for a slot again.
+
+    Otherwise, each statement of a loop would seem to wait for the one before it.
+    """
+    if following is not None and following.caller is use.caller:
+        return use._replace(end=max(use.end, min(use.until, following.asked)))
+    return use._replace(end=use.until)
 
 
 def _find_ceiling(uses: list[_Use], shifts: Mapping[Request, int] | None) -> Ceiling | None:

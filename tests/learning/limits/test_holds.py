@@ -105,3 +105,12 @@ def test_statements_that_seem_to_overlap_at_a_handover_give_the_database_no_work
     requests = traces(*(borrow(1000 * n + late, wait) for n in range(24) for late, wait in waits))
     services = System(requests, Quality()).exact("t")["services"]
     assert (services["api_pool"]["size"], services["db"]["workers"]) == (1, None)
+
+
+def test_statements_of_a_loop_do_not_wait_for_each_other():
+    def loop(now, count):
+        return [statement(now + 10 * n + n % 3 / 2, now + 10 * n + 9, "get") for n in range(count)]
+
+    requests = [request(1000 * n, 1000 * n + 21, "api.get", *loop(1000 * n, 2)) for n in range(40)]
+    requests += [request(start, start + 400, "api.get", *loop(start, 39)) for start in (100, 104)]
+    assert System(traces(*requests), Quality()).pools == {}
