@@ -303,7 +303,7 @@ def _time_text(row: dict[str, Any]) -> str:
     half = _added(row, "self_time") / 2
     if _added(row, "backlog") > max(half, 0):
         return f"it fell behind, so its messages waited {figures('backlog', unit='')}"
-    if _added(row, "transit") <= half:
+    if _added(row, "transit") <= max(half, 0):
         return f"it took {figures('self_time')}"
     is_outbound = _added(row, "outbound") > _NEARLY_ALL * _added(row, "transit")
     if is_outbound and row["persistence"] > _QUEUED:
