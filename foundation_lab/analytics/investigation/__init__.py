@@ -4,8 +4,9 @@
 and `survey` for one that is too large to load.
 
 For the `period` of each incident, `blame` ranks the services by the times, errors and `shapes` of
-their `traces`. `sources` finds `clues` in logs, metrics and routes, and `verdict` weighs them
-against the traces. `timeline` and `result` put the answer into words. Start with `investigation`.
+their `traces`, and `load` says what filled a queue. `sources` finds `clues` in logs, metrics and
+routes, and `verdict` weighs them against the traces. `timeline` and `result` put the answer into
+words. Start with `investigation`.
 """
 
 from foundation_lab.analytics.investigation.blame import service_blame

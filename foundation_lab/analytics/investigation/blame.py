@@ -2,7 +2,8 @@
 
 Each service gets a cost for its time, its errors and the shape of its traces, on the scale of the
 logarithm of a duration. Only the part of a difference beyond two standard errors counts. A service
-then passes its cost on to a service that it calls, if that one can explain it.
+then passes its cost on to a service that it calls, if that one can explain it. A service with a
+queue passes it on to what raised its `load`.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from foundation_lab.analytics.investigation.chance import (
     score_of_means,
     score_of_shares,
 )
+from foundation_lab.analytics.investigation.load import NOTICEABLE, Load
 from foundation_lab.analytics.investigation.period import FAILURE
 from foundation_lab.analytics.investigation.result import SERVICES
 from foundation_lab.analytics.investigation.shapes import (
@@ -36,9 +38,6 @@ if TYPE_CHECKING:
 
 FEWEST_REQUESTS: Final = 3
 """The number of requests that must reach a service in each period for it to be judged."""
-
-_NOTICEABLE: Final = 0.3
-"""The relative increase from which a service can explain the problems of its callers."""
 
 _NEGLIGIBLE: Final = 0.01
 """The share of a request's duration below which times are regarded as equal."""
@@ -95,13 +94,25 @@ def rank_services(
     inner = find_inner_services(calls)
     costs: dict[str, float] = defaultdict(float, dict.fromkeys(table["service"], 0.0))
     certain, queued = set(), set()
-    for service, suspect in suspects.items():
-        origin = _origin(service, suspects, inner)
+    load = Load(calls, inner)
+    origins = {service: _origin(service, suspects, inner) for service in suspects}
+    behind = {
+        origin: _follow_queues(origin, suspects, inner, load) for origin in {*origins.values()}
+    }
+    for service, first in origins.items():
+        suspect, (origin, _) = suspects[service], behind[first]
         costs[origin] += suspect.cost
         if suspect.cost and suspect.score > least_score(len(figures)):
             certain.add(origin)
-        if suspect.slower and suspect.has_queue:
+        if suspect.slower and suspect.has_queue and origin == first:
             queued.add(origin)
+    explained = {origin: reason for origin, reason in sorted(behind.values()) if reason}
+    for origin, reason in explained.items():
+        suspects[origin].reasons = [(costs[origin], reason)]
+    for cache, factor, reason in load.find_lost_hits():
+        costs[cache] += math.log(factor)
+        if cache not in explained:
+            suspects[cache].reasons.append((math.log(factor), reason))
     ambiguous = defaultdict(float, {name: each.unanswered for name, each in suspects.items()})
     # The pauses between the attempts of a retry are self time of the client, but not its fault.
     clients = set(calls.filter(kind="client")["service"].unique())
@@ -147,6 +158,7 @@ class _Suspect:
         unanswered: The part of `cost` for calls that reached no service.
         added: The seconds that it added to each request that reached it.
         added_closing: The part of `added` after its last call, which is not a wait for a worker.
+        added_work: The part of `added` that is known to be work of its own.
         has_queue: Whether successive requests were slowed alike, as in a queue.
         usual: The usual duration of its calls, with the calls that they make.
         busy: The mean number of calls in it during the period.
@@ -161,6 +173,7 @@ class _Suspect:
     unanswered: float = 0.0
     added: float = 0.0
     added_closing: float = 0.0
+    added_work: float = 0.0
     has_queue: bool = False
     usual: float = 0.0
     busy: float = 0.0
@@ -180,7 +193,7 @@ class _Suspect:
         they hold its workers noticeably longer, and at least one of them most of the time. A caller
         that added far more time than its callee must also show that it has such a queue.
         """
-        least = math.log1p(_NOTICEABLE)
+        least = math.log1p(NOTICEABLE)
         if self.slower + self.failing <= least:
             return False
         if self.failing > least or not caller.works:
@@ -189,7 +202,7 @@ class _Suspect:
         if caller.added > _FAR_MORE * self.added and not (is_waiting or caller.failing):
             return False
         is_occupied = self.busy > 1 / 2 or self.added > caller.added
-        return is_occupied and self.added > _NOTICEABLE * caller.usual
+        return is_occupied and self.added > NOTICEABLE * caller.usual
 
 
 def _sides(rows: pl.DataFrame, keys: list[str], *figures: pl.Expr) -> pl.DataFrame:
@@ -275,12 +288,15 @@ def _by_time(row: dict[str, Any]) -> _Suspect:
 
     factor, impact = (max(_added(row, name) - 2 * error(name), 0) for name in ("factor", "impact"))
     cost = math.sqrt(factor * impact)
+    before_span = _added(row, "transit") + _added(row, "backlog")
+    in_span = _added(row, "self_time") - before_span
     return _Suspect(
         cost=cost,
         score=score_of_means(_added(row, "factor"), error("factor"), count + before),
         slower=_added(row, "factor") if cost else 0.0,
         added=_added(row, "self_time"),
         added_closing=_added(row, "closing"),
+        added_work=in_span if before_span > in_span else _added(row, "closing"),
         has_queue=row["persistence"] > _QUEUED,
         usual=row["usual"] or 0.0,
         busy=row["busy"],
@@ -371,7 +387,7 @@ def _transit_owners(calls: pl.DataFrame) -> pl.DataFrame:
     owners = [
         (caller, callee, caller)
         for caller, callee, seconds in rows
-        if elsewhere(caller, callee) > max(elsewhere(callee, caller), _NOTICEABLE * seconds)
+        if elsewhere(caller, callee) > max(elsewhere(callee, caller), NOTICEABLE * seconds)
     ]
     schema = dict.fromkeys(("service", "callee", "owner"), pl.String)
     return pl.DataFrame(owners, schema=schema, orient="row")
@@ -407,3 +423,21 @@ def _origin(service: str, suspects: Mapping[str, _Suspect], inner: Mapping[str, 
             return service
         service = max(causes, key=lambda each: suspects[each].cost)
         left.remove(service)
+
+
+def _follow_queues(
+    service: str, suspects: Mapping[str, _Suspect], inner: Mapping[str, set[str]], load: Load
+) -> tuple[str, str]:
+    """Return the service behind a chain of queues, and in words how it filled the last one."""
+    reason, passed = "", {service}
+    while (suspect := suspects.get(service)) and suspect.slower and suspect.has_queue:
+        cause = load.explain_queue(service, suspect.added_work)
+        if cause is None or cause.service in passed:
+            break
+        is_callee = cause.service in inner.get(service, ()) and cause.service in suspects
+        origin = _origin(cause.service, suspects, inner) if is_callee else cause.service
+        service, reason = origin, cause.reason if origin == cause.service else ""
+        passed |= {cause.service, origin}
+        if not is_callee:
+            break
+    return service, reason

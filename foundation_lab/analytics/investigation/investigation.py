@@ -86,6 +86,8 @@ def investigate(
     | a client's span fails without a server's span | the only usual callee, else the caller |
     | an endpoint skips usual calls | its service; less to the last and the next callee |
     | an endpoint makes new calls, or many more | its service, with a low weight |
+    | a queue | what raised its load most: a slower callee, a cache, or a caller's added calls |
+    | more calls right after those of a cache | the cache, which seems to have lost hits |
     | a client's span never has a server's span | its peer: ``db.system``, ``server.address``, ... |
     | messages wait longer between producer and consumer | the consumer |
     | a new or more frequent error in a log | its service; half if a callee logs errors, too |

@@ -24,7 +24,7 @@ RARE: Final = 0.2
 
 ENDPOINT: Final = ("service", "operation")
 
-_FEWEST_VISITS: Final = 5
+FEWEST_VISITS: Final = 5
 """In fewer visits, a single one is more than the share `RARE`."""
 
 _MOST_STEPS: Final = 50
@@ -84,7 +84,7 @@ def list_steps(calls: pl.DataFrame) -> pl.DataFrame:
         made.join(visits, on="visit")
         .group_by(*ENDPOINT, "step", "is_remote")
         .len()
-        .filter(pl.col("len") >= _FEWEST_VISITS)
+        .filter(pl.col("len") >= FEWEST_VISITS)
         .sort("len", "step", "is_remote", descending=True)
         .group_by(ENDPOINT)
         .head(_MOST_STEPS)
@@ -108,7 +108,7 @@ def shape_changes(
     """
     for _, own in steps.group_by(ENDPOINT, maintain_order=True):
         now, usual = own.filter(during), own.filter(before)
-        if len(now) and usual["visit"].n_unique() >= _FEWEST_VISITS:
+        if len(now) and usual["visit"].n_unique() >= FEWEST_VISITS:
             yield from _missing(now, usual, inner)
             yield from _new(now, usual)
 

@@ -27,6 +27,8 @@ def place_calls(calls: pl.DataFrame, recording: Recording | None = None) -> pl.D
     - `self_time`: as in `self_times`, plus `backlog`; null if the duration is unknown
     - `backlog`: the time between the spans of a message's producer and of its consumer
     - `outbound`: the part of the transit time before the server's span begins
+    - `inbound`: the part after it has ended; 0 if the call failed, or did not wait for that end
+    - `is_answer`: whether the parent is the client's span of this call
     - `closing`: the time after the last call to another service, if the request entered here
     - `failed`: whether the call failed by itself. A call that was cancelled, or timed out while it
       waited for another, did not: the other one took the time.
@@ -53,6 +55,7 @@ def place_calls(calls: pl.DataFrame, recording: Recording | None = None) -> pl.D
             inner_error=(outcome == "error").any(),
             inner_kind=pl.col("kind").first(),
             inner_start=pl.col("start").first(),
+            inner_end=pl.col("time").first(),
             inner_is_peer=pl.col("is_peer").first(),
             callee=service.first(),
         )
@@ -80,6 +83,8 @@ def place_calls(calls: pl.DataFrame, recording: Recording | None = None) -> pl.D
     is_message = (pl.col("kind") == "consumer") & (pl.col("kind").gather(above) == "producer")
     since_sent = (pl.col("start") - pl.col("time").gather(above)).clip(0)
     backlog = pl.when(is_message).then(since_sent).fill_null(0)
+    is_answered = is_remote & (outcome == "ok") & (pl.col("inner_kind") == "server")
+    way_back = (pl.col("time") - pl.col("inner_end")).clip(0)
     placed = (
         rows.select(
             row,
@@ -90,6 +95,8 @@ def place_calls(calls: pl.DataFrame, recording: Recording | None = None) -> pl.D
             pl.when(is_remote).then("callee"),
             backlog=backlog,
             outbound=pl.when(is_remote).then(pl.col("inner_start") - pl.col("start")).fill_null(0),
+            inbound=pl.when(is_answered).then(way_back).fill_null(0),
+            is_answer=is_remote.gather(above).fill_null(value=False),
             failed=~outcome.is_in(["ok", "cancelled"])
             & ~passes_failure_on.fill_null(value=False)
             & ~((outcome == "timeout") & pl.col("inner").is_not_null()),

@@ -1,0 +1,87 @@
+"""A full queue is blamed on what filled it."""
+
+import re
+
+import pytest
+
+from foundation_lab.analytics import investigate
+from tests.learning.traced import CLIENT, World, entry
+
+START, END = 25, 45
+
+
+def shop(fault, *, waits_in_span=False, workers=2, rate=10):
+    """Return traces of web, which asks api after a miss of its cache; api calls store and tax."""
+
+    def has(visit, name):
+        return fault == name and START <= visit.env.now < END
+
+    def pause(visit, name):
+        """Stand still for 0.7 s of every 1.5 s."""
+        yield visit.env.timeout(max(0.7 - visit.env.now % 1.5, 0) * has(visit, name))
+
+    def store(visit):
+        yield visit.sleep(0.08)
+        yield from pause(visit, "store stalls")
+
+    def api(visit):
+        with visit.slot("threads") as thread:
+            yield thread
+            yield visit.sleep(0.35 if has(visit, "slow api") else 0.1)
+            with visit.span("get", CLIENT) as client:
+                yield from pause(visit, "store stalls")
+                yield from client.serve("store", store)
+                yield from pause(visit, "api stalls")
+            yield from visit.call("tax", 0.1)
+
+    def web(visit):
+        misses = 0.98 if has(visit, "lost hits") else 0.5
+        for _ in range(3 if has(visit, "more lookups") else 1):
+            with visit.span("GET", CLIENT, **{"db.system.name": "redis"}):
+                yield visit.sleep(0.001)
+            if visit.draw.random() < misses:
+                for _ in range(2 if has(visit, "loop") else 1):
+                    with visit.span("get", CLIENT) as client:
+                        yield from client.serve("api", api)
+        yield visit.sleep(0.02)
+
+    limit = {"threads" if waits_in_span else "api": workers}
+    return World(entry(web), rate=rate, count=50 * rate, **limit).recording()
+
+
+def blame(recording):
+    found = investigate(recording, start=START, end=END)
+    return found.service, found.services["reason"][0]
+
+
+@pytest.mark.parametrize(
+    ("fault", "waits_in_span", "service", "words"),
+    [
+        ("store stalls", True, "store", "it kept api waiting for"),
+        (
+            "lost hits",
+            False,
+            "redis",
+            "it seems to have lost hits: after asking it, web called api",
+        ),
+        ("loop", True, "web", "times per request instead of 0."),
+        ("more lookups", False, "web", "it called api"),
+    ],
+)
+def test_cause_lies_behind_the_queue(fault, waits_in_span, service, words):
+    named, reason = blame(shop(fault, waits_in_span=waits_in_span))
+    assert named == service
+    assert words in reason
+    assert reason.endswith(", so requests queued at api")
+
+
+@pytest.mark.parametrize("fault", ["slow api", "api stalls"])
+def test_service_that_filled_its_own_queue_keeps_the_blame(fault):
+    assert blame(shop(fault))[0] == "api"
+
+
+def test_lost_hits_are_named_without_a_queue():
+    named, reason = blame(shop("lost hits", workers=50))
+    shares = [float(each) for each in re.findall(r"([\d.]+) %", reason)]
+    assert (named, shares) == ("redis", pytest.approx([98, 50], abs=6))
+    assert "queued" not in reason
