@@ -45,6 +45,7 @@ from foundation_lab.formats.logs.structured_logs import (
     read_messages,
 )
 from foundation_lab.formats.logs.text_logs import (
+    FORMAT_WITHOUT_TIME,
     SAMPLE,
     choose_given_format,
     read_text_log,
@@ -90,6 +91,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from foundation_lab.formats.contents import Contents
+    from foundation_lab.formats.logs.layouts.compiling import LineFormat
     from foundation_lab.formats.options import Options
 
 HEAD: Final = 1_000_000
@@ -368,31 +370,39 @@ def _read_in_given_format(
     form = form or choose_given_format(path, lines, options)
     are_objects = 2 * lines.str.contains(_OBJECT).sum() > len(lines)
     requests = lines.filter(lines.str.contains(NAMES_REQUEST))
-    if form is not None and not (are_objects and form.is_searched):
+    # A pattern may describe the messages in JSON, logfmt or a table, which have the times.
+    is_inside = form is not None and form.is_searched and (are_objects or _lacks_times(lines, form))
+    if form is not None and not is_inside:
         if has_more_than_calls(lines, form):
             read_plain_log(path, lines, options, contents)
         else:
             read_text_log(path, read_lines(path, options.parsing.encoding), form, options, contents)
         return
     # The lines may be wrapped in JSON or in a table, or come later in the file.
-    problem = "no line has the given format"
-    line = next(iter(requests), lines[0])
-    misfit = explain_misfit(options.formats, line)
+    misfit = explain_misfit(options.formats, next(iter(requests), lines[0]))
+    problem = f"no line has the given format. {misfit}"
+    if is_inside and not are_objects:
+        problem = FORMAT_WITHOUT_TIME
     is_access_log = not are_objects and 2 * len(requests) > len(lines)
     timings = len(contents.all_timings)
     names = tuple(each.dialect.name for each in options.formats)
     try:
         _read_lines(path, head, lines.str.strip_chars(), options, contents)
     except InvalidFile:
-        if are_objects and not len(requests):
+        if are_objects and (is_inside or requests.is_empty()):
             raise
-        raise InvalidFile(f"{path}: {problem}. {misfit}") from None
+        raise InvalidFile(f"{path}: {problem}") from None
     if agreed("has the format", contents.has_note(path, names), any):
         return
     if is_access_log:
-        raise InvalidFile(f"{path}: {problem}. {misfit}")
+        raise InvalidFile(f"{path}: {problem}")
     if len(contents.all_timings) > timings or not are_objects:
-        contents.doubt(path, f"{problem}, so the file was read without it. {misfit}")
+        contents.doubt(path, f"the file was read without the format, because {problem}")
+
+
+def _lacks_times(lines: pl.Series, form: LineFormat) -> bool:
+    """Return whether neither a format nor the beginnings of the lines have a time."""
+    return form.borrows_time and not is_plain_log(lines)
 
 
 def _read_lines(

@@ -77,11 +77,18 @@ _DURATION = re.compile(
     r"(rt|req(uest)?_?time|response_?time|duration|latency|elapsed|took)(_?[mun]?s)?"
 )
 _KNOWN_FIELDS: Final = (
-    rf'"([-0-9.,:/ ]*[mun]?s?)"|{QUOTED}(?: +"?[-0-9]+"? +[-0-9]+(?: |$))?'  # with status and size
+    rf'"([-0-9.,:/ ]*[mun]?s?)"|{QUOTED}(?: +"?[-0-9]+"? +[-0-9]+(?: |$)| [0-9]{{3}}$)?'
     r"|\S*[0-9]{2}:[0-9]{2}:[0-9]{2}\S*(?: [+-][0-9]{4})?|^(?:<[0-9]+>)?[A-Z][a-z]{2} +[0-9]+"
+    r"|[0-9]+/[A-Za-z]{3}/[0-9]{4} "
     r"|\S*(?:[0-9]+\.){3}[0-9]+(?::[0-9]+)?(?:[ ,]|$)|\S*\[[0-9]+\]:|\S*[A-Za-z:]:[0-9:]+(?: |$)"
 )
-"""Texts, times, addresses and the prefix of syslog; the group is a quoted number, which stays."""
+"""Texts with the status and the size, times, addresses and the prefix of syslog. The group is a
+quoted number, which stays."""
+_REQUEST: Final = r"^(?:[A-Z]+ |(?:[\w-]+\.[\w.:-]+)?/)"
+"""A method, or a path with or without a host."""
+_HAS_SIZE: Final = r'(?:[^ ]+ ){3}\[|^\[[0-9]+/[^ :]+ |[-0-9] "[^"]*" "|" [0-9]+(?: -)?$'
+"""The signs that a number after the status is the size: the beginning of the common format or of
+Django's, or the end of the combined one. The last alternative is a line without such a number."""
 _STRAY_NUMBER: Final = rf"(?:^|[^[:word:].-]){NUMBER}(?:[mun]?s|[^A-Za-z0-9.-]|$)|[0-9]\.[0-9]{{3}}"
 
 
@@ -145,7 +152,7 @@ def check_statuses(path: Path, lines: pl.Series, options: Options, contents: Con
     has_two = following.is_in(STATUSES).all() and following.n_unique() > 1
     if len(invalid) > max(1, len(sample) // _MANY) or (has_two and (following != status).any()):
         contents.doubt(path, f"{problem}; {_ask_for_format(next(iter(invalid), sample[0]))}")
-    elif len(sample) >= _MANY and not rows["request"].str.contains("^[A-Z]+ ").any():
+    elif len(sample) >= _MANY and not rows["request"].str.contains(_REQUEST).any():
         contents.doubt(
             path, f"the field before the status is no request; {_ask_for_format(sample[0])}"
         )
@@ -176,6 +183,7 @@ def find_duration(
     if not likely:
         # Where other fields follow than in the combined format, the "size" may be anything.
         is_usual = all(re.match(rf" *$| {QUOTED}", rest) for rest in rests)
+        is_usual &= 2 * sample.str.contains(_HAS_SIZE).sum() >= len(sample)
         if not fields and is_usual and not _has_stray_numbers(sample):
             return None
         choice = f"set duration and unit for one of {listed}, " if fields else ""

@@ -19,10 +19,13 @@ _WRITER: Final = (
 """The process in the header of Ruby's logger, and the tags, which usually hold a request's id."""
 
 _STATEMENT: Final = (
-    r"LOG:  (?:[0-9]{5}: )?duration: (?<duration>[0-9.]+) ms"
-    r"(?:$|  (?:statement|execute [^:]*): ?(?<statement>.*))"
+    r'(?s)(?:^|LOG:  (?:00000: )?|,LOG,00000,")duration: (?<duration>[0-9]+\.[0-9]{3}) ms'
+    r'(?:$|"|  (?:statement|execute [^:]*): ?(?<statement>.*))'
 )
-"""PostgreSQL's line for a statement; those for its steps ``parse`` and ``bind`` are not calls."""
+"""PostgreSQL's message for a statement, in JSON, text or CSV; those for the steps ``parse`` and
+``bind`` are not calls."""
+_NOT_A_NAME: Final = r"(?i)'[^']*(?:'|$)|/\*.*?\*/|\$\w*\$.*|extract ?\([^)]*|if (?:not )?exists"
+"""Values, comments, and the words that could be taken for a table."""
 
 
 def _join_lines_of_rails(rows: pl.DataFrame) -> pl.DataFrame:
@@ -48,7 +51,7 @@ def _join_lines_of_rails(rows: pl.DataFrame) -> pl.DataFrame:
 
 def _name_statements(rows: pl.DataFrame) -> pl.DataFrame:
     """Name each statement by its command and its first table; its values may be private."""
-    statement = pl.col("statement").str.replace_all(r"'[^']*(?:'|$)|/\*.*?\*/|\$\w*\$.*", "")
+    statement = pl.col("statement").str.replace_all(_NOT_A_NAME, "")
     command = statement.str.extract(r"^[\s(]*([A-Za-z]+)").str.to_uppercase()
     table = statement.str.extract(r'(?i)\b(?:from|into|update|table)\s+([[:word:]."]+)')
     words = pl.concat_str(command, table.str.replace_all('"', ""), separator=" ", ignore_nulls=True)
@@ -83,7 +86,7 @@ POSTGRESQL: Final = LineFormat(
     has_free_times=True,
 )
 
-OF_APPLICATIONS: Final = r"Completed [0-9]{3} [^(]*in [0-9.]+ms|LOG:  (?:[0-9]{5}: )?duration: "
+OF_APPLICATIONS: Final = r"Completed [0-9]{3} [^(]*in [0-9.]+ms|duration: [0-9.]+ ms"
 """A quick test for the lines of these formats."""
 
 

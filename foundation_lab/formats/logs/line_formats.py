@@ -52,6 +52,7 @@ def _compile_variants(
     merged = LineFormat(
         longer[0].dialect,
         patterns=tuple(form.patterns[0] for form in shorter),
+        others=syntax.others,
         shortcuts=(*plain, *usual),
     )
     return merged.without(unused)
@@ -190,8 +191,6 @@ FORMATS: Final = (
         detailed=[f'{client}{_HAPROXY_HTTP}..."%r...' for client in ("%ci:%cp ", "...")],
         shortest=[f"...{_HAPROXY_HTTP}...", f"...{_HAPROXY_TCP}..."],
         kept="server",
-    )._replace(
-        others=r"^#|\[(?:NOTICE|WARNING|ALERT)\]|(?:^|: )(?:Proxy|Server|Stopping|backend) "
     ),
     LineFormat(
         Dialect(

@@ -85,7 +85,8 @@ def has_more_than_calls(lines: pl.Series, form: LineFormat) -> bool:
             if form.borrows_time or _names_services(rows):
                 return True
             lines = rows["text"]
-    others = lines.filter(~form.matches(lines) & ~lines.str.starts_with("#"))
+    is_other = ~form.matches(lines) & ~lines.str.starts_with("#")
+    others = lines if form.is_searched else lines.filter(is_other)
     return form.height == 1 and headers_of(others).drop_nulls(["time", "level"]).height > 0
 
 
@@ -103,6 +104,7 @@ def read_plain_log(path: Path, head: pl.Series, options: Options, contents: Cont
     lines, named = with_service(lines.with_columns(**of_file))
     if named:
         contents.note(path, f"services were taken from {', '.join(named)}")
+    continued = lines.clear()
     if "time" in lines and lines["time"].count():
         rows, message = lines.with_columns(pl.col("time").forward_fill()), "line"
         skip_lines(path, rows.filter(pl.col("time").is_null()), "no time", contents)
@@ -110,13 +112,18 @@ def read_plain_log(path: Path, head: pl.Series, options: Options, contents: Cont
         rows = take_described_calls(path, rows, ("time", message), options, contents)
     else:
         lines = lines.drop("time", strict=False)
-        lines = take_described_calls(path, lines, (None, "text"), options, contents)
-        lines = take_requests(path, lines, "text", options, contents)
-        doubt_unknown_layout(path, lines["text"], contents)
-        rows, message = _records(path, lines, contents), "message"
+        left = take_described_calls(path, lines, (None, "text"), options, contents)
+        continued = _find_continued_calls(lines, left)
+        left = take_requests(path, left, "text", options, contents)
+        doubt_unknown_layout(path, left["text"], contents)
+        rows, message = _records(path, pl.concat([left, continued]).sort(LINE), contents), "message"
     if len(rows):
         times = completed(rows["time"], path, options.parsing.time_zone, contents)
         rows = rows.with_columns(times)
+        if len(continued):  # they must not become calls again
+            is_call = rows[LINE].is_in(continued[LINE].implode())
+            read_records(table_of(path, rows.filter(is_call), options), "time", contents)
+            rows = rows.filter(~is_call)
         if "logger" in rows and not is_logfmt(head.head(SAMPLE)):
             rows = _without_sentences(path, rows, options, contents)
         read_other_messages(path, rows, ("time", message), options, contents)
@@ -179,6 +186,14 @@ def _without_prefixes(
     own = "lines left out because they lack the prefix"  # such as "Attaching to web-1"
     contents.count(path, own, len(lines) - int(lines["has_prefix"].sum()))
     return lines.filter("has_prefix").drop("has_prefix")
+
+
+def _find_continued_calls(lines: pl.DataFrame, left: pl.DataFrame) -> pl.DataFrame:
+    """Return the lines that became calls, but also begin a record, as before a traceback."""
+    is_left = lines[LINE].is_in(left[LINE].implode())
+    last_calls = (~is_left & is_left.shift(-1)).arg_true()
+    own, following = (headers_of(lines["text"].gather(last_calls + step)) for step in (0, 1))
+    return lines[last_calls.filter(own["level"].is_not_null() & following["time"].is_null())]
 
 
 def _records(path: Path, lines: pl.DataFrame, contents: Contents) -> pl.DataFrame:

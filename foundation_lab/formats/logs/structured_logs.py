@@ -157,14 +157,15 @@ def take_requests(
     path: Path, rows: pl.DataFrame, message: str, options: Options, contents: Contents
 ) -> pl.DataFrame:
     """Read the messages that are lines of an access log as calls, and return the other rows."""
-
-    def recognise(texts: pl.Series) -> LineFormat | None:
-        return recognise_format(texts.head(_SAMPLE))
-
-    return _take_calls(path, rows, (None, message), recognise, options=options, contents=contents)
+    headings = (None, message)
+    return _take_calls(path, rows, headings, _recognise_sample, options=options, contents=contents)
 
 
 # -- Private ---------------------------------------------------------------------------------------
+
+
+def _recognise_sample(texts: pl.Series) -> LineFormat | None:
+    return recognise_format(texts.head(_SAMPLE))
 
 
 def _take_calls(
@@ -246,13 +247,8 @@ def _read_objects(
         return
     rows, headings = rows.filter(~is_call), (time, message)
     if is_call.any():  # the other messages would describe the same calls again
-        _read_texts(
-            path,
-            _with_whole_records(path, rows, headings, options, contents),
-            headings,
-            options,
-            contents,
-        )
+        rows = _with_whole_records(path, rows, headings, options, contents)
+        _read_texts(path, rows, headings, options, contents)
     else:
         rows = take_described_calls(path, rows, headings, options, contents)
         rows = _with_whole_records(path, rows, headings, options, contents)
@@ -388,9 +384,7 @@ def _read_unless_json(
     """Read messages in logfmt, lines of access logs and plain messages."""
     texts = rows[headings[1]].cast(pl.String).str.strip_chars()
     lines = _numbered(texts, ENDS_WITH_PAIRS)
-    if len(lines) and (
-        form := recognise_format(lines["text"].head(_SAMPLE))
-    ):  # nginx may append pairs
+    if len(lines) and (form := _recognise_sample(lines["text"])):  # nginx may append pairs
         lines = lines.filter(~form.matches(lines["text"]))
     if len(lines):
         pairs = columns_of_pairs(lines, _wanted(options), contents.attributes)

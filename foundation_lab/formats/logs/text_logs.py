@@ -44,9 +44,18 @@ SAMPLE: Final = 1000
 _AT_ONCE: Final = 200_000
 """The number of lines whose fields wait as text before they are converted."""
 
+_STATUS_AMONG_FIELDS: Final = (
+    r'(?:^|[\s"|])(?:20[0-6]|30[1-4]|40[0-4]|50[0-4])(?:$|["|\t]| [^A-Za-z])'
+)
+"""A usual status that does not count something in a sentence, as in "500 files"."""
+
+FORMAT_WITHOUT_TIME: Final = (
+    "the format has no time, and the lines do not begin with one; add the server's variable for "
+    "it, or {time}"
+)
 _NO_DURATIONS: Final = (
     "no durations were found, so latency is unknown; end the log's format with one, such as "
-    "$request_time (nginx) or %D (Apache), or, if it has one, set format or duration"
+    "$request_time (nginx), %D (Apache) or {duration}, or, if it has one, set format or duration"
 )
 
 
@@ -147,15 +156,12 @@ def point_out_calls(path: Path, messages: pl.Series, contents: Contents) -> None
 def doubt_unknown_layout(path: Path, lines: pl.Series, contents: Contents) -> None:
     """Warn if most lines are requests; those of applications have a level or pairs."""
     sample = lines.head(SAMPLE)
-    has_level = headers_of(sample)["level"].is_not_null()
-    is_sentence = (has_level & ~sample.str.contains(" HTTP/[0-9]")) | sample.str.contains(
-        ENDS_WITH_PAIRS
-    )
-    requests = sample.filter(sample.str.contains(NAMES_REQUEST) & ~is_sentence)
+    is_sentence = headers_of(sample)["level"].is_not_null() & ~sample.str.contains(" HTTP/[0-9]")
+    is_sentence |= sample.str.contains(ENDS_WITH_PAIRS)
+    is_request = sample.str.contains(f"{NAMES_REQUEST}|{_STATUS_AMONG_FIELDS}")
+    requests = sample.filter(is_request & ~is_sentence)
     if 2 * len(requests) > len(sample):
-        problem = (
-            "most lines name a request, but in an unknown format, so they did not become calls"
-        )
+        problem = "most lines seem to be requests in an unknown format, and did not become calls"
         contents.doubt(path, f"{problem}; {GIVE_FORMAT}. {propose_format(requests[0])}")
 
 
@@ -314,10 +320,7 @@ def _complete_times(
         if heading not in rows:  # reading the table names the headings that there are
             continue
         if not rows[heading].count():
-            raise InvalidFile(
-                f"{path}: the format has no time, and the lines do not begin with one; add the "
-                "server's variable for it, or {time}"
-            )
+            raise InvalidFile(f"{path}: {FORMAT_WITHOUT_TIME}")
         times = completed(rows[heading], path, options.parsing.time_zone, contents)
         rows = rows.with_columns(times.alias(heading))
     return rows

@@ -269,3 +269,10 @@ def test_starts_beside_decimals_are_doubted(read_lines):
     with pytest.warns(formats.DoesNotFit, match="the order fits if you set start=time$"):
         read_lines(log)
     read_lines(log, start="time")
+
+
+def test_quoted_field_before_the_status_must_name_a_request(read_lines):
+    log = lines(*["0.020"] * 10)
+    assert len(read_lines([each.replace("GET ", "shop.test") for each in log]).calls) == 10
+    with pytest.warns(formats.DoesNotFit, match="is no request"):
+        read_lines([each.replace("GET /cart HTTP/1.1", "curl/8.1") for each in log])

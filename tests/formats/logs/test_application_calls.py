@@ -79,3 +79,17 @@ def test_statements_of_postgresql_are_named_without_their_values(read):
     ]
     assert "s3cret" not in recording.describe()
     assert recording.frame("log.record").height == len(texts)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        '{"timestamp":"2026-03-02 12:00:00.000 UTC","error_severity":"LOG","message":"%s"}',
+        '2026-03-02 12:00:00.000 UTC,"ann","shop",7,"[local]",LOG,00000,"%s",,,"psql",,0',
+    ],
+    ids=["jsonlog", "csvlog"],
+)
+def test_postgresql_may_write_its_other_formats(read, line):
+    texts = ("create table if not exists a(b int)", "select extract(day from b) from a", "commit")
+    recording = read(line % f"duration: 2.000 ms  statement: {text}" for text in texts)
+    assert calls(recording) == [(name, "ok", 0.002) for name in ("CREATE a", "SELECT a", "COMMIT")]

@@ -13,12 +13,13 @@ from __future__ import annotations
 
 import re
 from functools import partial
-from itertools import groupby
+from itertools import groupby, pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
 from foundation_lab.formats.logs.layouts.variables import (
+    BARE_QUERY,
     JOINT,
     NUMBER,
     PATTERN,
@@ -42,7 +43,6 @@ _PLAIN, _USUAL, _ANY = range(3)
 ANY_PREFIX: Final = r"^(?:[-0-9:. TZ]+\t)?(?:[^\t]*? )??"
 """What syslog, Docker, Grafana and others write before a line."""
 _SYSLOG: Final = r"^[^\[]*\[[0-9]+\]: "
-_EVERY_LINE: Final = "^"
 START_OF_WORD: Final = r"(?:^|[^[:word:]./-])"
 _URL: Final = "(?:[a-z]+://|/)[^ \t{}]*"
 _MONTH_NUMBERS: Final = {name: f"{number:02}" for number, name in enumerate(MONTHS, 1)}
@@ -88,7 +88,7 @@ class LineFormat(NamedTuple):
     @property
     def is_searched(self) -> bool:
         """Whether it describes a part of some lines of an application, and not all lines whole."""
-        return self.others == _EVERY_LINE
+        return self.others == PATTERN.others
 
     def matches(self, lines: pl.Series) -> pl.Series:
         """Return which lines are calls in this format."""
@@ -109,13 +109,15 @@ def compile_format(text: str, syntax: Syntax, name: str) -> LineFormat:
     lines = (line.strip(" \r") for line in text.split("\n"))  # as the lines of a log are read
     text = "\n".join(filter(None, lines))
     pieces = _name_once(syntax.split(text.removesuffix(SKIPPED)))
+    pieces = [_cut_before_query(*pair) for pair in pairwise([*pieces, ""])]
     form = _assign_roles([each for each in pieces if isinstance(each, Variable)], name)
     plain, usual, loose = (_translate(pieces, syntax, level) for level in (_PLAIN, _USUAL, _ANY))
     labels = (each.name if isinstance(each, Variable) else repr(each) for each in pieces)
-    form = form._replace(steps=tuple(zip(labels, usual, strict=True)), height=text.count("\n") + 1)
+    steps = tuple(zip(labels, usual, strict=True))
+    form = form._replace(steps=steps, height=text.count("\n") + 1, others=syntax.others)
     if syntax is PATTERN:
         patterns = (START_OF_WORD + "".join(each) for each in (plain, usual, loose))
-        return form._replace(patterns=tuple(patterns), others=_EVERY_LINE, has_free_times=True)
+        return form._replace(patterns=tuple(patterns), has_free_times=True)
     end = "" if text.endswith(SKIPPED) else "$"
     return form._replace(
         shortcuts=tuple(prefix + "".join(plain) + end for prefix in ("^", _SYSLOG)),
@@ -167,6 +169,14 @@ def _name_once(pieces: Iterable[Piece], seen: set[str] | None = None) -> list[Pi
     return result
 
 
+def _cut_before_query(piece: Piece, following: Piece) -> Piece:
+    """Return a piece; a path that runs into its query ends before the first value of that."""
+    if isinstance(piece, str) or piece.pattern != URL or following != BARE_QUERY:
+        return piece
+    remark = "the format has no ? before the query, so its first key is a part of the operation"
+    return piece._replace(pattern='[^ \t"=]*', remark=remark)
+
+
 def _translate(pieces: list[Piece], syntax: Syntax, level: int) -> list[str]:
     """Return the pattern of each piece."""
     patterns, is_quoted = [], False
@@ -183,9 +193,10 @@ def _translate(pieces: list[Piece], syntax: Syntax, level: int) -> list[str]:
 def _translate_text(text: str, syntax: Syntax, level: int) -> str:
     if syntax is PATTERN:  # applications align their columns
         return re.sub(" +", r"\\s+", _escape(text))
-    if level != _PLAIN and text.isspace():  # a line loses the space before an empty last value
-        return f"(?:{text}|$)"
-    return _escape(text)
+    if level == _PLAIN:
+        return _escape(text)
+    # A line loses the spaces beside an empty first or last value.
+    return re.sub(r"^[ \t]+|[ \t]+\Z", r"(?:\g<0>|^|$)", _escape(text))
 
 
 def _translate_value(

@@ -30,6 +30,7 @@ from foundation_lab.formats.logs.layouts.variables import (
     SYNTAXES,
 )
 from foundation_lab.output.reservation import expanded
+from foundation_lab.tables.encodings import unicode_encoding
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -111,15 +112,16 @@ def _find_in_file(text: str) -> list[_Found]:
     path = expanded(file)
     if path.stat().st_size > _LARGEST:
         raise InvalidFile(f"{path}: too large for a configuration; give the server's, not its log")
-    content = path.read_text(encoding="utf-8-sig", errors="replace")
-    is_one_line = "\n" not in content.strip()
-    found = _find_in_text(content) if is_one_line else _find_directives(content)
+    raw = path.read_bytes()
+    content = raw.decode(unicode_encoding(raw), "replace").strip()
+    is_only_format = "\n" not in content or content.startswith(("'", '"'))
+    found = _find_in_text(content) if is_only_format else _find_directives(content)
     chosen = [each for each in found if name in {"", each.name}]
     if not chosen and name in PREDEFINED:
         return _find_in_text(PREDEFINED[name])
     if not chosen:
         names = ", ".join(dict.fromkeys(each.name for each in found if each.name))
-        hint = f"there are: {names}" if names else "if it includes other files, give one of those"
+        hint = f"there are: {names}" if names else "give a file that it includes, or the format"
         raise InvalidFile(f"{path}: no format of a log{name and f' named {name!r}'}; {hint}")
     return chosen
 
@@ -177,6 +179,8 @@ def _find_nginx(text: str) -> Iterator[_Found]:
         pieces = [word for word in words[1:] if not word.startswith("escape=")]
         syntax = NGINX._replace(escapes="escape=none" not in words)
         yield _Found("".join(words[:1]), "".join(pieces), syntax)
+    if re.search(r"(?m)^[^#\n]*\baccess_log\s+(?!off\b)\S+(?:\s+combined\b.*)?;", text):
+        yield _Found("combined", PREDEFINED["combined"], NGINX)
 
 
 def _find_apache(text: str) -> Iterator[_Found]:
@@ -217,9 +221,9 @@ def _find_envoy(text: str) -> Iterator[_Found]:
     """Yield the formats at any depth of YAML or JSON: texts, and mappings with keys of JSON."""
     pending: list[object] = []
     if re.search(ENVOY.mark, text):
-        from ruamel.yaml import YAML, YAMLError  # noqa: PLC0415  (only Envoy needs it)
+        from ruamel.yaml import YAML, error  # noqa: PLC0415  (only Envoy needs it)
 
-        with suppress(YAMLError, ValueError, RecursionError):
+        with suppress(error.YAMLError, ValueError, RecursionError):
             pending = list(YAML(typ="safe", pure=True).load_all(text))
     seen = set()  # YAML may repeat a value many times
     while pending:

@@ -28,7 +28,8 @@ if TYPE_CHECKING:
 
 _METHOD: Final = r"\b(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)\b"
 NAMES_REQUEST: Final = rf"{_METHOD}(?:.{{1,3}}/|\W)|HTTP/[0-9]"
-HAS_DURATION: Final = rf"[ =(]{NUMBER} ?[nuµm]?s\b"
+_UNIT: Final = r" ?[nuµm]?s\b"
+HAS_DURATION: Final = f"[ =(]{NUMBER}{_UNIT}"
 
 STATUSES: Final = frozenset(
     f"{code:03}"
@@ -45,7 +46,7 @@ _TOKEN: Final = re.compile(
     rf"|(?P<request>{_METHOD} \S+ HTTP/[0-9.]+)|(?P<method>{_METHOD})"
     r'|(?<![\w"/])(?P<path>/[^\s"|,;]*)|(?<=")(?P<url>/[^\s"]*)'
     rf'|(?<![^\s=:,|;]")(?<=")(?!{_METHOD})(?P<text>[^\s"][^"]* [^"]*)(?=")'
-    rf"|(?P<duration>{NUMBER} ?[nuµm]?s\b)|(?P<number>{NUMBER}(?![^\s\"\[\]|,;()/*}}]))"
+    rf"|(?P<duration>{NUMBER}{_UNIT})|(?P<number>{NUMBER}(?![^\s\"\[\]|,;()/*}}]))"
     r'|(?P<word>[^\s"\[\]|,;(){}*/][^\s"\[\]|,;(){}]*)'
 )
 _NO_DURATION: Final = re.compile(
@@ -166,5 +167,7 @@ def _sketch(line: str) -> tuple[dict[str, str], str]:
         if is_named:
             fields[name] = token[0]
         pattern, key = pattern + (f"{{{name}}}" if is_named else "{}"), ""
-    named = re.search(r"""["\[]?\{\w+\}(?:.*\{\w+\})?["\]]?""", pattern + line[end:])
+        if is_named and name == "duration" and not request:  # else it would match any number
+            pattern += re.sub(NUMBER, "", token[0])
+    named = re.search(rf'["\[]?{{\w+}}(?:.*{{\w+}})?(?:["\]]|{_UNIT})?', pattern + line[end:])
     return fields, named[0] if named else ""

@@ -11,8 +11,9 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
-from foundation_lab.formats.tabular.columns import HEADINGS
+from foundation_lab.formats.tabular.columns import HEADINGS, find
 from foundation_lab.recording.texts.headers import ANY_TIME
+from foundation_lab.tables.headings import named_unit
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -73,6 +74,7 @@ class Syntax(NamedTuple):
         variable: The pattern of a variable.
         look_up: Returns the pieces for a match of `variable`.
         escapes: Whether the server escapes the quotation marks and backslashes in values.
+        others: The pattern of the lines in its logs that are not calls.
     """
 
     server: str
@@ -80,6 +82,7 @@ class Syntax(NamedTuple):
     variable: str
     look_up: Callable[[re.Match[str]], list[Piece]]
     escapes: bool = False
+    others: str = "^#"
 
     def split(self, text: str) -> Iterator[Piece]:
         """Yield the literal texts and the variables of a format; ``...`` stands for any text."""
@@ -111,12 +114,25 @@ def _header(name: str, prefix: str = "http_") -> Variable:
     return _HEADERS.get(name, Variable(name))
 
 
+def _defined_by_user(name: str) -> Variable:
+    """Return a variable such as ``$safe_path``; its name gives it a role that no other one has."""
+    variable = _header(name, prefix="")
+    is_header = re.search("^(?:http|cookie|sent|upstream)_|hdr", variable.name)
+    last_word = variable.name.rpartition("_")[2]
+    roles = {"method": "method", **dict.fromkeys(("path", "uri", "url"), "operation")}
+    if is_header or last_word not in roles:
+        return variable
+    return variable._replace(role=roles[last_word], rank=3)
+
+
 _UPSTREAM: Final = "the time of the upstream server"
 _REQUEST: Final = Variable("request", REQUEST, "operation")
 _METHOD: Final = Variable("method", "[A-Z_-]*", "method")
 _URL: Final = Variable("url", URL, "operation", rank=1)
 _PATH: Final = Variable("path", URL, "operation", rank=2)
 _QUERY: Final = Variable("query_string")
+BARE_QUERY: Final = Variable("args")
+"""A query string without its question mark."""
 _REQUEST_ID: Final = Variable("request_id", role="correlation_id")
 _SIZE: Final = Variable("bytes_sent", "[-+0-9]+")
 _HEADERS: Final = {
@@ -192,6 +208,8 @@ _NGINX: Final = {
     "request_uri": _URL._replace(name="request_uri"),
     "uri": _PATH._replace(name="uri"),
     "document_uri": _PATH._replace(name="document_uri"),
+    "args": BARE_QUERY,
+    "query_string": BARE_QUERY,
     "request_id": _REQUEST_ID,
     "request_completion": Variable("request_completion", role="completion"),
     "request_body": Variable("request_body", WORDS),
@@ -205,7 +223,7 @@ def _look_up_nginx(found: re.Match[str]) -> list[Piece]:
     name = (found[1] or found[2]).lower()
     if name.startswith("arg_"):  # by this name, the import knows that the value may be secret
         return [Variable(f"query_string_{name.removeprefix('arg_')}")]
-    return [_NGINX.get(name) or _header(name, prefix="")]
+    return [_NGINX.get(name) or _defined_by_user(name)]
 
 
 # -- Apache and gunicorn ---------------------------------------------------------------------------
@@ -217,7 +235,6 @@ _OF_BOTH: Final = {
     "r": _REQUEST,
     "m": _METHOD,
     "U": _PATH,
-    "q": _QUERY,
     "b": _SIZE,
     "B": _SIZE,
     **_named(h="remote_host", l="", u="remote_user", H="protocol"),
@@ -225,6 +242,7 @@ _OF_BOTH: Final = {
 _MILLISECONDS: Final = _duration("duration_ms", WHOLE, "ms", rank=1)
 _APACHE: Final = {
     **_OF_BOTH,
+    "q": _QUERY,
     ">s": _OF_BOTH["s"],
     "s": _OF_BOTH["s"]._replace(name="original_status", rank=1),  # before internal redirects
     "{us}T": _OF_BOTH["D"],
@@ -239,6 +257,7 @@ _APACHE: Final = {
 }
 _GUNICORN: Final = {
     **_OF_BOTH,
+    "q": BARE_QUERY,
     "M": _MILLISECONDS,
     "L": _duration("request_time", NUMBER, "s"),
     "a": _HEADERS["http_user_agent"],
@@ -283,8 +302,6 @@ def _look_up_gunicorn(found: re.Match[str]) -> list[Piece]:
 
 # -- HAProxy ---------------------------------------------------------------------------------------
 
-_CAPTURED: Final = Variable("", r"(?:\{[^}]*\} ?)?")
-"""Captured headers. If there are none, the space after them is left out as well."""
 _HAPROXY: Final = {
     "tr": Variable("request_date", DAY, "start", rank=-1),
     "t": Variable("accept_date", DAY, "start"),
@@ -308,16 +325,15 @@ _HAPROXY: Final = {
     "b": Variable("backend", role="service"),
     "B": _SIZE,
     "U": _SIZE._replace(name="bytes_received"),
-    "hr": _CAPTURED,
-    "hs": _CAPTURED,
-    **dict.fromkeys(("hrl", "hsl"), Variable("", '(?:"[^"]*" ?)*')),
+    **dict.fromkeys(("hr", "hs"), Variable("", r"(?:\{[^}]*\} ?)?")),
+    **dict.fromkeys(("hrl", "hsl"), Variable("", SKIPPED)),
     **dict.fromkeys(("ac", "fc", "bc", "sc", "rc", "sq", "bq", "lc", "rt"), Variable("", _TIMER)),
     **_named(ci="client_ip", cp="client_port", s="server", si="server_ip", sp="server_port"),
     **_named(f="frontend", ft="frontend", fi="local_ip", fp="local_port", bi="", bp=""),
     **_named(CC="cookie", CS="set_cookie", H="hostname", HV="protocol"),
 }
 _REQUEST_OF_HAPROXY: Final[list[Piece]] = [
-    _METHOD._replace(pattern='[^ "]*'),  # or <BADREQ>, with nothing after it
+    _METHOD._replace(pattern="[-A-Z_<>]+", rare='[^ "]*'),  # <BADREQ> has nothing after it
     Variable("", " ", rare=" ?"),
     _URL._replace(pattern='[^ "]*'),
     Variable("", "(?: HTTP/[0-9.]+)?"),
@@ -325,22 +341,26 @@ _REQUEST_OF_HAPROXY: Final[list[Piece]] = [
 
 
 def _look_up_haproxy(found: re.Match[str]) -> list[Piece]:
-    expression, name, space = found[2], found[3], found[4] or ""
+    expression, name, space = found[2] or "", found[3], found[4] or ""
     if found[0] == "%%":
         return ["%"]
     if name == "o":  # it only sets the flags of the other variables
         return []
-    if name in {"hr", "hs", "hrl", "hsl"}:
+    if name in {"hr", "hs", "hrl", "hsl"}:  # without captured headers, the space is left out too
         return [_HAPROXY[name]]
-    pieces: list[Piece] = [_HAPROXY.get(name) or _header(name or expression.rstrip(")"), "")]
+    pieces: list[Piece] = [_HAPROXY.get(name) or _defined_by_user(name or expression.rstrip(")"))]
     if name == "r":
         pieces = _REQUEST_OF_HAPROXY
+    elif date := re.fullmatch(r"(accept_|request_)?date(?:\(\))?,[lu]time\((.*)\)", expression):
+        pieces = _split_time(date[2], "start" if date[1] else "time")
     flags = found[1] or ""
     quotes_all = re.search(r"%\{[^}]*\+Q[^}]*\}o", found.string[: found.start()])
     is_quoted = "+Q" in flags or (quotes_all and "-Q" not in flags)
     # Numbers get no quotation marks, and a line that was cut short lacks the last one.
-    quote: list[Piece] = [Variable("", '"?')] if is_quoted else []
-    return [*quote, *pieces, *quote, space[:1]]
+    quote = Variable("", '"?')
+    if is_quoted:
+        pieces = [Variable("", '"') if name == "r" else quote, *pieces, quote]
+    return [*pieces, space[:1]]
 
 
 # -- Envoy -----------------------------------------------------------------------------------------
@@ -383,7 +403,6 @@ def _look_up_envoy(found: re.Match[str]) -> list[Piece]:
 
 _OF_ROLES: Final = {
     **dict.fromkeys(("start", "time"), Variable("", rf"{ANY_TIME}|[0-9]{{10,19}}(?:\.[0-9]+)?")),
-    "duration": Variable("", rf"{NUMBER}(?: ?[nuµμm]?s\b)?", rare=r"[0-9][0-9.:hmnuµμs]*|-"),
     "outcome": Variable("", rf"{_STATUS}\b", rare="[[:word:]-]+"),
     "method": Variable("", "[A-Z]+"),
     "error": Variable("", WORDS),
@@ -391,17 +410,22 @@ _OF_ROLES: Final = {
 
 
 def _look_up_field(found: re.Match[str]) -> list[Piece]:
-    name, unit = found[1], found[2] or ""
+    name, next_word = found[1], found[2] or ""
     usual = {"end": "time"}.get(name, name)
-    role = next((role for role, headings in HEADINGS.items() if usual in headings), "")
+    role = next((role for role, headings in HEADINGS.items() if find([usual], headings)), "")
     variable = _OF_ROLES.get(role, Variable(""))._replace(name=name, role=role)
-    if unit and role == "duration":
-        variable = variable._replace(pattern=NUMBER, rare="", unit=unit.strip().replace("µ", "u"))
+    marks = ".:" if "},{" in found.string else ".:,"  # a comma may separate fields, or digits
+    amount = f"[0-9]+(?:[{marks}][0-9]+)*(?:e[-+]?[0-9]+)?"
+    if role == "duration" and named_unit(next_word):
+        variable = variable._replace(pattern=amount, unit=next_word.strip())
+    elif role == "duration":
+        with_units = rf"(?:[0-9]+[hm])*{amount}(?: ?[nuµμm]?s\b|[hm]\b)?"
+        variable = variable._replace(pattern=with_units, rare=f"{with_units}|-")
     elif name in {"path", "url", "uri"}:
         variable = variable._replace(pattern=URL)
     elif name in {"request", "message"}:
         variable = variable._replace(pattern=REQUEST if name == "request" else WORDS)
-    return [variable, unit]
+    return [variable, next_word]
 
 
 NGINX: Final = Syntax(
@@ -422,6 +446,7 @@ HAPROXY: Final = Syntax(
     r"%(?:\{[+-][QEX]|(?:ci|ST|Ta|Tt|Tr|tr|HM|HU|HP)\b)|HAPROXY_\w+_LOG_FMT",
     r"%%|%(?:\{([^}]*)\})?(?:\[((?:[^\[\]]|\[[^\]]*\])*)\]|([A-Za-z]+))( *)",
     _look_up_haproxy,
+    others=r"^#|\[(?:NOTICE|WARNING|ALERT)\]|(?:^|: )(?:Proxy|Server|Stopping|backend) ",
 )
 ENVOY: Final = Syntax(
     "Envoy",
@@ -431,10 +456,11 @@ ENVOY: Final = Syntax(
 )
 PATTERN: Final = Syntax(
     "an application",
-    r"\{[A-Za-z_]\w*\}",
-    r"\{([A-Za-z0-9_]*)\}( ?[nuµm]?s\b)?",
+    r"(?<![%$<>0-9])(?<!%\()\{[A-Za-z_]\w*\}",  # the servers have braces only in variables
+    r"\{([A-Za-z0-9_]*)(?::[^{}\"]*)?\}( ?[a-zµ]+\b)?",  # as in {Elapsed:0.000} ms
     _look_up_field,
+    others="^",
 )
 
-SYNTAXES: Final = (GUNICORN, ENVOY, HAPROXY, APACHE, NGINX, PATTERN)
+SYNTAXES: Final = (PATTERN, GUNICORN, ENVOY, HAPROXY, APACHE, NGINX)
 """The syntaxes in the order in which their marks are tried."""

@@ -51,6 +51,14 @@ FORMATS = {
         "$msec $request $status $request_time $args",
         "1772452802.500 POST /pay HTTP/2 504 2.500 ",
     ),
+    "nginx, empty beginning": (
+        "$server_name to: $msec $request $status $request_time",
+        " to: 1772452802.500 POST /pay HTTP/2 504 2.500",
+    ),
+    "nginx, path from a map": (
+        "$msec $http_x_url $request_method $safe_path $status $request_time",
+        "1772452802.500 /other POST /pay 504 2.500",
+    ),
     "Apache": (
         r'LogFormat "%h %t \"%r\" %s %>s %T/%D %!200{Referer}i" timed',
         '::1 [02/Mar/2026:12:00:00 +0000] "POST /pay HTTP/1.1" 302 504 2/2500000 -',
@@ -78,6 +86,22 @@ FORMATS = {
         "%{+Q}o %{-Q}ci %Ts.%ms %r %ST %Ta %[req.hdr(host),lower]",
         '::1 1772452800.000 "POST /pay HTTP/1.1" 504 2500 "shop test"',
     ),
+    "HAProxy, samples": (
+        "%Ts.%ms %[capture.req.method] %[var(txn.path)] %ST %Ta",
+        "1772452800.000 POST /pay 504 2500",
+    ),
+    "HAProxy, time from a converter": (
+        "%[request_date,utime(%Y-%m-%dT%H:%M:%S)] %r %ST %Ta",
+        "2026-03-02T12:00:00 POST /pay HTTP/1.1 504 2500",
+    ),
+    "HAProxy, lists of headers": (
+        "%Ts.%ms %ST %Ta %hrl %hsl %{+Q}r %sslc",
+        '1772452800.000 504 2500 shop.test curl/8.1 (a b) "POST /pay HTTP/1.1" -',
+    ),
+    "HAProxy, lists of headers in braces": (
+        "%Ts.%ms %ST %Ta {%hrl} {%hsl} %r",
+        "1772452800.000 504 2500 {shop.test curl/8.1} {} POST /pay HTTP/1.1",
+    ),
     "Envoy": (
         "%START_TIME(%s.%3f)% %DURATION% %REQ(:METHOD)% %REQ(:PATH):20% %RESPONSE_CODE%\\n",
         "1772452800.000 2500 POST /pay 504",
@@ -103,6 +127,14 @@ FORMATS = {
     "pattern with the start": (
         "{start} {} {operation}: ... {status} took {duration}",
         "1772452800 w1 POST /pay: gave up 504 took 2.5s",
+    ),
+    "template of Serilog": (
+        "{RequestMethod} {RequestPath} responded {StatusCode} in {Elapsed:0.0000} ms",
+        "2026-03-02 12:00:02.500 +00:00 [INF] HTTP POST /pay responded 504 in 2500.0000 ms",
+    ),
+    "pattern with a percent sign, in logfmt": (
+        "{method} {path} {status} 5%d {duration} seconds",
+        'time=2026-03-02T12:00:02.5Z level=info msg="POST /pay 504 5%d 2.5 seconds"',
     ),
     "regular expression": (
         r"(?P<method>POST) (?P<path>\S+) (?P<status>\d+) (?P<duration_ms>\d+)",
@@ -287,3 +319,99 @@ def test_proposed_format_reads_the_log(read, line):
 def test_refusal_of_a_log_names_its_cause(read, lines, cause):
     with pytest.raises(InvalidFile, match=cause):
         read(*lines)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "text", "seconds"),
+    [
+        ("took {duration_s}", "5.1e-05", 0.000051),
+        ("took {duration}", "1m2.5s", 62.5),
+        ("took {duration}", "12 ms (db)", 0.012),
+        ("took {duration_ms}", "1.5s", 1.5),
+        ("{duration} ms", "1,212.5 ms", 1.2125),
+        ("took {duration} minutes", "2 minutes", 120),
+        ("took {duration} in", "2s in all", 2),
+    ],
+)
+def test_pattern_takes_the_whole_duration(read, pattern, text, seconds):
+    recording = read(f"2026-03-02 12:00:00 INFO took {text}", format=pattern)
+    assert recording.calls["duration"].to_list() == [pytest.approx(seconds)]
+
+
+def test_pattern_applies_to_the_messages_of_a_table(read):
+    lines = ("time,message", '2026-03-02T12:00:02.5Z,"POST /pay 504 in 2500ms"')
+    assert calls(read(*lines, format="{method} {path} {status} in {duration}ms")) == [PAY]
+
+
+@pytest.mark.parametrize("others", [[], ["2026-03-02 12:00:00 INFO started"]])
+def test_call_with_a_traceback_remains_a_record(read, others):
+    failed = ["2026-03-02 12:00:02 ERROR GET /a 500 in 5ms", "Traceback (most recent call last):"]
+    lines = [*others, "2026-03-02 12:00:01 INFO GET /a 200 in 5ms", *failed]
+    recording = read(*lines, format="{method} {path} {status} in {duration}ms")
+    assert recording.calls["outcome"].to_list() == ["ok", "error"]
+    assert recording.frame("log.record")["message"].to_list() == [
+        *["started"] * len(others),
+        "GET /a 500 in 5ms\nTraceback (most recent call last):",
+    ]
+    assert "did not become calls" not in recording.describe()
+
+
+@pytest.mark.parametrize("text", ["[$time_local] $uri$args $status", "%(t)s %(U)s%(q)s %(s)s"])
+def test_query_without_a_question_mark_keeps_its_values_private(read, text):
+    recording = read("[02/Mar/2026:12:00:02 +0000] /paykey=s3cret 200", format=text)
+    assert "s3cret" not in recording.describe() + str(recording.with_attributes().rows())
+    assert "no ? before the query" in recording.describe()
+
+
+def test_messages_of_haproxy_are_not_damaged_lines(read):
+    text, line = FORMATS["HAProxy, samples"]
+    assert calls(read(line, "[WARNING]  (7) : Proxy shop stopped", format=text)) == [PAY]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("directive", ["", "log_format main "])
+def test_file_may_come_from_windows(read, tmp_path, encoding, directive):
+    file = tmp_path / "format.txt"
+    file.write_bytes(f"{directive}'{NGINX[:26]}'\r\n '{NGINX[26:]}';\r\n".encode(encoding))
+    assert calls(read(LINE, format=file)) == [("POST /pay", "timeout", 0, 2)]
+
+
+def test_configuration_of_nginx_may_use_the_default_format(read, tmp_path):
+    file = tmp_path / "nginx.conf"
+    file.write_text("http {\n  access_log /var/log/$host.log;\n}")
+    line = '::1 - - [02/Mar/2026:12:00:00 +0000] "GET /a HTTP/1.1" 200 5 "-" "curl"'
+    assert "format 'combined'" in read(line, format=file).describe()
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "2026-03-02T12:00:00+00:00 200 0.047 2 /first",
+        "[2026-03-02T12:00:00.000Z] 200 23ms shop.test:80",
+        '[2026-03-02T12:00:00.000Z] "GET /first" 200 23',
+        '::1 [02/Mar/2026:12:00:00 +0000] "GET /first HTTP/1.1" 200 23456 "curl"',
+    ],
+)
+def test_unknown_layout_is_doubted_without_its_format(read, line):
+    with pytest.warns(formats.DoesNotFit, match="server's format.*status=200"):
+        read(line, line)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        '[02/Mar/2026 12:00:00] "GET /first HTTP/1.1" 200 1234',  # Django
+        '::1 [02/Mar/2026:12:00:00 +0000] "GET /first HTTP/1.1" 200 5 "-" "curl"',  # aiohttp
+        '::1 [02/Mar/2026:12:00:00 +0000] "GET /first HTTP/1.1" 200',
+        "Mar  2 12:00:00 db backup[404]: copied 500 files",
+        "2026-03-02 12:00:00 worker batch=500",
+    ],
+)
+def test_layout_with_one_meaning_is_not_doubted(read, line):
+    assert "does not fit" not in read(line, line).describe()
+
+
+def test_proposed_pattern_for_a_duration_alone_takes_no_other_number(read):
+    lines = ["2026-03-02 12:00:00 INFO job 7 done in 0.5s"] * 2 + ["2026-03-02 12:00:01 INFO idle"]
+    proposed = read(*lines).describe().rpartition("--set format='")[2].partition("'")[0]
+    assert read(*lines, format=proposed).calls["duration"].to_list() == [0.5, 0.5]
