@@ -482,7 +482,7 @@ def query(
     import numpy as np  # noqa: PLC0415  (slow to import, as are the modules below)
     import polars as pl  # noqa: PLC0415
 
-    from foundation_lab.alerting.promql.instant import evaluation_at  # noqa: PLC0415
+    from foundation_lab.alerting.promql.evaluation import Evaluation  # noqa: PLC0415
     from foundation_lab.alerting.promql.store import Store  # noqa: PLC0415
 
     start, until, every = seconds(start, "start"), seconds(until, "until"), seconds(every, "every")
@@ -496,7 +496,7 @@ def query(
     )
     if len(ticks):
         store.read(int(ticks[0]), int(ticks[-1]))
-    evaluation = evaluation_at(ticks, store)
+    evaluation = Evaluation(store, ticks)
     with np.errstate(all="ignore"):
         keys, values, present = evaluation.vector(parsed)
     for reason, failed in evaluation.failures.items():

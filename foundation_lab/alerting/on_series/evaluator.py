@@ -29,7 +29,7 @@ from foundation_lab.alerting.on_series.rules import (
 )
 from foundation_lab.alerting.promql import PROMETHEUS
 from foundation_lab.alerting.promql.blocks import STALE, Piece
-from foundation_lab.alerting.promql.instant import evaluation_at
+from foundation_lab.alerting.promql.evaluation import Evaluation
 from foundation_lab.alerting.promql.labels import NAME, Keys, labels_of
 from foundation_lab.alerting.promql.parsing import parse
 from foundation_lab.alerting.promql.store import Store
@@ -52,7 +52,6 @@ if TYPE_CHECKING:
     from foundation_lab.alerting.on_series.alerts import Active, SeriesAlerts
     from foundation_lab.alerting.on_series.estimates import Confirmations
     from foundation_lab.alerting.promql.blocks import Flags, Integers
-    from foundation_lab.alerting.promql.evaluation import Evaluation
     from foundation_lab.alerting.promql.labels import Labels
     from foundation_lab.alerting.promql.vectors import Fail
     from foundation_lab.telemetry.metrics.expression import Expression
@@ -263,7 +262,7 @@ class SeriesEvaluator:
                     found.setdefault(step.number, []).extend(changes)
 
     def _evaluation(self, ticks: Integers) -> Evaluation:
-        evaluation = evaluation_at(ticks, self._store, self._shared)
+        evaluation = Evaluation(self._store, ticks, self._shared)
         evaluation.now = ticks
         return evaluation
 

@@ -248,7 +248,7 @@ class Evaluation:
         if name == "scalar":
             return functions.scalar(vector)
         if name == "absent":
-            return functions.absence(vector.present, labels_of_absence(arguments[0]))
+            return functions.absence(vector.present, _labels_of_absence(arguments[0]))
         if name.startswith("sort"):
             return vector
         texts = [cast("Text", each).value for each in arguments[1:]]
@@ -291,7 +291,7 @@ class Evaluation:
             found.append(Vector(keys, values, np.broadcast_to(there, values.shape)))
         vector = stacked(found, len(self.ticks))
         if call.function == "absent_over_time":
-            return functions.absence(vector.present, labels_of_absence(series))
+            return functions.absence(vector.present, _labels_of_absence(series))
         if call.function not in ("first_over_time", "last_over_time"):
             vector = vector._replace(keys=vector.keys.unnamed)
         return merged(vector, self._fail)
@@ -367,7 +367,7 @@ class Evaluation:
             self.failures[reason] = ticks if known is None else known | ticks
 
 
-def labels_of_absence(argument: Expression) -> Labels:
+def _labels_of_absence(argument: Expression) -> Labels:
     """Return the labels that a selector requires to have exactly one value."""
     if not isinstance(argument, Selector):
         return ()

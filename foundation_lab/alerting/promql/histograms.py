@@ -71,7 +71,7 @@ def of_buckets(name: str, numbers: Floats, vector: Vector, fail: Fail) -> Vector
     `numbers` has a row for each scalar argument.
     """
     function = _quantile if name == "histogram_quantile" else _fraction
-    keys, histograms = histograms_of(vector.keys)
+    keys, histograms = _histograms_of(vector.keys)
     values = np.full((len(histograms), numbers.shape[1]), np.nan)
     present = np.zeros(values.shape, bool)
     for target, buckets in enumerate(histograms):
@@ -92,7 +92,7 @@ def of_buckets(name: str, numbers: Floats, vector: Vector, fail: Fail) -> Vector
 
 
 @lru_cache(maxsize=2**8)
-def histograms_of(keys: Keys) -> tuple[Keys, list[list[tuple[float, int]]]]:
+def _histograms_of(keys: Keys) -> tuple[Keys, list[list[tuple[float, int]]]]:
     """Return the labels of histograms, and the upper bound and row of their buckets, ascending."""
     buckets: dict[Labels, list[tuple[float, int]]] = {}
     for row, labels in enumerate(keys):

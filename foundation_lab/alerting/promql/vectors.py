@@ -46,7 +46,7 @@ def stacked(vectors: list[Vector], ticks: int) -> Vector:
     if len(vectors) <= 1:
         return vectors[0] if vectors else empty(ticks)
     return Vector(
-        joined_keys(tuple(vector.keys for vector in vectors)),
+        _joined_keys(tuple(vector.keys for vector in vectors)),
         np.concatenate([vector.values for vector in vectors]),
         np.concatenate([vector.present for vector in vectors]),
     )
@@ -106,7 +106,7 @@ def with_scalar(node: Operation, vector: Vector, scalar: Floats, *, scalar_left:
 def between(node: Operation, left: Vector, right: Vector, fail: Fail, version: int) -> Vector:
     """Return the result of an arithmetic operator or a comparison between two vectors."""
     many, one = (right, left) if node.many == "right" else (left, right)
-    plan = plan_of(many.keys, one.keys, matching_of(node))
+    plan = _plan_of(many.keys, one.keys, _matching_of(node))
     if plan.one_twins or plan.many_twins:
         fail(_double(one, plan.one_twins) & many.present.any(axis=0), _TWICE)
     values_of_many, values_of_one = many.values[plan.many], one.values[plan.one]
@@ -144,13 +144,13 @@ def joined(node: Operation, left: Vector, right: Vector) -> Vector:
 
 def _matched(vector: Vector, other: Vector, node: Operation) -> Flags:
     """Return at which ticks each series has a match in the other vector."""
-    by = matching_of(node)
+    by = _matching_of(node)
     rows: dict[Labels, list[int]] = {}
     for row, labels in enumerate(other.keys):
-        rows.setdefault(signature_of(labels, by), []).append(row)
+        rows.setdefault(_signature_of(labels, by), []).append(row)
     found = np.zeros(vector.present.shape, bool)
     for row, labels in enumerate(vector.keys):
-        same = rows.get(signature_of(labels, by))
+        same = rows.get(_signature_of(labels, by))
         if same:
             found[row] = other.present[same].any(axis=0)
     return found
@@ -194,22 +194,22 @@ class _Matching(NamedTuple):
     copied: tuple[str, ...]
 
 
-def matching_of(node: Operation) -> _Matching:
+def _matching_of(node: Operation) -> _Matching:
     """Return how the operands of an operator are matched."""
     return _Matching(node.labels or (), node.on, node.many, node.copied)
 
 
 @lru_cache(maxsize=2**10)
-def plan_of(many: Keys, one: Keys, by: _Matching) -> _Plan:
+def _plan_of(many: Keys, one: Keys, by: _Matching) -> _Plan:
     """Return which series match."""
     rows: dict[Labels, list[int]] = {}
     for row, labels in enumerate(one):
-        rows.setdefault(signature_of(labels, by), []).append(row)
+        rows.setdefault(_signature_of(labels, by), []).append(row)
     pairs: list[tuple[int, int]] = []
     keys: list[Labels] = []
     matched: dict[Labels, list[int]] = {}
     for row, labels in enumerate(many):
-        signature = signature_of(labels, by)
+        signature = _signature_of(labels, by)
         for other in rows.get(signature, ()):
             matched.setdefault(signature, []).append(len(pairs))
             pairs.append((row, other))
@@ -236,7 +236,7 @@ def _double(vector: Vector, twins: tuple[tuple[int, ...], ...]) -> Flags:
     return found
 
 
-def signature_of(labels: Labels, by: _Matching) -> Labels:
+def _signature_of(labels: Labels, by: _Matching) -> Labels:
     """Return the labels by which a series is matched."""
     return only(labels, by.labels) if by.on else without(labels, (NAME, *by.labels))
 
@@ -263,6 +263,6 @@ def groups_of(keys: Keys, names: tuple[str, ...], *, drop: bool) -> tuple[Keys, 
 
 
 @lru_cache(maxsize=2**10)
-def joined_keys(parts: tuple[Keys, ...]) -> Keys:
+def _joined_keys(parts: tuple[Keys, ...]) -> Keys:
     """Return the labels of the series of several vectors."""
     return Keys(labels for part in parts for labels in part)

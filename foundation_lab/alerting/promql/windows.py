@@ -6,12 +6,12 @@ A sample that is exactly as old as the window is long counts in Prometheus 2, bu
 from __future__ import annotations
 
 from itertools import pairwise
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator
 
     from foundation_lab.alerting.promql.blocks import Block, Flags, Floats, Integers, Rows
     from foundation_lab.alerting.promql.store import Store
@@ -204,115 +204,3 @@ class Windows:
     def _read(self, kind: str, begin: int, end: int) -> Floats:
         found: Floats = getattr(self._block, kind)(self._rows, begin, end)
         return found
-
-
-# -- One tick --------------------------------------------------------------------------------------
-
-
-class Samples:
-    """The samples of a block as Python's numbers, read column by column when they are needed.
-
-    Attributes:
-        begins: The first column of each series.
-        ends: The column after its last one.
-    """
-
-    def __init__(self, block: Block, store: Store) -> None:
-        self._version, self._excluded = store.version, store.excluded
-        self.begins: list[int] = block.first.tolist()
-        self.ends: list[int] = block.end.tolist()
-        self._block, self._size = block, block.size
-        self._columns: dict[int, list[float]] = {}
-        self._places: dict[tuple[int, str], int] = {}
-
-    def current(self, block: Block) -> bool:
-        """Return whether a block is this one, and no rule has added samples to it since."""
-        return (block, block.size, len(block.labels)) == (self._block, self._size, len(self.ends))
-
-    def place(self, time: int, side: Literal["left", "right"]) -> int:
-        """Return the first column from a time on, or after it if `side` is ``right``."""
-        place = self._places.get((time, side))
-        if place is None:
-            place = self._places[time, side] = int(self._block.times.searchsorted(time, side))
-        return place
-
-    def column(self, column: int) -> list[float]:
-        """Return the samples in a column, one for each series."""
-        found = self._columns.get(column)
-        if found is None:
-            read = self._block.values(slice(None), column, column + 1)
-            found = self._columns[column] = read[:, 0].tolist()
-        return found
-
-    def valid(self, row: int, column: int, ref: int) -> bool:
-        """Return whether a sample is neither stale nor too old at a time."""
-        if ref - int(self._block.times[column]) > self._block.lookback - self._excluded:
-            return False
-        ends = self._block.ends(slice(row, row + 1), column, column + 1)
-        return ends is None or ref < int(ends[0, 0])
-
-    def increases(
-        self, rows: Sequence[int], period: tuple[int, int], length: float | None
-    ) -> list[float | None]:
-        """Return the increase of counters in a period, per second if its `length` is given.
-
-        It is extrapolated as in `over_time.extrapolated`.
-        """
-        first = max(self.place(period[0] + self._excluded, "left"), min(self.begins))
-        last = self.place(period[1], "right") - 1
-        found: list[float | None] = []
-        columns, (one, other) = None, (first, last)
-        ragged = max(self.begins) > first or min(self.ends) <= last
-        for row in rows:
-            if ragged:
-                one, other = max(first, self.begins[row]), min(last, self.ends[row] - 1)
-            if other <= one:
-                found.append(None)
-                continue
-            if columns != (one, other):
-                columns = one, other
-                span = self._span(one, other, period)
-                starts, values = self.column(one), self.column(other)
-                before, after = self._resets(one), self._resets(other)
-            start, factor = starts[row], span.factor
-            change = values[row] - start
-            if before is not None and after is not None and after[row] > before[row]:
-                read = self._block.values(slice(row, row + 1), one, other + 1)[0]
-                for lost in read[:-1][read[1:] < read[:-1]].tolist():
-                    change += lost
-            if change > 0 and start >= 0:
-                since_zero = span.sampled * (start / change)
-                if since_zero < span.to_begin:
-                    extended = since_zero if since_zero < span.near else span.half
-                    if self._version > 2 and span.to_begin >= span.near:
-                        extended = min(extended, span.half)
-                    factor = (span.sampled + extended + span.after) / span.sampled
-            found.append(change * (factor if length is None else factor / length))
-        return found
-
-    def _resets(self, column: int) -> list[float] | None:
-        """Return for counters the number of resets so far; ``None`` without resets."""
-        read = self._block.resets(slice(None), column, column + 1)
-        return None if read is None else read[:, 0].tolist()
-
-    def _span(self, first: int, last: int, period: tuple[int, int]) -> _Span:
-        """Return how far a rate is extrapolated; see `windows.Timing`."""
-        begin, end = int(self._block.times[first]), int(self._block.times[last])
-        sampled = (end - begin) / 1000
-        mean = sampled / (last - first)
-        half, near = mean / 2, mean * 1.1
-        to_begin, to_end = (begin - period[0]) / 1000, (period[1] - end) / 1000
-        after = to_end if to_end < near else half
-        factor = (sampled + (to_begin if to_begin < near else half) + after) / sampled
-        return _Span(sampled, half, near, to_begin, after, factor)
-
-
-class _Span(NamedTuple):
-    """As `windows.Timing`, for one window."""
-
-    sampled: float
-    half: float
-    near: float
-    to_begin: float
-    after: float
-    factor: float
