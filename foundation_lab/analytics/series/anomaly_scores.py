@@ -177,7 +177,7 @@ def _in_widths(values: Numbers, step: Numbers) -> Numbers:
     distance = np.maximum(values - low, high - values)
     has_noise = np.abs(high - low) > _PRECISION * np.maximum(np.abs(high), step)
     width = np.where(has_noise, high - low, step)
-    return np.divide(distance, width, out=np.zeros(len(values)), where=width > 0)
+    return np.asarray(np.divide(distance, width, out=np.zeros(len(values)), where=width > 0))
 
 
 def _ordinary_maximum(values: Numbers) -> Numbers:
