@@ -65,6 +65,10 @@ def test_messages_are_counted_as_lost_or_late_as_in_the_report():
     assert f"{lost} lost, {late} late" in caption(analytics.messages(kinds.agents()))
 
 
+def test_an_investigation_without_requests_names_the_sessions():
+    assert "give recording.sessions" in str(analytics.investigate(kinds.agents()))
+
+
 def test_causes_of_a_row_name_the_column_to_give():
     recording = kinds.agents()
     with pytest.raises(TypeError, match="session_id"):

@@ -244,6 +244,11 @@ class Investigation:
         count = f"There are too few requests to judge: {self.during.total:,}"
         if self.normal:
             return f"{count} in this period and {self.before.total:,} to compare them with."
+        if not self.during.total:
+            return (
+                f"{count}. For the sessions of agents, give recording.sessions; for a SimPy model, "
+                "see analytics.resource_usage."
+            )
         return f"{count}. Ruling out a change takes {ENOUGH_REQUESTS} to one service."
 
     def _symptom(self) -> str:

@@ -43,8 +43,6 @@ _STRONG: Final = 0.5
 _CHANCE: Final = 0.01
 """The p-value, corrected for the number of pairs, below which a correlation is named."""
 
-_IS_STRONG: Final = (pl.col("correlation").abs() >= _STRONG) & (pl.col("p_value") < _CHANCE)
-
 _HEADINGS: Final = ("Trend", "Correlations", "Unusual periods")
 
 
@@ -80,11 +78,9 @@ def _of_sessions(recording: Recording, clock: Clock) -> list[tuple[str, Chart | 
         return [trend, too_few, too_few]
 
     pairs = analytics.correlations(sessions, ["duration", "lost"], max_lag=0)
-    correlation = f"{subject.capitalize()} does not clearly follow the number of lost messages."
-    for strength in pairs.filter(_IS_STRONG)["correlation"]:
-        correlation = (
-            f"{subject.capitalize()} follows the number of lost messages ({strength:.2f})."
-        )
+    correlation = f"{subject.capitalize()} is not clearly correlated with lost messages."
+    for strength in pairs.filter(pl.col("p_value") < _CHANCE)["correlation"]:
+        correlation = f"{subject.capitalize()} is correlated with lost messages ({strength:.2f})."
     worst_first = periods.sort("score", descending=True, maintain_order=True)
     spans = worst_first.select("time", "end", "finding").rows()
     unusual = (
@@ -140,7 +136,7 @@ def _correlations(evidence: Evidence) -> tuple[str, Chart | None]:
     if not pairs["correlation"].count():
         return "The services have too few calls, or too even durations, to compare them.", None
     strength = pl.col("correlation").abs()
-    strong = pairs.filter(_IS_STRONG)
+    strong = pairs.filter(strength >= _STRONG, pl.col("p_value") < _CHANCE)
     scope = f", among the {_MOST_SERVICES} busiest of {len(counts):,}" * (
         len(counts) > _MOST_SERVICES
     )

@@ -294,6 +294,8 @@ def _axes(chart: Chart) -> Attributes:
         y = _axis(panel.y) | {"anchor": x_name, "domain": panel.upward}
         if panel.y.tick_labels or panel.y.scale == "category":
             y["automargin"] = True
+        if panel.y.scale == "log":  # with more, the labels from 500 to 1,000 overlap
+            y["nticks"] = 3
         if panel.follows is not None:
             x["matches"], below = _axis_names(chart, panel.follows)
             if panel.is_overlay:
