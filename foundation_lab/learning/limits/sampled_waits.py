@@ -119,7 +119,7 @@ def _count_workers(visits: Visits, waits: Numbers, sample_rate: float, fewest: i
     waiting = np.repeat([1, -1, 0], len(waits))[order].cumsum()
     in_service = np.repeat([0, 1, -1], len(waits))[order].cumsum()
     lengths = np.diff(times[order]) * (waiting[:-1] > 0)
-    counted = np.average(in_service[:-1], weights=lengths) / sample_rate
+    counted = float(np.average(in_service[:-1], weights=lengths)) / sample_rate
 
     # The count is binomial, and renews itself with each time of service.
     observations = 1 + lengths.sum() / visits.durations.mean()

@@ -127,7 +127,7 @@ def measure_delays(requests: list[Request]) -> Numbers:
     senders = list(map(_make_sender, requests))
     leads = column(senders, "lead")
     delays = leads - quickest(leads, number_labels(each.kind for each in senders))
-    return np.clip(delays, 0, _measure_room(requests, leads))
+    return np.asarray(np.clip(delays, 0, _measure_room(requests, leads)))
 
 
 def find_queueing(instances: Instances, *, is_noisy: bool = False) -> Queueing:

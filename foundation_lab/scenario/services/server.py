@@ -58,7 +58,7 @@ class ServerSpec(ServiceSection, of=classes.Server):
         is_replica = name not in services.specs
         for pool in dict.fromkeys(each for _, each in held_services(self)):
             if is_replica and getattr(services.specs[pool], "per_replica", False):
-                own = services.specs[pool].build(sim, f"{name}:{pool}", services)
+                own: Any = services.specs[pool].build(sim, f"{name}:{pool}", services)
                 services.own_pools[name, pool] = own
         for endpoint, steps in self.endpoints.items():
             server.endpoint(handler_of(steps, services, self.stratify.get(endpoint, 0)), endpoint)

@@ -7,8 +7,6 @@ setting that could not change the run is refused.
 from __future__ import annotations
 
 import json
-from functools import reduce
-from operator import getitem
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -115,8 +113,11 @@ class _Draft:
                 services[limit] = services[names[place]] | {"seconds": seconds}
                 names[place] = limit
             *above, key = site.path
+            parent: Any = self.data
+            for step in above:
+                parent = parent[step]
             is_bare_name = key != "call"
-            reduce(getitem, above, self.data)[key] = {"call": names} if is_bare_name else names
+            parent[key] = {"call": names} if is_bare_name else names
 
     def set_hit_ratio(self, name: str, ratio: float) -> None:
         if getattr(self._scenario.services.get(name), "kind", None) == "cache":
