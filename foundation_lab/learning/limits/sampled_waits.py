@@ -12,7 +12,6 @@ quickest such time. What a sample hides is the cause. So this module asks two qu
 from __future__ import annotations
 
 import math
-from itertools import count
 from typing import TYPE_CHECKING, Final
 
 import numpy as np
@@ -58,7 +57,7 @@ def explain_delays(instances: Instances, sample_rate: float) -> Queueing | None:
     requests, shifts = chain_queues(instances.queues)
     visits = Visits(requests, shifts)
     delays = measure_delays(requests)
-    if not _rise_with_load(requests, visits, delays):
+    if not visits.durations.any() or not _rise_with_load(requests, visits, delays):
         return None
     noise = NOTICEABLE * visits.durations.mean()
     waits = np.where(delays > noise, delays, 0)
@@ -102,11 +101,10 @@ def _fewest_workers(visits: Visits, waits: Numbers, sample_rate: float) -> int:
     rate = (recorded - _DOUBT * math.sqrt(recorded)) / sample_rate / period
     service_time = visits.durations.mean()
     variability = (1 + visits.durations.var() / service_time**2) / 2
-    return next(
-        workers
-        for workers in count(math.floor(rate * service_time) + 1)
-        if mean_waits(rate, service_time, workers) * variability <= waits.mean()
-    )
+    workers: int = math.floor(rate * service_time) + 1
+    while mean_waits(rate, service_time, workers) * variability > waits.mean():
+        workers += 1
+    return workers
 
 
 def _count_workers(visits: Visits, waits: Numbers, sample_rate: float, fewest: int) -> int:
