@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.investigation.verdict import Verdict
     from foundation_lab.analytics.series.drift import Drift
 
-INCIDENTS: Final = {
+INCIDENTS: Final[dict[str, Any]] = {
     "start": pl.Float64,
     "end": pl.Float64,
     "length": pl.Float64,

@@ -377,8 +377,8 @@ def _find_gaps(series: Series) -> Iterator[Episode]:
     for first, stop in _runs(is_long):
         start, end = float(starts[first]), float(ends[stop - 1])
         length = end - start
-        begin = max(min(starts.searchsorted(start - 2 * length), first - _NEARBY_GAPS), 0)
-        finish = max(ends.searchsorted(end + 2 * length), stop + _NEARBY_GAPS)
+        begin = max(min(int(starts.searchsorted(start - 2 * length)), first - _NEARBY_GAPS), 0)
+        finish = max(int(ends.searchsorted(end + 2 * length)), stop + _NEARBY_GAPS)
         nearby = np.concatenate([gaps[begin:first], gaps[stop:finish]])
         is_at_edge = min(first, len(gaps) - stop) < _FEWEST_BEFORE
         if is_at_edge or length < series.signal.factor * nearby.max():

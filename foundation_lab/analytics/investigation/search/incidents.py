@@ -243,9 +243,9 @@ class Jury:
             else:
                 key = each.signal, None if each.signal in _POOLED else each.service
                 witnesses[key] = max(witnesses[key], weight)
-        for service in self._timed:  # it was busy, but not slow
-            if (signals.LATENCY_METRIC, service) not in witnesses:
-                witnesses.pop((signals.RESOURCE_METRIC, service), None)
+        for timed in self._timed:  # it was busy, but not slow
+            if (signals.LATENCY_METRIC, timed) not in witnesses:
+                witnesses.pop((signals.RESOURCE_METRIC, timed), None)
         shape = witnesses.pop((signals.SHAPE, None), 0.0)  # it confirms nothing else
         total = sum(witnesses.values()) + max(around_service.values(), default=0.0)
         together = max(total, shape) / self._by_chance

@@ -44,7 +44,7 @@ _MOST_STATED: Final = 2
 
 def describe_reach(table: Table) -> str | None:
     """Return a sentence on the shortest incidents that would have been found, if any would."""
-    examples = []
+    examples: list[str] = []
     for signal, (fault_name, fault) in _PLANTED.items():
         own = [each for each in table.series if each.signal is signal]
         if own and len(examples) < _MOST_STATED:
