@@ -97,7 +97,7 @@ class Load:
         before = visits.filter(~_IS_DURING)
         # Medians leave out most of the waits that lie within spans.
         hold = before.select(pl.median("duration").over("operation").mean()).item()
-        if not hold or len(before) == len(visits):
+        if not hold or not visits.filter(_IS_DURING)["duration"].count():
             return None
         causes = [
             *self._find_slower_callees(service, visits, hold),
@@ -140,7 +140,7 @@ class Load:
 
     def _find_added_calls(self, service: str, visits: pl.DataFrame, hold: float) -> Iterator[Cause]:
         """Yield who added calls that the service makes, or that reach it."""
-        count = visits["is_during"].sum()
+        count = len(visits.filter(_IS_DURING))
         arrivals = _ratio_of_sides(visits) / _ratio_of_sides(self._requests)
         for more in self._more_calls:
             if more.caller == service and more.cache is not None:
@@ -153,7 +153,7 @@ class Load:
     @cached_property
     def _visits(self) -> pl.DataFrame:
         entries = self._calls.filter(IS_SPAN, pl.col("row") == pl.col("visit"))
-        route = without_ids(pl.col("operation")).fill_null("")
+        route = without_ids(pl.col("operation").cast(pl.String)).fill_null("")
         return entries.select("visit", "service", "duration", "is_during", operation=route)
 
     @cached_property

@@ -73,7 +73,7 @@ def _read_attributes(recording: Recording) -> pl.DataFrame:
             pl.col("port").fill_null(url.str.extract(_PORT_OF_URL)),
             pl.col("rpc_service").fill_null(method.str.extract(_SERVICE_OF_METHOD)),
         )
-        .drop(url, method)
+        .drop("url", "rpc_method")
     )
     nodes = recording.lazy().select("sequence", "node")
     return (
