@@ -324,11 +324,15 @@ def _axis(axis: Axis) -> Attributes:
         options["ticktext"] = [escaped(each) for each in axis.tick_labels]
     if axis.step is not None:
         options["dtick"] = axis.step
-    if axis.is_timeline and axis.scale == "linear":
-        options["hoverformat"] = ".6~g"
+    return options | _number_formats(axis) | _visibility(axis)
+
+
+def _number_formats(axis: Axis) -> Attributes:
     if axis.scale == "log":
-        options["tickformat"] = ",.4~r"  # without a format, plotly labels 200 and 500 as 2 and 5
-    return options | _visibility(axis)
+        return {"tickformat": ",.4~r"}  # without a format, plotly labels 200 and 500 as 2 and 5
+    if axis.is_timeline and axis.scale == "linear":
+        return {"hoverformat": ".6~g"}
+    return {}
 
 
 def _visibility(axis: Axis) -> Attributes:
