@@ -1,8 +1,9 @@
-"""Downloads from the package index; a test whose download fails is skipped with the reason."""
+"""Downloads from package indexes; a test whose download fails is skipped with the reason."""
 
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import sys
 from typing import TYPE_CHECKING
@@ -34,9 +35,33 @@ def sources(distribution: str, folder: Path, backends: Path) -> Path:
 def pip(*arguments: str | Path, **variables: str) -> None:
     """Run pip with additional environment variables; skip the test if it fails."""
     command = ["pip", *map(str, arguments), "--retries", "1", "--timeout", "15"]
+    _download([sys.executable, "-m", *command, "--disable-pip-version-check"], variables)
+
+
+def npm(folder: Path, *packages: str) -> None:
+    """Install packages of Node.js in a folder, without their scripts; skip the test if it fails."""
+    options = (
+        "--ignore-scripts",
+        "--no-audit",
+        "--no-fund",
+        "--prefer-offline",
+        "--loglevel=error",
+    )
+    command = [
+        shutil.which("npm") or "npm",
+        "install",
+        "--prefix",
+        str(folder),
+        *options,
+        *packages,
+    ]
+    _download(command, {"npm_config_update_notifier": "false"})
+
+
+def _download(command: list[str], variables: dict[str, str]) -> None:
     try:
         done = subprocess.run(
-            [sys.executable, "-m", *command, "--disable-pip-version-check"],
+            command,
             env=os.environ | variables,
             capture_output=True,
             text=True,
