@@ -36,7 +36,10 @@ _LISTED: Final = 20
 """The largest number of fields that a note names."""
 
 _SEARCHED: Final = 200
-"""The number of values, evenly spread, that show whether a column holds addresses."""
+"""The number of values, evenly spread, that show what a column or a field holds."""
+
+_FREQUENT: Final = 10
+"""A field is cleaned apart if one in so many objects has it; each cleaning has a fixed cost."""
 
 # The patterns match `words_of` a name.
 _DETAIL: Final = re.compile(
@@ -233,10 +236,26 @@ def json_without_secrets(texts: pl.Series) -> pl.Series:
     return texts.clone().scatter(rows, texts.gather(rows).replace(affected, json_texts(objects)))
 
 
+def remove_query_strings(objects: Sequence[dict[str, Any]]) -> None:
+    """Clean the fields that often hold a URL with a query string, in place.
+
+    This only saves time: `json_without_secrets` must decode each object that still has a secret,
+    and the spans of a web service may all have one.
+    """
+    searched = objects[:: len(objects) // _SEARCHED + 1]
+    fields = (field for each in searched for field in each.items())
+    for key in {key for key, value in fields if isinstance(value, str) and "?" in value}:
+        holders = [each for each in objects if isinstance(each.get(key), str)]
+        if len(holders) * _FREQUENT >= len(objects):
+            texts = pl.Series([each[key] for each in holders], dtype=pl.String)
+            for each, text in zip(holders, column_without_secrets(texts).to_list(), strict=True):
+                each[key] = text
+
+
 def json_texts(objects: Sequence[Mapping[str, Any]]) -> pl.Series:
     """Return the JSON of each object."""
-    lines = _ENCODER.encode_lines(objects).decode().split("\n")
-    return pl.Series(lines[:-1], dtype=pl.String)
+    lines = pl.Series([_ENCODER.encode_lines(objects)]).cast(pl.String).str.split("\n")
+    return lines.item().head(len(objects))
 
 
 # -- Private ---------------------------------------------------------------------------------------

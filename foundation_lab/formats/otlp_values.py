@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import binascii
 import re
+from functools import lru_cache
 from typing import Any, Final
 
 import msgspec
@@ -13,6 +14,9 @@ SPAN_KINDS: Final = ("internal", "server", "client", "producer", "consumer")
 """The kinds of spans; OpenTelemetry numbers them from 1."""
 
 _ZEROS: Final = re.compile(",0+,")
+
+_SHORT_ARRAY: Final = 1000
+"""The bytes of an array that is remembered. Short ones, such as headers, recur in many spans."""
 
 
 class Value(msgspec.Struct, rename="camel", gc=False):
@@ -23,7 +27,7 @@ class Value(msgspec.Struct, rename="camel", gc=False):
     double_value: float | None = None
     bool_value: bool | None = None
     bytes_value: str | None = None
-    array_value: Array | None = None
+    array_value: msgspec.Raw = msgspec.Raw()  # decoded by `value_of`
     kvlist_value: Mapping | None = None
 
 
@@ -34,13 +38,13 @@ class KeyValue(msgspec.Struct, gc=False):
     value: Value | None = None
 
 
-class Array(msgspec.Struct):
+class Array(msgspec.Struct, gc=False):
     """A list of values."""
 
     values: list[Value] | None = None
 
 
-class Mapping(msgspec.Struct):
+class Mapping(msgspec.Struct, gc=False):
     """Values by name."""
 
     values: list[KeyValue] | None = None
@@ -88,14 +92,25 @@ def identifiers(texts: list[str | None]) -> list[str | None]:
 
 
 def value_of(value: Value | None) -> Any:
-    """Return a plain value."""
+    """Return a plain value; equal arrays may be the same list, which must not be changed."""
     if value is None or value.string_value is not None:
         return value and value.string_value
-    if value.array_value is not None:
-        return [value_of(each) for each in value.array_value.values or ()]
+    if text := bytes(value.array_value):
+        items = _remembered_items(text) if len(text) <= _SHORT_ARRAY else _items(text)
+        if items is not None:
+            return items
     if value.kvlist_value is not None:
         return plain(value.kvlist_value.values)
     for each in (value.int_value, value.double_value, value.bool_value):
         if each is not None:
             return each
     return value.bytes_value
+
+
+def _items(text: bytes) -> list[Any] | None:
+    array = _ARRAYS.decode(text)
+    return None if array is None else [value_of(each) for each in array.values or ()]
+
+
+_ARRAYS: Final = msgspec.json.Decoder(Array | None, strict=False)
+_remembered_items = lru_cache(maxsize=1000)(_items)

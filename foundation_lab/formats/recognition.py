@@ -140,6 +140,9 @@ _ZIPKIN: Final = _Format(
     "traces of Zipkin", read_zipkin, "traceId id localEndpoint|binaryAnnotations"
 )
 
+_FLAT: Final = rb'(?:[^{}"]|"[^"]*")*'
+"""Fields without objects; the name of a span may have braces, as in ``GET /cart/{id}``."""
+
 _BY_BEGINNING: Final = {
     re.compile(rb'\s*\{\s*"resource(?:Spans|Metrics|Logs)"\s*:\s*\['): OTLP,
     re.compile(
@@ -147,7 +150,8 @@ _BY_BEGINNING: Final = {
         rb'"traceID"'
     ): _JAEGER,
     re.compile(
-        rb'\s*\[\s*\[?\s*\{\s*"traceId"\s*:(?=[^{}]*"id"\s*:)[^{}]*"localEndpoint"\s*:\s*\{'
+        rb'\s*\[\s*\[?\s*\{\s*"traceId"\s*:(?=%s"id"\s*:)%s"localEndpoint"\s*:\s*\{'
+        % (_FLAT, _FLAT)
     ): _ZIPKIN,
 }
 """The formats that their first bytes show. A search of `HEAD` takes longer than a small file."""
@@ -433,8 +437,7 @@ def _read_lines(
         if form is not COMMON:
             _doubt_missing_durations(path, lines, options, contents)
     elif not is_table and (json or 2 * lines.str.contains(r' \{".*\}$').sum() > len(lines)):
-        _read_json(path, head, options, contents)
-        _doubt_missing_durations(path, lines, options, contents)
+        _read_json(path, head, lines, options, contents)
     elif not is_table and is_logfmt(lines.head(1000)):
         read_logfmt(path, options, contents)
         _doubt_missing_durations(path, lines, options, contents)
@@ -504,7 +507,9 @@ def _has_headings(layout: Layout) -> bool:
     return len(layout.headings) > 1 and not re.search(r"\d:\d\d:\d\d", " ".join(layout.headings))
 
 
-def _read_json(path: Path, head: bytes, options: Options, contents: Contents) -> None:
+def _read_json(
+    path: Path, head: bytes, lines: pl.Series, options: Options, contents: Contents
+) -> None:
     keys = _keys_in(head)
     if kind := kind_of_tables(head, keys):
         parsing = msgspec.structs.replace(options.parsing, decimal="point")
@@ -516,6 +521,7 @@ def _read_json(path: Path, head: bytes, options: Options, contents: Contents) ->
     if keys & {"resultType", "streams"} and re.search(rb'"stream"\s*:\s*\{', head):
         contents.note(path, "lines of Loki")
         read_loki(path, _utf8(read_content(path)), options, contents)
+        _doubt_missing_durations(path, lines, options, contents)
         return
     for each in _DOCUMENTS:
         if each.matches(head, keys) and not (each.has_columns and options.headings):
@@ -523,6 +529,7 @@ def _read_json(path: Path, head: bytes, options: Options, contents: Contents) ->
             return
     _refuse_failed_query(path, head)
     read_json_log(path, head, options, contents)
+    _doubt_missing_durations(path, lines, options, contents)
 
 
 def _keys_in(head: bytes) -> set[str]:

@@ -6,7 +6,12 @@ import polars as pl
 import pytest
 
 from foundation_lab import formats
-from foundation_lab.formats.attributes import AttributeFilter, is_private, json_without_secrets
+from foundation_lab.formats.attributes import (
+    AttributeFilter,
+    is_private,
+    json_without_secrets,
+    remove_query_strings,
+)
 
 PRIVATE = """client.address http.client_ip net.peer.ip network.peer.address net.sock.peer.addr
 remote_addr remoteIp ClientAddr ClientHost c-ip clientip ip x_forwarded_for X-Real-IP user.email
@@ -42,6 +47,14 @@ def test_columns_are_left_out_by_name_or_by_their_values_and_the_notes_say_so():
         "zone",
         "no further field is named 'typo'",
     ]
+
+
+def test_frequent_query_strings_are_removed_early_and_rare_ones_are_left_for_later():
+    objects = [{"url": f"/pay/{n}?key={n}", "sql": "a = ?"} for n in range(30)]
+    objects += [{"url": 7}, {"rare": "/x?key=1"}]
+    remove_query_strings(objects)
+    assert objects[:30] == [{"url": f"/pay/{n}", "sql": "a = ?"} for n in range(30)]
+    assert objects[30:] == [{"url": 7}, {"rare": "/x?key=1"}]
 
 
 def test_json_stays_valid_when_a_secret_ends_at_a_quotation_mark():

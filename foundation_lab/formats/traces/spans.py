@@ -15,7 +15,7 @@ import msgspec
 import polars as pl
 from msgspec.structs import astuple
 
-from foundation_lab.formats.attributes import json_texts, json_without_secrets
+from foundation_lab.formats.attributes import json_texts, json_without_secrets, remove_query_strings
 from foundation_lab.formats.otlp_values import identifier, identifiers
 from foundation_lab.formats.outcomes import STATUS_CODES, of_span
 from foundation_lab.formats.schema import CALL, LATEST, ROWS
@@ -400,6 +400,7 @@ class _Attributes:
         for key in unwanted & keys:
             for each in own:
                 each.pop(key, None)
+        remove_query_strings(own)
         numbers: dict[int, int] = {}
         for identity, outer in distinct.items() if inherited_keys - unwanted else ():
             numbers[identity] = len(self._inherited)

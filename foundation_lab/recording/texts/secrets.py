@@ -22,14 +22,19 @@ _PRIVATE: Final = (
 """The end of the name of a secret value."""
 _HIDDEN: Final = "${1}***"
 
-_REPLACEMENTS: Final = {
+_PASSWORDS: Final = {
     # User and password of a URL. A password may contain "/" and "?", but a port has only digits.
     r"""(://)(?:[^\s/?":\[]*:[0-9]*[^0-9\s/?"][^\s"@]*@)?(?:[^\s/?"]*@)+""": "${1}",
     r"""(://)[^\s/?":\[]*:[0-9]*[^0-9\s/?"][^\s"@]*@""": "${1}",
     r"""(://[^\s/?":\[]*:)[0-9]*[A-Za-z][^\s/"']*(["']?)$""": "${1}***${2}",  # cut before the "@"
     r"""[^\s"'=:]+:[^\s"']+@((?:tcp|unix)\()""": "${1}",  # Go's driver of MySQL has no scheme
-    # Query strings. Placeholders of SQL and routes such as "/{id?}" and "/(?P<id>.*)" are kept.
+}
+_QUERY_STRINGS: Final = {
+    # Placeholders of SQL and routes such as "/{id?}" and "/(?P<id>.*)" are kept.
     rf"([^\s(])[?#]&?{_NAME}+(?:&{_NAME}+)*={_REST}": "${1}",
+}
+_RARER: Final = {
+    # Query strings without values, escaped, or with a session.
     rf"(/[[:word:]%.~@:+-]*)\?[[:word:]%]{_REST}": "${1}",
     rf"(?i-u:%3F)[[:word:].-]+(?:=|(?i-u:%3D)){_REST}": "",
     rf"(?i-u:;jsessionid=){_REST}": "",
@@ -45,9 +50,12 @@ _REPLACEMENTS: Final = {
     r"(/bot)[0-9]+:[[:word:]-]+": _HIDDEN,
     r"(/services/T[A-Z0-9]+/B[A-Z0-9]+/|/api/webhooks/[0-9]{17,}/)[[:word:]-]+": _HIDDEN,
 }
-"""Patterns and their replacements, in the order in which they are applied."""
 
-_ANY: Final = "|".join(_REPLACEMENTS)
+_STAGES: Final = (_PASSWORDS, _QUERY_STRINGS, _RARER)
+"""Patterns and their replacements, in the order in which they are applied. One search shows whether
+a stage is needed; most texts need only the second."""
+
+_ANY: Final = "|".join(pattern for stage in _STAGES for pattern in stage)
 
 
 def without_secrets(text: str) -> str:
@@ -73,10 +81,12 @@ def column_without_secrets(texts: pl.Series) -> pl.Series:
         return texts
     is_constant = texts.eq_missing(texts[0]).all()  # as the service of most logs is
     searched = texts.head(1) if is_constant else texts
-    affected = searched.filter(may_have_secrets(searched)).unique()
+    affected = searched.filter(may_have_secrets(searched)).unique(maintain_order=True)
     if affected.is_empty():
         return texts
     cleaned = affected
-    for pattern, replacement in _REPLACEMENTS.items():
-        cleaned = cleaned.str.replace_all(pattern, replacement)
-    return texts.replace(affected, cleaned)
+    for stage in _STAGES:
+        if cleaned.str.contains("|".join(stage)).any():
+            for pattern, replacement in stage.items():
+                cleaned = cleaned.str.replace_all(pattern, replacement)
+    return cleaned if len(affected) == len(texts) else texts.replace(affected, cleaned)

@@ -99,6 +99,15 @@ def test_outcome_of_a_failed_span_comes_from_its_attributes(tmp_path, found, out
     assert calls.select("outcome", "error").row(0) == (outcome, error)
 
 
+def test_arrays_that_recur_lose_their_secrets_in_each_span(tmp_path):
+    values = [{"stringValue": "/pay?key=1"}, {"intValue": "2"}, {"arrayValue": {}}]
+    own = [{"key": "visited", "value": {"arrayValue": {"values": values}}}]
+    spans = [span(number, 0, 5) | {"attributes": own} for number in (1, 2)]
+    line = {"resourceSpans": [of_service("shop", spans=spans)]}
+    calls = formats.read(write_lines(tmp_path / "spans.jsonl", line)).frame("request.finished")
+    assert calls["attributes"].to_list() == ['{"visited":["/pay",2,[]]}'] * 2
+
+
 def test_an_exception_names_the_error(tmp_path):
     event = {"name": "exception", "attributes": attributes({"exception.type": "ReadTimeout"})}
     failed = span(1, 0, 5, status={"code": 2}, events=[event])
