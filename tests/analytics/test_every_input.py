@@ -46,6 +46,7 @@ CELLS = [
     for name, function in ANALYSES.items()
     for by in (False, True)
     if not by or "by" in inspect.signature(function).parameters
+    if not (by and name == "resource_usage")  # its groups are owners and priorities
 ]
 
 

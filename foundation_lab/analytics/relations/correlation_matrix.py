@@ -208,7 +208,8 @@ def _of_groups(
     groups = group_columns(timed.rows, groups)
     if not groups:
         raise ValueError("by is empty; name a column, or leave it out")
-    by, notes = groups[0], []
+    by = groups[0]
+    notes: list[str] = []
     if groups == ["service"] and timed.column == "duration":
         timed, notes = _set_aside_relays(timed, keeps_all=keeps_all)
     rows = timed.rows.with_columns(_name_of_group(groups)) if groups[1:] else timed.rows
@@ -243,8 +244,8 @@ def _set_aside_relays(timed: Timed[Frame], *, keeps_all: bool) -> tuple[Timed[Fr
     passes_on = (has_role("client") | has_role("wrapper")).all()
     parents = calls["parent"].drop_nulls().cast(calls.schema["sequence"], strict=False)
     has_callees = pl.col("sequence").is_in(parents.implode()).any()
-    services = calls.drop_nulls("service").group_by("service", maintain_order=True)
-    services = services.agg(is_relay=passes_on & has_callees)
+    by_service = calls.drop_nulls("service").group_by("service", maintain_order=True)
+    services = by_service.agg(is_relay=passes_on & has_callees)
     relays = services.filter("is_relay")["service"]
     if relays.is_empty():
         return timed, []

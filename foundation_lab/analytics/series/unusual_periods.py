@@ -75,7 +75,7 @@ def holds_calls(frame: object) -> bool:
 
 def find_unusual_periods(frame: Frame, by: str | Sequence[str], time: str) -> Frame:
     """Return the result of `anomalies` for calls."""
-    timed = Timed.of(unmixed(frame, by), time, "duration")
+    timed: Timed[Frame] = Timed.of(unmixed(frame, by), time, "duration")
     groups = group_columns(timed.rows, by, reserved=list(_COLUMNS))
     timed = timed.in_time_order()
     calls = _drop_nested(timed.rows, groups)

@@ -137,7 +137,8 @@ def test_wide_result_shows_the_columns_that_were_added():
     shown = analytics.moving_average(kinds.nested().requests)._repr_html_()
     assert ">moving_average<" in shown
     assert "correlation_id" not in shown
-    assert "11 columns are not shown" in shown
+    assert ">outcome<" in shown
+    assert "10 columns are not shown" in shown
 
 
 @pytest.mark.parametrize(
