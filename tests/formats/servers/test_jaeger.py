@@ -25,7 +25,7 @@ STORAGES = {
     "clickhouse": {"is_ordered": False},
     "small memory": {"refuses_above": 39},
     "proxy": {"most": 25, "is_ordered": False},
-    "proxy and cassandra": {"most": 25, "rows": 3, "excludes_ends": True},
+    "proxy and cassandra": {"most": 12, "rows": 3, "excludes_ends": True},
 }
 
 
