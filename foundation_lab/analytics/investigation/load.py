@@ -9,7 +9,9 @@ from __future__ import annotations
 
 import math
 import re
+from collections import Counter
 from functools import cached_property
+from itertools import chain
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
@@ -120,7 +122,8 @@ class Load:
     ) -> Iterator[Cause]:
         """Yield the callees whose calls take longer, with the factor on the time of a worker.
 
-        Means count, since a callee that stalls delays only the few calls that are under way.
+        Means count, since a callee that stalls delays only the few calls that are under way. A
+        period lasts until the queue has drained, so its first half is also judged alone.
         """
         held, usual = pl.col("held"), _before("held").mean()
         made = self._made.filter(~pl.col("is_message"), service=service)
@@ -128,12 +131,16 @@ class Load:
         made = made.with_columns(excess=held - usual.over("callee", "operation")).drop_nulls(
             "excess"
         )
-        callees = _compare_means(made, ["callee"], "excess", usual=usual)
+        is_early = pl.col("start") <= _during("start").median()
+        first_half = made.filter(~_IS_DURING | is_early)
         now = visits.filter(_IS_DURING)
+        calls = Counter(made.filter(_IS_DURING)["callee"])
         # Calls side by side, and those in the background, hold a worker for less than their sum.
         most = now.select(pl.mean("duration")).item() - hold
-        for row in callees:
-            added = min(row["mean"] * row["count"] / len(now), most)
+        parts = (made, first_half)
+        compared = (_compare_means(each, ["callee"], "excess", usual=usual) for each in parts)
+        for row in chain.from_iterable(compared):
+            added = min(row["mean"] * calls[row["callee"]] / len(now), most)
             seconds, before = duration_text(row["usual"] + row["mean"]), duration_text(row["usual"])
             reason = f"it kept {service} waiting for {seconds} per call instead of {before}"
             yield Cause(row["callee"], 1 + added / hold, reason)

@@ -10,7 +10,7 @@ from tests.learning.traced import CLIENT, World, entry
 START, END = 25, 45
 
 
-def shop(fault, *, waits_in_span=False, workers=2, rate=10):
+def shop(fault, *, waits_in_span=False, workers=2, rate=10, seconds=50):
     """Return traces of web, which asks api after a miss of its cache; api calls store and tax."""
 
     def has(visit, name):
@@ -46,7 +46,7 @@ def shop(fault, *, waits_in_span=False, workers=2, rate=10):
         yield visit.sleep(0.02)
 
     limit = {"threads" if waits_in_span else "api": workers}
-    return World(entry(web), rate=rate, count=50 * rate, **limit).recording()
+    return World(entry(web), rate=rate, count=seconds * rate, **limit).recording()
 
 
 def blame(recording):
@@ -85,3 +85,8 @@ def test_lost_hits_are_named_without_a_queue():
     shares = [float(each) for each in re.findall(r"([\d.]+) %", reason)]
     assert (named, shares) == ("redis", pytest.approx([98, 50], abs=6))
     assert "queued" not in reason
+
+
+def test_callee_is_named_in_a_period_that_lasts_until_the_queue_has_drained():
+    recording = shop("store stalls", waits_in_span=True, seconds=70)
+    assert investigate(recording, start=START, end=END + 17).service == "store"
