@@ -157,7 +157,7 @@ def report_and_answer(recording: Recording, path: Path) -> None:
     """Write the report of imported telemetry, and print its answer; a change with its clues."""
     from foundation_lab.reporting import summarise, write_report
     from foundation_lab.reporting.answer import answer
-    from foundation_lab.reporting.evidence import Evidence
+    from foundation_lab.reporting.views.evidence import Evidence
 
     evidence, summary = Evidence(recording), summarise(recording)
     try:

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.schema import Facts
     from foundation_lab.reporting import Summary
-    from foundation_lab.reporting.evidence import Evidence
+    from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.scenario.model import Scenario
 
 
@@ -250,8 +250,8 @@ def _conclude(
 ) -> None:
     """Write the report of a saved recording, print its summary, and end the command."""
     from foundation_lab.reporting import summarise
-    from foundation_lab.reporting.evidence import Evidence
     from foundation_lab.reporting.summary.objectives import objectives
+    from foundation_lab.reporting.views.evidence import Evidence
 
     as_json, quiet = saving.as_json, saving.quiet
     if quiet and not (saving.has_report or as_json):

@@ -255,7 +255,8 @@ def remove_query_strings(objects: Sequence[dict[str, Any]]) -> None:
 def json_texts(objects: Sequence[Mapping[str, Any]]) -> pl.Series:
     """Return the JSON of each object."""
     lines = pl.Series([_ENCODER.encode_lines(objects)]).cast(pl.String).str.split("\n")
-    return lines.item().head(len(objects))
+    texts: pl.Series = lines.item()
+    return texts.head(len(objects))
 
 
 # -- Private ---------------------------------------------------------------------------------------

@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from foundation_lab.analytics import Investigation
     from foundation_lab.analytics.series.drift import Drift
     from foundation_lab.clock import Clock
-    from foundation_lab.reporting.evidence import Evidence
     from foundation_lab.reporting.summary.summary import Summary
+    from foundation_lab.reporting.views.evidence import Evidence
 
 USUAL_FAILURES: Final = 0.01
 """The share of requests that may fail in a recording in which nothing is unusual."""

@@ -15,7 +15,6 @@ import polars as pl
 
 from foundation_lab.recording import overview
 from foundation_lab.reporting.answer import Answer, answer
-from foundation_lab.reporting.evidence import Evidence
 from foundation_lab.reporting.of_agents.findings import key_figures
 from foundation_lab.reporting.palette import GREEN, RED
 from foundation_lab.reporting.summary.description import Column, cell_text
@@ -30,6 +29,7 @@ from foundation_lab.reporting.units import (
     number_text,
     share_text,
 )
+from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.resources import resources_of
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 

@@ -40,10 +40,10 @@ if TYPE_CHECKING:
 
     from foundation_lab.analytics import Changes
     from foundation_lab.reporting.documents.sections import Sections
-    from foundation_lab.reporting.evidence import Evidence
     from foundation_lab.reporting.summary.description import Kind
     from foundation_lab.reporting.summary.summary import Summary
     from foundation_lab.reporting.tables import Table
+    from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.reporting.views.view import View
     from foundation_lab.telemetry.metrics import Metric
 
@@ -335,7 +335,7 @@ def _basis(
     recording: Recording, summary: Summary | None, evidence: Evidence | None
 ) -> tuple[Summary, Evidence]:
     """Return the summary and the evidence; those that the caller lacks are computed."""
-    from foundation_lab.reporting.evidence import Evidence
+    from foundation_lab.reporting.views.evidence import Evidence
 
     if summary is None and evidence is None:
         recording = _within_memory(recording)

@@ -9,10 +9,11 @@ from foundation_lab import Backend, Simulation, Workload, exponential, lab, pois
 from foundation_lab.faults import Once, SlowDown, inject
 from foundation_lab.recording.excerpt import excerpt
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting import evidence, summarise
+from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer, reasons
-from foundation_lab.reporting.evidence import Evidence
 from foundation_lab.reporting.report import render
+from foundation_lab.reporting.views import evidence
+from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.services import ReplicaSet
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import incident, play

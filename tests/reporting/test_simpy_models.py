@@ -8,9 +8,9 @@ import simpy
 from foundation_lab import lab
 from foundation_lab.reporting import summarise, tables
 from foundation_lab.reporting.answer import answer, reasons
-from foundation_lab.reporting.evidence import Evidence
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.summary.bottleneck import finding
+from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.resources import resources_of
 
 

@@ -13,7 +13,7 @@ import polars as pl
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.traced_messages import traced_messages
 from foundation_lab.analytics.display import About, described
-from foundation_lab.analytics.frames import Frame, as_polars, require_recording, seconds_in
+from foundation_lab.analytics.frames import Frame, as_polars, require_recording
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import TOO_LATE, sessions_of
@@ -96,6 +96,8 @@ def messages(
         ('coordinator', 'ada', 'handled')
     """
     require_recording(recording)
+    start = None if start is None else recording.clock.seconds(start, "start")
+    end = None if end is None else recording.clock.seconds(end, "end")
     if recording.facts.files and _FAMILY + "message_sent" not in recording.counts:
         traced = traced_messages(recording.calls)
         unknown = dict.fromkeys(SCHEMA.keys() - traced.columns)
@@ -137,8 +139,6 @@ def messages(
         own = sessions_of(recording).messages.filter(session_id=request)["message_id"]
         if len(own):
             whole, request = whole.filter(pl.col("message_id").is_in(own.implode())), None
-    start = seconds_in(recording, whole["sent"], start, "start")
-    end = seconds_in(recording, whole["sent"], end, "end")
     return _described(select_messages(whole, agent=agent, request=request, start=start, end=end))
 
 

@@ -92,7 +92,7 @@ def _find_bends(values: Numbers, least: int, strictness: float) -> list[int]:
     all deviations from a single line count as noise, which leaves the bends that shape the whole.
     """
     count, lines = len(values), _Lines(values)
-    variance = lines.squares(0, count) / count
+    variance = float(lines.squares(0, count)) / count
     if variance <= _ROUNDING * values.var():
         return []
     bounds = lines.divide(least, penalty=strictness * variance * math.log(count))

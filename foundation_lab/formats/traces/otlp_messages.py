@@ -108,9 +108,9 @@ class Reader:
                 damaged = self._add_spans(items, resource)
             else:
                 damaged = self._add_others(items, signal, resource, scoped.scope.name)
-            for index, error in damaged:
+            for index, damage in damaged:
                 item = f"{_ITEMS[signal]} {before + index + 1}"
-                self._contents.skip(self._path, f"{position}, {item}", error)
+                self._contents.skip(self._path, f"{position}, {item}", damage)
             before += len(items)
 
     def finish(self) -> None:

@@ -42,9 +42,9 @@ _LEAST_OF_DURATION: Final = 0.01
 
 _LEAST_OF_OWN_TIME: Final = 0.1
 _BEYOND_DOUBT: Final = 8
-"""It must also explain this share of the own time, or show with this many standard errors. On a busy
-host, even requests that sleep delay each other a little. At a share of 0.2, the interpreter's lock
-is missed in one of two real recordings."""
+"""It must also explain this share of the own time, or show with this many standard errors. On a
+busy host, even requests that sleep delay each other a little. At a share of 0.2, the interpreter's
+lock is missed in one of two real recordings."""
 
 _SHORTEST: Final = 100_000
 """Nanoseconds that are added to own times, so that the noise in tiny ones does not dominate."""

@@ -178,7 +178,7 @@ class _Table:
 
     def _select(self, rows: Numbers, columns: Numbers) -> Numbers:
         """Return which of the rows have which of the columns."""
-        return self._has[np.ix_(rows, columns)]
+        return np.asarray(self._has[np.ix_(rows, columns)])
 
     def _read_part(self, rows: Numbers, columns: Numbers, lead: Numbers) -> list[Any]:
         """Return the steps for a part of the table."""

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from foundation_lab.clock import Clock
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.evidence import Evidence
+    from foundation_lab.reporting.views.evidence import Evidence
 
 _MOST_SERVICES: Final = 8
 """The services with the most calls that are compared; their matrix is still readable."""

@@ -19,16 +19,23 @@ from foundation_lab.recording.traces.placed import served_calls
 from foundation_lab.recording.traces.routes import OTHER
 from foundation_lab.recording.traces.skew import remove_skew
 from foundation_lab.reporting.units import duration_text
+from foundation_lab.reporting.views.drawing import Windows
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.views.drawing import Numbers, Row, Windows
+    from foundation_lab.reporting.views.drawing import Numbers, Row
 
     _Children = dict[int | None, list[Row]]
     """The calls by the `sequence` of their parent."""
 
     _Retries = set[tuple[int | None, float]]
     """The parent and the start of each attempt after the first."""
+
+EXAMPLES: Final = 100
+"""The number of requests that a view holds by default."""
+
+_MOST_WINDOWS: Final = 75
+"""Each window has one of the `EXAMPLES`; the others are the slowest of all, and failures."""
 
 SHOWN: Final = 8
 """The number of requests that are listed at a time."""
@@ -72,6 +79,11 @@ class Example(NamedTuple):
         least = max(seconds.values(), default=0) / _LEAST_PART
         named = [place for place in longest if seconds[place] > least]
         return ", ".join(f"{duration_text(seconds[place])} {place}" for place in named)
+
+
+def windows_of(recording: Recording) -> Windows:
+    """Return the windows of `explore`: few enough for each to have one of the `EXAMPLES`."""
+    return Windows(recording.horizon, recording.clock, _MOST_WINDOWS)
 
 
 def chosen(requests: pl.DataFrame, windows: Windows, most: int) -> pl.DataFrame:

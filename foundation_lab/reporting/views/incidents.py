@@ -14,8 +14,8 @@ from foundation_lab.reporting.views.view import View
 
 if TYPE_CHECKING:
     from foundation_lab.clock import Clock
-    from foundation_lab.reporting.evidence import Evidence
     from foundation_lab.reporting.views.drawing import Row
+    from foundation_lab.reporting.views.evidence import Evidence
 
 _MOST_ROWS: Final = 40
 """The rows of each list on the page. With so many, the timeline takes about 40 kB."""

@@ -27,12 +27,15 @@ from foundation_lab.reporting.views.drawing import (
     x_axis,
     y_axis,
 )
+from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.examples import (
+    EXAMPLES,
     SHOWN,
     chosen,
     examples,
     slowest_first,
     slowest_of,
+    windows_of,
 )
 from foundation_lab.reporting.views.filters import Filters, filters_of
 from foundation_lab.reporting.views.incidents import timeline
@@ -49,8 +52,6 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.views.examples import Example
     from foundation_lab.reporting.views.filters import Filter
 
-EXAMPLES: Final = 100
-
 _ROOM: Final = 355_000
 """The bytes of a notebook's output without script and styles; with them it stays below 400 kB."""
 
@@ -59,9 +60,6 @@ _ROOM_OF_EXAMPLE: Final = 3_000
 
 _LONGEST_OPTION: Final = 70
 """The characters of a filter's name that fit on a narrow screen."""
-
-_MOST_WINDOWS: Final = 75
-"""Each window has one of the `EXAMPLES`; the others are the slowest of all, and failures."""
 
 _HEAT_ROWS: Final = 24
 """The rows of the heat map, which makes its cells about square."""
@@ -135,8 +133,6 @@ def explore(recording: Calls, requests: int = EXAMPLES) -> View:
         >>> views.explore(lab.run("slow_payments", until=2), requests=10)  # a notebook draws it
         Requests of slow_payments
     """
-    from foundation_lab.reporting.evidence import Evidence  # noqa: PLC0415  (it imports this module)
-
     is_given_as_frame = is_frame(recording)
     recording = as_recording(recording)
     if not isinstance(requests, Integral) or requests < 1:
@@ -150,11 +146,6 @@ def explore(recording: Calls, requests: int = EXAMPLES) -> View:
         filters = filters._replace(source="")
     top = timeline(Evidence(recording), recording.clock)
     return explore_of(recording, rows, found, filters, top)
-
-
-def windows_of(recording: Recording) -> Windows:
-    """Return the windows of `explore`: few enough for each to have one of the `EXAMPLES`."""
-    return Windows(recording.horizon, recording.clock, _MOST_WINDOWS)
 
 
 def explore_of(

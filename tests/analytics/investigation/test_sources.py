@@ -15,8 +15,8 @@ from foundation_lab.analytics.investigation.clues import Clue, is_conclusive, sc
 from foundation_lab.analytics.series.counters import levels
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer, reasons
-from foundation_lab.reporting.evidence import Evidence
 from foundation_lab.reporting.of_recordings.investigation_chart import investigation
+from foundation_lab.reporting.views.evidence import Evidence
 
 PERIOD = {"start": 450, "end": 600}
 

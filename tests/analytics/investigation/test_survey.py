@@ -11,7 +11,8 @@ from foundation_lab import analytics, formats, lab
 from foundation_lab.analytics.investigation import survey
 from foundation_lab.learning import model
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting import evidence, report
+from foundation_lab.reporting import report
+from foundation_lab.reporting.views import evidence
 
 TRACES, PER_SECOND = 12_000, 2
 INCIDENT = (4_000, 4_200)

@@ -21,8 +21,8 @@ from foundation_lab.analytics.series.drift import drift_of
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer
 from foundation_lab.reporting.documents.patterns import patterns
-from foundation_lab.reporting.evidence import Evidence
 from foundation_lab.reporting.report import render
+from foundation_lab.reporting.views.evidence import Evidence
 
 
 def requests(shape, seed=1, service="api", count=4000):

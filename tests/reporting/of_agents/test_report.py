@@ -9,9 +9,9 @@ from foundation_lab import Crash, Latency, Simulation, constant, inject
 from foundation_lab.agents import Coordinator, MajorityVote, ModelError, ModelServer, Network
 from foundation_lab.reporting import charts, summarise, tables
 from foundation_lab.reporting.answer import answer
-from foundation_lab.reporting.evidence import Evidence
 from foundation_lab.reporting.of_agents.tables import for_agents
 from foundation_lab.reporting.report import render
+from foundation_lab.reporting.views.evidence import Evidence
 from tests.recording.sessions import teams
 
 

@@ -6,7 +6,8 @@ import pytest
 
 from foundation_lab.reporting import views
 from foundation_lab.reporting.views import latencies
-from foundation_lab.reporting.views.latencies import distribution, explore_of, windows_of
+from foundation_lab.reporting.views.examples import windows_of
+from foundation_lab.reporting.views.latencies import distribution, explore_of
 from foundation_lab.reporting.views.listing import Listing
 from tests.reporting.views.reading import (
     blank_recording,

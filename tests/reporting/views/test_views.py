@@ -14,8 +14,7 @@ from foundation_lab.reporting import views
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views.activity import activity
 from foundation_lab.reporting.views.drawing import Windows
-from foundation_lab.reporting.views.examples import chosen, examples
-from foundation_lab.reporting.views.latencies import windows_of
+from foundation_lab.reporting.views.examples import chosen, examples, windows_of
 from foundation_lab.reporting.views.services import BOX, arrange
 from tests.reporting.test_report import ATTACK, Page
 from tests.reporting.worlds import incident, thirty_services

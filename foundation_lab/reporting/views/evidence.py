@@ -19,8 +19,7 @@ from foundation_lab.analytics.investigation.survey import is_large
 from foundation_lab.analytics.series.drift import Drift, drift_of
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.excerpt import between, excerpt, is_in_sample
-from foundation_lab.reporting.views.examples import chosen, examples
-from foundation_lab.reporting.views.latencies import EXAMPLES, windows_of
+from foundation_lab.reporting.views.examples import EXAMPLES, chosen, examples, windows_of
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
