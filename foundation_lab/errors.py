@@ -340,7 +340,7 @@ def nearest(name: str, known: Iterable[str], most: int = 3) -> list[str]:
     >>> nearest("cron", ["counts"]), nearest("wbe", ["web"])
     ([], ['web'])
     """
-    candidates = list(known)
+    candidates = list(dict.fromkeys(known))
     found = _similar(name, candidates, most)
     if found or not any("." in each for each in (name, *candidates)):
         return found

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import html
 import math
 import warnings
 from contextlib import ExitStack, contextmanager
@@ -327,16 +328,25 @@ class Model:
 
     def __repr__(self) -> str:
         """Return the tables `fit` and `services` as text, with remarks."""
+        opening, tables, remarks = self._paragraphs()
+        return "\n\n".join([*opening, *tables, *remarks])
+
+    def _repr_html_(self) -> str:
+        """Return the same with paragraphs, because a notebook wraps plain text within words."""
+        opening, tables, remarks = (map(html.escape, each) for each in self._paragraphs())
+        parts = [
+            *(f"<p>{each}</p>" for each in opening),
+            *(f'<pre style="white-space:pre;overflow-x:auto">{each}</pre>' for each in tables),
+            *(f"<p>{each}</p>" for each in remarks),
+        ]
+        return f'<div class="tex2jax_ignore mathjax_ignore">{"".join(parts)}</div>'
+
+    def _paragraphs(self) -> tuple[list[str], list[str], list[str]]:
+        """Return the opening sentences, the tables and the remarks."""
         remarks = self.remarks()
         alarm = [] if self._misfit is None else [remarks.pop(0)]
-        paragraphs = [
-            *alarm,
-            self._summary(),
-            _fit_text(self.fit),
-            _services_text(self.services, self._system.on_demand),
-            *remarks,
-        ]
-        return "\n\n".join(paragraphs)
+        tables = [_fit_text(self.fit), _services_text(self.services, self._system.on_demand)]
+        return [*alarm, self._summary()], tables, remarks
 
     def remarks(self) -> list[str]:
         """Return what to know before trusting a forecast, in sentences."""

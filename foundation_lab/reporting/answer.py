@@ -72,6 +72,8 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
             )
         if completed:
             sentence = f"nothing unusual: {count_text(completed, 'session')} completed, none failed"
+    elif _does_nothing(evidence):
+        sentence = "no request took any time or called a service; call services with 'yield from'"
     elif "traces" not in found.examined:
         sentence = f"too few requests to find a change: {facts[0]}"
     else:
@@ -122,6 +124,13 @@ def listed(texts: list[str], separator: str = "; ") -> str:
     return separator.join(texts[:_LISTED]) + more
 
 
+def _does_nothing(evidence: Evidence) -> bool:
+    """Return whether the requests of a simulation ended at once, as they do without ``yield``."""
+    if evidence.recording.facts.files or evidence.requests["duration"].max():
+        return False
+    return set(evidence.sample.calls["kind"]) == {"client"}
+
+
 def _is_about_a_model(summary: Summary) -> bool:
     """Return whether the answer is about a SimPy model, because no service has requests."""
     has_only_resources = bool(summary.model_resources) and not summary.requests.started
@@ -166,8 +175,8 @@ def _is_only_a_rise(evidence: Evidence) -> bool:
 
 
 def _rise(evidence: Evidence) -> list[str]:
-    drift = evidence.drift
-    return [f"latency {drift_text(drift)}"] if drift is not None and drift.rises else []
+    drifts = evidence.hidden_drifts or {"latency": evidence.drift}
+    return [f"{name} {drift_text(each)}" for name, each in drifts.items() if each and each.rises]
 
 
 def _bursts(evidence: Evidence) -> list[str]:

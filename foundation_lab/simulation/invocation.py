@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 import simpy
 
 from foundation_lab.errors import FAILURES, ServiceError, nearest
+from foundation_lab.simulation.arguments import a_function
 from foundation_lab.simulation.delegated_call import DelegatedCall
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import Call, is_awaitable
@@ -25,7 +26,11 @@ def invoke(fn: Callable[[], Any]) -> Generator[Any, Any, Any]:
     plain value. When the caller is interrupted, an awaited process is interrupted, too; a request,
     a get or a put is withdrawn, and an awaitable is cancelled.
     """
-    result = fn()
+    try:
+        result = fn()
+    except TypeError:
+        a_function("fn", fn, "give a function without arguments, such as backend.request")
+        raise
     if result.__class__ is GeneratorType:
         return result
     if isinstance(result, simpy.Event):

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import numpy as np
 import polars as pl
 import pytest
+from bs4 import BeautifulSoup
 
 from foundation_lab.learning import Model, model as models
 from foundation_lab.recording.traces.requests import Table
@@ -194,3 +195,10 @@ def test_calibration_runs_the_correlated_model_and_compares_the_busiest_entry(le
     assert np.array_equal(seen["shortfall"], [0.5, 3])
     monkeypatch.setattr(models, "find_misfit", lambda *_: None)
     assert "correlation: 0.6" in model.text
+
+
+def test_a_cell_shows_the_remarks_as_paragraphs_which_wrap_between_words(learn):
+    model = learn(*shop())
+    page = BeautifulSoup(model._repr_html_(), "html.parser")
+    assert [each.text for each in page.select("p, pre")] == repr(model).split("\n\n")
+    assert [each.text.split()[0] for each in page.select("pre")] == ["endpoint", "service"]

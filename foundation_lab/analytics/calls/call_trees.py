@@ -238,7 +238,8 @@ def service_map(calls: Frame, pools: Any = None) -> Frame:
         null), `count`, `errors` (share of calls whose outcome is not ``ok``), and the columns
         `mean`, `p50`, `p90`, `p99` of the duration of calls that were ``ok``, in seconds. The calls
         of a connection pool are the checkouts that had to wait. Counts of a sample of traces are
-        not scaled up; a warning and the chart say so.
+        not scaled up; a warning and the chart say so. A call is left out if its caller is part of
+        a simulated request that has not ended.
 
     Raises:
         ValueError: A column is missing.
@@ -254,9 +255,11 @@ def service_map(calls: Frame, pools: Any = None) -> Frame:
     rows, _ = _calls(served_calls(cast("Recording", calls)) if is_traced else given)
     warn_of_sample(sample_rate_of(calls))
     names = rows.select("sequence", caller=pl.format("{}:{}", "kind", "service"))
-    pairs = rows.join(
-        names, left_on="parent", right_on="sequence", how="left", maintain_order="left"
-    ).with_columns(service=pl.format("{}:{}", "kind", "service"))
+    pairs = (
+        _without_unfinished(rows)
+        .join(names, left_on="parent", right_on="sequence", how="left", maintain_order="left")
+        .with_columns(service=pl.format("{}:{}", "kind", "service"))
+    )
     keys = ["caller", "service"]
     counted = pairs.group_by(keys, maintain_order=True).agg(
         pl.len().cast(pl.Int64).alias("count"), (pl.col("outcome") != "ok").mean().alias("errors")
@@ -289,6 +292,16 @@ def _calls(calls: Frame, *more: str) -> tuple[pl.DataFrame, Callable[[pl.DataFra
     require_columns(rows, "calls", [*_NEEDED, *more])
     # In pandas, whole numbers with gaps are floats.
     return rows.with_columns(pl.col("parent").cast(rows.schema["sequence"])), back
+
+
+def _without_unfinished(rows: pl.DataFrame) -> pl.DataFrame:
+    """Return the calls without those that are outermost only because their request is open."""
+    if not {"client", "correlation_id"} <= {*rows.columns} or "client" not in rows["kind"]:
+        return rows
+    ended = requests_among(rows)
+    has_ended = pl.col("correlation_id").is_in(ended["correlation_id"].implode())
+    is_open = pl.col("parent").is_null() & pl.col("client").is_not_null() & ~has_ended
+    return rows.filter(~is_open.fill_null(value=False))
 
 
 def _described(

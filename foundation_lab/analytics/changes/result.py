@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, Literal
 import polars as pl
 
 from foundation_lab.analytics.changes.search import LEAST_RATIO
+from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.analytics.wording import duration_text, share_text
 
 if TYPE_CHECKING:
@@ -171,9 +172,8 @@ class Changes:
         )
 
     def _repr_html_(self) -> str:
-        lines = [html.escape(line) for line in self.sentences]
-        count = len(self.regressions)
-        return "<br>".join([*(f"<b>{line}</b>" for line in lines[:count]), *lines[count:]])
+        evidence = map(html.escape, self.sentences if self.measures else [])
+        return "<br>".join([f"<b>{html.escape(verdict(self))}</b>", *evidence])
 
 
 def _undecided_text(change: Change) -> str:

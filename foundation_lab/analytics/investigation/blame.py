@@ -23,7 +23,7 @@ from foundation_lab.analytics.investigation.chance import (
 )
 from foundation_lab.analytics.investigation.load import NOTICEABLE, Load
 from foundation_lab.analytics.investigation.period import FAILURE
-from foundation_lab.analytics.investigation.result import SERVICES
+from foundation_lab.analytics.investigation.result import NO_SLOWER_ON_AVERAGE, SERVICES
 from foundation_lab.analytics.investigation.shapes import (
     certain_increase,
     list_steps,
@@ -320,7 +320,7 @@ def _time_text(row: dict[str, Any]) -> str:
     if _added(row, "backlog") > max(half, 0):
         return f"it fell behind, so its messages waited {figures('backlog', unit='')}"
     if _added(row, "transit") <= max(half, 0):
-        return f"it took {figures('self_time')}"
+        return f"it took {figures('self_time')}" if half > 0 else NO_SLOWER_ON_AVERAGE
     is_outbound = _added(row, "outbound") > _NEARLY_ALL * _added(row, "transit")
     if is_outbound and row["persistence"] > _QUEUED:
         wait = duration_text(_added(row, "outbound"))

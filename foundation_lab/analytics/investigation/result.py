@@ -27,6 +27,9 @@ SERVICES: Final = {
 }
 """The columns of `Investigation.services`."""
 
+NO_SLOWER_ON_AVERAGE: Final = "its calls were typically slower, but it took no longer on average"
+"""The reason against a service whose slowest calls made up for the others."""
+
 _SHOWN: Final = 5
 """The events, and the further incidents, that the sentences list."""
 
@@ -159,8 +162,9 @@ class Investigation:
 
     @property
     def runner_up(self) -> str | None:
-        """The second most probable cause; ``None`` if no other service has 1 % of the blame."""
-        others = self.services[1:].filter(pl.col("blame") >= 1 / 100)["service"]
+        """The second most probable cause; ``None`` unless it is worse and has 1 % of the blame."""
+        is_worse = pl.col("reason").ne_missing(NO_SLOWER_ON_AVERAGE)
+        others = self.services[1:].filter(is_worse, pl.col("blame") >= 1 / 100)["service"]
         return others[0] if len(others) else None
 
     @property

@@ -23,7 +23,8 @@ _DIRECTIONS: Final = ({"better"}, {"worse"}, {"higher", "lower"})
 def conclusion(results: Results, columns: list[Judged], headings: list[str]) -> tuple[str, bool]:
     """Return how the settings differ from the first, and whether that is bad news."""
     headings = [each.replace(" of successes", " latency") for each in headings]
-    baseline, *others = results.labels
+    labels = [f"({each})" if ", " in each else each for each in results.labels]
+    baseline, *others = labels
     kinds = {place: _kind(columns, place) for place in range(1, len(results.runs))}
     sentences = []
     for kind in _KINDS:
@@ -31,10 +32,10 @@ def conclusion(results: Results, columns: list[Judged], headings: list[str]) -> 
             first = max(places, key=lambda place: _distance(columns, place))
             relation = "from" if kind == "different" else "than"
             sentences.append(
-                f"{results.labels[first]} is {kind} {relation} {baseline}: "
+                f"{labels[first]} is {kind} {relation} {baseline}: "
                 f"{_differences(columns, headings, first)}."
             )
-            if alike := [results.labels[place] for place in places if place != first]:
+            if alike := [labels[place] for place in places if place != first]:
                 sentences.append(f"So {'are' if alike[1:] else 'is'} {listed(alike, ', ')}.")
 
     seeds = max((len(runs.outcomes) for runs in results.runs), default=0)

@@ -58,15 +58,29 @@ def patterns(evidence: Evidence, clock: Clock) -> list[Pattern]:
     """Return the three findings on requests, or else on sessions of agents, or else none."""
     recording = evidence.recording
     if len(evidence.requests):
-        trend = _trend(
-            evidence.drift, recording, "latency", has_periods=bool(evidence.passing_periods)
-        )
-        findings = [trend, _correlations(evidence), _periods(evidence, clock)]
+        findings = [
+            _trend_of_requests(evidence),
+            _correlations(evidence),
+            _periods(evidence, clock),
+        ]
     elif len(recording.sessions):
         findings = _of_sessions(recording, clock)
     else:
         return []
     return [Pattern(heading, *each) for heading, each in zip(_HEADINGS, findings, strict=True)]
+
+
+def _trend_of_requests(evidence: Evidence) -> tuple[str, Chart | None]:
+    """Return the trend of all requests, or else those of single clients with the first's chart."""
+    drifts = evidence.hidden_drifts or {"latency": evidence.drift}
+    (subject, drift), *others = drifts.items()
+    has_periods = bool(evidence.passing_periods)
+    sentence, chart = _trend(drift, evidence.recording, subject, has_periods=has_periods)
+    further = [f"The {name} {drift_text(each)}." for name, each in others if each]
+    if evidence.hidden_drifts:
+        further.append("The mix of all requests hides this.")
+        chart = chart and replace(chart, title=f"Trend of the {subject}")
+    return " ".join([sentence, *further]), chart
 
 
 def _of_sessions(recording: Recording, clock: Clock) -> list[tuple[str, Chart | None]]:
@@ -95,7 +109,8 @@ def _trend(
     if drift is None:
         rows = "requests" if subject == "latency" else "sessions"
         return f"Too few successful {rows} have a duration to look for a trend.", None
-    start = f"Apart from the unusual periods, {subject}" if has_periods else subject.capitalize()
+    capitalised = subject[0].upper() + subject[1:]
+    start = f"Apart from the unusual periods, {subject}" if has_periods else capitalised
     if drift.trend is None:
         if max(drift.first, drift.last) <= LEAST_CHANGE * min(drift.first, drift.last):
             return f"{start} has no trend of more than {share_text(LEAST_CHANGE - 1)}.", None

@@ -39,6 +39,9 @@ if its median is the second times what the rise has reached, or its tail so much
 _MARGIN = 0.03
 """The share of a recording, at either end, that is too short to show normal times."""
 
+_MOST_CLIENTS = 3
+"""The clients whose trends are tested singly; each adds a chance of one in a thousand to err."""
+
 _MOST_SEARCHED = 1_000_000
 """The requests among which bursts are looked for, which takes about a second."""
 
@@ -97,10 +100,29 @@ class Evidence:
         """The drift of latency, without the periods that came and went."""
         if self.requests.is_empty():
             return None
-        rows = self.requests.select("time", "outcome", "duration")
+        return drift_of(self._usual_requests())
+
+    @cached_property
+    def hidden_drifts(self) -> dict[str, Drift]:
+        """The trends of the busiest clients, by subject, if all requests together have none.
+
+        A growing share of fast requests can hide that every kind of request becomes slower.
+        """
+        if self.drift is None or self.drift.trend or "service" not in self.requests.columns:
+            return {}
+        rows = self._usual_requests("service").drop_nulls("service")
+        counts = rows.group_by("service").len().sort("len", "service", descending=[True, False])
+        drifts = {
+            f"latency of {name}": drift_of(rows.filter(service=name))
+            for name in counts["service"].head(_MOST_CLIENTS)
+        }
+        return {subject: each for subject, each in drifts.items() if each and each.trend}
+
+    def _usual_requests(self, *more: str) -> pl.DataFrame:
+        rows = self.requests.select("time", "outcome", "duration", *more)
         for start, end in self.passing_periods:
             rows = rows.filter(~pl.col("time").is_between(start, end))
-        return drift_of(rows)
+        return rows
 
     @cached_property
     def passing_periods(self) -> list[tuple[float, float]]:

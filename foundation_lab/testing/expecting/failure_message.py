@@ -10,6 +10,7 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from foundation_lab.errors import nearest
+from foundation_lab.telemetry.event import catalogue
 from foundation_lab.testing.configuration import current
 from foundation_lab.testing.expecting.expected_event import ABSENT
 from foundation_lab.testing.expecting.history import latest_records, past_records
@@ -204,5 +205,6 @@ def _other_names(
     shown = [*alike, *common][:5]
     listed = ", ".join(f"{name} ×{names[name]}" for name in shown)
     more = f" and {len(names) - len(shown)} other names" if len(names) > len(shown) else ""
-    hint = f"; did you mean {' or '.join(alike)}?" if alike else ""
+    may_be_typo = alike and catalogue.get(wanted.pattern) is None
+    hint = f"; did you mean {' or '.join(alike)}?" if may_be_typo else ""
     return [f"no event of this name {when}; there were {listed}{more}{hint}"]

@@ -46,6 +46,12 @@ class Listener:
     def __init__(
         self, sim: Simulation, wanted: Sequence[Wanted], since: Mark | int | None = None
     ) -> None:
+        if not hasattr(sim, "telemetry"):
+            message = (
+                f"sim={sim!r}; give a Simulation, which the assertion then runs. "
+                "The events of a finished run are in recording.frame(name)"
+            )
+            raise TypeError(message)
         self.records: list[Record] = []
         self.since = 0
         self._sim = sim

@@ -3,7 +3,15 @@
 import polars as pl
 import pytest
 
-from foundation_lab import Backend, ConnectionManager, Simulation, lab, request
+from foundation_lab import (
+    Backend,
+    ConnectionManager,
+    Simulation,
+    Workload,
+    constant_rate,
+    lab,
+    request,
+)
 from foundation_lab.analytics import critical_path, self_times, service_map
 
 
@@ -110,3 +118,22 @@ def test_only_the_time_within_the_caller_is_subtracted(start, end, own):
     path = critical_path(calls)
     assert self_times(calls)["self_time"][0] == path.filter(sequence=1)["duration"].sum() == own
     assert path["duration"].sum() == 3
+
+
+def test_calls_of_an_unfinished_request_are_no_entry_points_of_the_map():
+    sim = Simulation(seed=1)
+    db = Backend(sim, "db", service_time=0.1)
+
+    def order():
+        yield from db.request()
+        yield 0.5
+
+    Workload(sim, "web", constant_rate(1), order)
+    sim.process(db.request())  # background work has no request
+    sim.run(until=3.3)
+    pairs = service_map(sim.recording).select("caller", "service", "count")
+    assert pairs.rows() == [
+        (None, "backend:db", 1),
+        (None, "client:web", 2),
+        ("client:web", "backend:db", 2),
+    ]

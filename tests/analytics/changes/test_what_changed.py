@@ -253,3 +253,10 @@ def test_a_change_in_both_an_old_and_a_new_version_names_neither():
     after = slower(after.with_columns(version=version), 1.4, region="eu", route="/search")
     result = what_changed(before.with_columns(version=pl.lit("2.3")), after, measures="latency")
     assert named(result) == [("latency", "route = /search and region = eu")]
+
+
+def test_a_cell_opens_with_the_plain_verdict():
+    result = what_changed(BEFORE, slower(AFTER, 0.4, pl.lit(1) == 1))
+    verdict, evidence, *_ = result._repr_html_().split("<br>")
+    assert verdict.startswith("<b>Requests became faster: the median latency is ")
+    assert evidence == result.sentences[0]

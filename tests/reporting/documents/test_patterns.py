@@ -137,3 +137,15 @@ def test_incident_does_not_hide_failed_votes_or_an_open_breaker():
     assert "open at the end: guard" in also
     assert "apart from clients and wrappers" in page.select_one("#correlations").text
     assert page.select_one("#unusual-periods svg") is not None
+
+
+def test_a_trend_that_the_mix_of_clients_hides_is_named_with_its_client():
+    visitors = requests(lambda share: 1 + share, service="visitors", count=8000)
+    buyers = requests(lambda share: 4 * np.ones_like(share), 2, "buyers", count=8000)
+    dice = np.random.default_rng(3)
+    fewer_buyers = buyers.filter(dice.random(len(buyers)) > buyers["time"].to_numpy() / 600)
+    assert drift_of(pl.concat([visitors, fewer_buyers])).trend is None
+    _, trend, *_ = of_rows(visitors, fewer_buyers)
+    assert "latency of visitors rose steadily" in trend.sentence.lower()
+    assert "buyers" not in trend.sentence
+    assert trend.chart is not None

@@ -221,3 +221,10 @@ def test_command_writes_a_workbook_and_warns_of_an_unknown_ending(run, tmp_path)
     assert next(iter(sheets(tmp_path / "r.xlsx"))) == "answer"
     assert results["r.xlsx"].stderr == ""
     assert results["r.docx"].stderr.startswith(f"warning: {tmp_path / 'r.docx'} holds HTML")
+
+
+def test_settings_with_two_names_stand_in_brackets(tmp_path):
+    grid = {"services.db.concurrency": [1, 3, 4], "workloads.shop.arrivals.rate": [50, 60]}
+    text, _ = verdict(lab.sweep("first_run", grid, seeds=1, until=3, workers=0), tmp_path)
+    assert text.startswith("(concurrency=1, rate=60) is worse than (concurrency=4, rate=50): ")
+    assert " (concurrency=1, rate=50)" in text

@@ -1,0 +1,67 @@
+"""The result of `what_changed` in plain words."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from foundation_lab.analytics.wording import count_text, duration_text, share_text, value_text
+
+if TYPE_CHECKING:
+    from foundation_lab.analytics.changes.result import Change, Changes
+
+_NAMED: Final = 3
+"""The findings that the verdict describes; the evidence below it has all of them."""
+
+_VERBS: Final = {
+    "latency": ("became faster", "became slower"),
+    "tail": ("had fewer slow outliers", "had more slow outliers"),
+    "errors": ("failed less often", "failed more often"),
+    "traffic": ("became a smaller share of the traffic", "became a larger share of the traffic"),
+    "rate": ("arrived less often", "arrived more often"),
+}
+"""By measure: the words for a fall and for a rise."""
+
+
+def verdict(result: Changes) -> str:
+    """Return the main findings without factors and intervals."""
+    if not result.measures:
+        return " ".join(["The two sides cannot be compared.", *result.notes])
+    sentences = [_finding(each) for each in result.findings[:_NAMED]]
+    if others := result.findings[_NAMED:]:
+        sentences.append(f"The evidence has {count_text(len(others), 'further change')}.")
+    doubt = "That came in a few bursts, so it may be chance."
+    sentences += [f"{_finding(each)} {doubt}" for each in result.undecided[:_NAMED]]
+    if sentences:
+        sentences += [f"{_finding(each)} That may be chance." for each in result._doubtful]
+        return " ".join(sentences)
+    differing = [each for each in result.overall if len(set(_values(each))) > 1]
+    if not differing:
+        return "Nothing changed clearly."
+    figures = "; ".join(map(_figures, differing))
+    return (
+        f"Nothing changed clearly: {figures}. "
+        f"The {result.noun}s vary as much over time, so this may be chance."
+    )
+
+
+def _finding(change: Change) -> str:
+    subject = change.slice.removeprefix("all ").capitalize()
+    if change.conditions:
+        subject = f"{change.noun.capitalize()}s with {change.slice}"
+    return f"{subject} {_VERBS[change.measure][change.ratio > 1]}: {_figures(change)}."
+
+
+def _figures(change: Change) -> str:
+    before, after = _values(change)
+    if change.measure == "latency":
+        return f"the median latency is {after} instead of {before}"
+    return f"{after}{' failed' * (change.measure == 'errors')} instead of {before}"
+
+
+def _values(change: Change) -> tuple[str, str]:
+    if change.measure == "rate":
+        rates = change.before, change.after
+        before, after = (value_text(each, is_seconds=False) for each in rates)
+        return before, f"{after} per second"
+    text = duration_text if change.measure == "latency" else share_text
+    return text(change.before), text(change.after)
