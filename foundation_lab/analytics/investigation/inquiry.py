@@ -119,13 +119,15 @@ class Inquiry:
         return ReplicaSets(self.recording)
 
     def _add_calls(self, table: Table) -> None:
+        has_inner_calls = len(self.requests) < len(self.recording.calls)
+        calls = self._calls if has_inner_calls else None  # first, since it also finds the routes
         requests = requests_of(with_routes(self.recording))
         requests = requests.select("time", "service", "route", "outcome", "duration")
         table.add_requests(requests.lazy(), requests)
         if not self._is_simulated:  # the pauses of a simulated workload are part of its scenario
             table.add_arrivals(signals.SILENCE, requests.lazy())
-        if len(requests) < len(self.recording.calls):
-            table.add_calls(self._calls)
+        if calls is not None:
+            table.add_calls(calls)
             table.add_steps(self._steps)
 
     def _find_normal(self, period: Period, unusual: list[Change], margin: float) -> Spans:

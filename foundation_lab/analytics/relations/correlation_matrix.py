@@ -307,22 +307,20 @@ def _averaged(
 
 def _strongest(values: Numbers, steps: int) -> list[tuple[Any, ...]]:
     """Return both rows of each pair, the best lag, correlation, number of pairs and p-value."""
-    from scipy.fft import irfft, next_fast_len, rfft  # noqa: PLC0415 - scipy is slow to import
-
     count, length = values.shape
     if count < 2 or length == 0:
         return []
     known = np.isfinite(values)
     centred = np.array([deviations(row) for row in values])
     limits = _IMPRECISE * (centred**2).sum(1, keepdims=True)
-    size = next_fast_len(length + steps, real=True)
+    size = _fast_size(length + steps)
     lags = np.arange(-steps, steps + 1)
-    spectra = [rfft(part, size) for part in (known.astype(float), centred, centred**2)]
+    spectra = [np.fft.rfft(part, size) for part in (known.astype(float), centred, centred**2)]
 
     def summed(first: int, of_first: int, of_second: int) -> Numbers:
         """Return the sums of products of one series with each later one, at every lag."""
         product = spectra[of_first][first].conj() * spectra[of_second][first + 1 :]
-        return np.asarray(irfft(product, size)[:, lags])
+        return np.asarray(np.fft.irfft(product, size)[:, lags])
 
     is_complete = bool(known.all())
     edges = _edges(centred, lags) if is_complete else None
@@ -357,6 +355,11 @@ def _strongest(values: Numbers, steps: int) -> list[tuple[Any, ...]]:
         ]
     chances = p_values(values, found, tried=len(lags) * len(found))
     return [(*pair, chance) for pair, chance in zip(found, chances, strict=True)]
+
+
+def _fast_size(least: int) -> int:
+    """Return a size with small prime factors, at most a quarter larger, for a Fourier transform."""
+    return min(odd << ((least - 1) // odd).bit_length() for odd in (1, 3, 5, 15))
 
 
 def _edges(centred: Numbers, lags: Numbers) -> list[list[Numbers]]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 import numpy as np
+import polars as pl
 
 from foundation_lab.analytics.autocorrelation import autocorrelations, neighbour_correlation
 from foundation_lab.analytics.floats import Numbers, magnitude
@@ -34,12 +35,10 @@ def p_values(values: Numbers, pairs: list[Pair], tried: int) -> list[float]:
         pairs: The correlations to test; NaN gives NaN.
         tried: The number of lags times the number of pairs.
     """
-    from scipy.stats import rankdata  # noqa: PLC0415 - scipy is slow to import
-
     is_normal = [is_about_normal(row[np.isfinite(row)]) for row in values]
     worth, views = _worth(values), []
     if is_normal.count(False) > 1:
-        ranks = rankdata(values, axis=1, nan_policy="omit")
+        ranks = np.array([pl.Series(row, nan_to_null=True).rank().to_numpy() for row in values])
         innovations = np.array([_innovations(row) for row in values])
         views = [(each, _worth(each)) for each in (ranks, innovations)]
     found = []

@@ -24,8 +24,8 @@ MAX_COLUMNS: Final = 100
 _SEARCHED: Final = 20_000
 """The number of different sets of attributes, evenly spread, in which the keys are looked for."""
 
-_DECODED_AT_ONCE: Final = 50_000
-"""Decoding copies the texts of attributes, which may be most of a recording."""
+_DECODED_AT_ONCE: Final = 4_000
+"""Decoding copies the texts of attributes twice, which is faster while they fit the CPU's cache."""
 
 _REQUEST: Final = "foundation.request.finished"
 _DESCRIBED: Final = "foundation.request.described"
@@ -47,20 +47,33 @@ def with_attributes(recording: Recording, calls: pl.DataFrame | None = None) -> 
     if "sequence" not in calls.columns:
         raise ValueError("calls has no column 'sequence'; give rows of Recording.calls")
     known = with_routes(recording).select("sequence", "route")
-    return _with_columns(recording, _joined(calls.drop("route", strict=False), known))
+    return _with_columns(recording, add_by_sequence(calls.drop("route", strict=False), known))
 
 
 def with_attribute_columns(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     """Return calls with `node`, their attributes, and the operation that gives their route."""
     known = recording.calls.select("sequence", operation=_operations(recording.calls))
-    return _with_columns(recording, _joined(calls.drop("operation"), known))
+    return _with_columns(recording, add_by_sequence(calls.drop("operation"), known))
 
 
 def with_routes(recording: Recording) -> pl.DataFrame:
     """Return `Recording.calls` with the column `route`."""
     if recording not in _ROUTES:
-        _ROUTES[recording] = routes.routes_of(route_sources(recording))
+        _keep_routes(recording, attribute_values(recording, routes.ATTRIBUTES))
     return recording.calls.with_columns(_ROUTES[recording])
+
+
+def with_nodes(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
+    """Return some of `Recording.calls` with the column `node`."""
+    nodes = recording.lazy().select("sequence", "node").collect()
+    return add_by_sequence(calls.drop("node", strict=False), nodes)
+
+
+def add_by_sequence(rows: pl.DataFrame, more: pl.DataFrame) -> pl.DataFrame:
+    """Return some rows with the columns that another frame has for their `sequence`."""
+    if rows["sequence"].equals(more["sequence"]):  # as in a log, whose events are all requests
+        return rows.with_columns(more)
+    return rows.join(more, on="sequence", how="left", maintain_order="left")
 
 
 def shown_calls(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
@@ -71,7 +84,9 @@ def shown_calls(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     is_path = calls["operation"].str.contains("/", literal=True).fill_null(value=False)
     if is_path.any():
         known = with_routes(recording).select("sequence", "route")
-        operations = _joined(calls.select("sequence"), known)["route"].zip_with(is_path, operations)
+        operations = add_by_sequence(calls.select("sequence"), known)["route"].zip_with(
+            is_path, operations
+        )
     return calls.with_columns(shown_errors(calls["error"], recording.facts), operation=operations)
 
 
@@ -91,25 +106,21 @@ def imported_requests(recording: Recording) -> pl.DataFrame:
     return rows.select(routes.routes_of(rows), *own)
 
 
-def route_sources(recording: Recording) -> pl.DataFrame:
-    """Return, for each of `Recording.calls`, `sequence` and the columns that `routes_of` reads."""
-    calls = recording.calls
-    sources = calls.select("sequence", "service", operation=_operations(calls))
-    texts = _joined(sources.select("sequence"), attribute_texts(recording))["attributes"]
-    if not _names_routes(texts):
-        return sources
-    return sources.with_columns(_decoded(texts, routes.ATTRIBUTES).get_columns())
+def read_with_routes(recording: Recording, keys: Collection[str]) -> pl.DataFrame:
+    """Return `attribute_values`, and prepare `with_routes` in the same costly pass."""
+    if recording in _ROUTES:
+        return attribute_values(recording, keys)
+    values = attribute_values(recording, dict.fromkeys([*keys, *routes.ATTRIBUTES]))
+    if not values.is_empty():
+        _keep_routes(recording, values)
+    return values.select("sequence", *keys)
 
 
 def attribute_values(recording: Recording, keys: Collection[str]) -> pl.DataFrame:
     """Return `sequence` and some attributes, as text, of the calls that may have any of them."""
     may_have_one = pl.col("attributes").str.contains_any([f'"{key}"' for key in keys])
-    frames = [pl.DataFrame(schema={"sequence": pl.Int64, **dict.fromkeys(keys, pl.String)})]
-    for texts in attribute_texts(recording).iter_slices(_DECODED_AT_ONCE):
-        own = texts.filter(may_have_one)
-        if not own.is_empty():
-            frames.append(own.select("sequence").with_columns(_decoded(own["attributes"], keys)))
-    return pl.concat(frames)
+    own = attribute_texts(recording).filter(may_have_one)
+    return own.select("sequence").hstack(_decoded(own["attributes"], keys))
 
 
 def attribute_texts(recording: Recording) -> pl.DataFrame:
@@ -154,11 +165,19 @@ def columns_of(texts: pl.Series) -> pl.DataFrame:
 # -- Private ---------------------------------------------------------------------------------------
 
 
+def _keep_routes(recording: Recording, values: pl.DataFrame) -> None:
+    """Derive the routes of all calls, given the `attribute_values` that `routes_of` reads."""
+    calls = recording.calls
+    sources = calls.select("sequence", "service", operation=_operations(calls))
+    if stated := [name for name in routes.ATTRIBUTES if values[name].count()]:
+        sources = add_by_sequence(sources, values.select("sequence", *stated))
+    _ROUTES[recording] = routes.routes_of(sources)
+
+
 def _with_columns(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
-    nodes = recording.lazy().select("sequence", "node").collect()
-    rows = _joined(calls.drop("node", strict=False), nodes)
+    rows = with_nodes(recording, calls)
     attributes = columns_of(
-        _joined(rows.select("sequence"), attribute_texts(recording))["attributes"]
+        add_by_sequence(rows.select("sequence"), attribute_texts(recording))["attributes"]
     )
     taken = {*SCHEMA, "route", "node"}
     names = {key: f"attributes.{key}" for key in attributes.columns if key in taken}
@@ -184,16 +203,16 @@ def _names_routes(texts: pl.Series) -> bool:
     return texts.str.contains_any([f'"{key}"' for key in routes.ATTRIBUTES]).any()
 
 
-def _joined(rows: pl.DataFrame, more: pl.DataFrame) -> pl.DataFrame:
-    if rows["sequence"].equals(more["sequence"]):  # as in a log, whose events are all requests
-        return rows.with_columns(more)
-    return rows.join(more, on="sequence", how="left", maintain_order="left")
-
-
 def _decoded(texts: pl.Series, keys: Collection[str]) -> pl.DataFrame:
     """Return the values of some keys as text; lists and objects stay JSON."""
-    lines = texts.fill_null("{}").str.join("\n").cast(pl.Binary).item()
-    return pl.read_ndjson(lines, schema=dict.fromkeys(keys, pl.String), ignore_errors=True)
+    schema = dict.fromkeys(keys, pl.String)
+    frames = [pl.DataFrame(schema=schema)]
+    for first in range(0, len(texts), _DECODED_AT_ONCE):
+        lines = texts.slice(first, _DECODED_AT_ONCE).fill_null("{}").str.join("\n")
+        frames.append(
+            pl.read_ndjson(lines.cast(pl.Binary).item(), schema=schema, ignore_errors=True)
+        )
+    return pl.concat(frames)
 
 
 def _typed(column: pl.Series, types: set[type]) -> pl.Series:

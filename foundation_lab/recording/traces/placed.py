@@ -13,7 +13,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.recording.traces import agents
-from foundation_lab.recording.traces.routes import without_ids
+from foundation_lab.recording.traces.routes import remove_ids
 from foundation_lab.recording.traces.services import identify_services
 from foundation_lab.recording.traces.ticks import correct_ticks
 from foundation_lab.recording.traces.trees import Trees, find_parents, or_null
@@ -81,19 +81,17 @@ def add_callees(calls: pl.DataFrame) -> pl.DataFrame:
         calls: Calls with `peer` and `is_setup`.
     """
     is_client = pl.col("kind") == "client"
-    if not calls.select(is_client.any()).item():
+    has_callees = calls["parent"].count() or calls["peer"].count()  # a log has neither
+    if not has_callees or not calls.select(is_client.any()).item():
         return calls.with_columns(callee=pl.lit(None, pl.String), is_peer=False)
 
-    operations = calls["operation"].cast(pl.String)
-    distinct = operations.unique().to_frame()
-    routes = distinct.select(without_ids(pl.col("operation"))).to_series()
     spans = calls.select(
         "service",
         "kind",
         "peer",
         "outcome",
         "is_setup",
-        route=operations.replace(distinct["operation"], routes),
+        route=remove_ids(calls["operation"].cast(pl.String)),
         above=or_null(find_parents(calls)),
     ).with_row_index("row")
     inner = spans.filter(~pl.col("is_setup")).drop_nulls("above")

@@ -51,6 +51,16 @@ def without_ids(operation: pl.Expr) -> pl.Expr:
     return route.str.replace_all(_NUMBER, "/{id}${1}").str.replace_all(_NUMBER, "/{id}${1}")
 
 
+def remove_ids(operations: pl.Series) -> pl.Series:
+    """Return a column `without_ids`; each distinct operation is searched once."""
+    distinct = operations.drop_nulls().unique()
+    routes = pl.select(without_ids(pl.lit(distinct))).to_series()
+    is_changed = distinct != routes
+    if not is_changed.any():
+        return operations
+    return operations.replace(distinct.filter(is_changed), routes.filter(is_changed))
+
+
 def stated_route(columns: list[str]) -> pl.Expr:
     """Return the method and the route that attributes state; null where they state none.
 
@@ -85,10 +95,14 @@ def routes_of(calls: pl.DataFrame) -> pl.Series:
     has_attributes = any(name in calls.columns for name in ATTRIBUTES)
     operation = named_operation(calls.columns) if has_attributes else pl.col("operation")
     stated = stated_route(calls.columns) if has_attributes else pl.lit(None, pl.String)
-    rows = calls.select("service", stated=stated, operation=without_ids(operation))
+    # The patterns of URLs and ids are costly, and needless where a route is stated.
+    sources = [name for name in ("operation", *_PATHS) if name in calls.columns]
+    unstated = [pl.when(pl.col("stated").is_null()).then(name) for name in sources]
+    rows = calls.with_columns(stated=stated).with_columns(unstated)
+    rows = rows.select("service", "stated", operation=operation)
+    rows = rows.with_columns(remove_ids(rows["operation"]))
     counts = (
-        rows.filter(pl.col("stated").is_null())
-        .drop_nulls("operation")
+        rows.drop_nulls("operation")
         .group_by("service", "operation", maintain_order=True)
         .len()
         .filter(pl.len().over("service") > MAX_ROUTES)
@@ -103,8 +117,7 @@ def routes_of(calls: pl.DataFrame) -> pl.Series:
             groups, on=["service", "operation"], how="left", nulls_equal=True, maintain_order="left"
         )
         routes = joined["group"].fill_null(routes)
-    derived = routes.set(rows["stated"].is_not_null(), None)
-    return rows["stated"].fill_null(each_shown(derived, shown_operation)).alias("route")
+    return rows["stated"].fill_null(each_shown(routes, shown_operation)).alias("route")
 
 
 def grouped(operations: Counter[str]) -> dict[str, str]:

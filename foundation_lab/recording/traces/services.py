@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.recording.traces.attributes import attribute_values
+from foundation_lab.recording.traces.attributes import add_by_sequence, read_with_routes, with_nodes
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -47,7 +47,12 @@ def identify_services(recording: Recording) -> pl.DataFrame:
 
     The instance is the pod, or else the host. Only the spans of clients have a peer.
     """
-    spans = _read_attributes(recording)
+    spans = with_nodes(recording, recording.calls.select("sequence", "service", "kind"))
+    values = read_with_routes(recording, [key for keys in _SOURCES.values() for key in keys])
+    if values.is_empty():  # as in a log
+        unknown = pl.lit(None, pl.String)
+        return spans.select("service", instance="node", process=unknown, peer=unknown)
+    spans = _add_facts(spans, values)
     clients = spans.filter(kind="client").select("service", *_OF_PEER).unique()
     shared = _find_shared_names(spans, clients)
     peers = clients.with_columns(peer=_name_peers(clients, shared), kind=pl.lit("client"))
@@ -60,28 +65,18 @@ def identify_services(recording: Recording) -> pl.DataFrame:
     )
 
 
-def _read_attributes(recording: Recording) -> pl.DataFrame:
-    """Return `service`, `kind`, `node` and the facts of `_SOURCES` for each call."""
-    values = attribute_values(recording, [key for keys in _SOURCES.values() for key in keys])
+def _add_facts(spans: pl.DataFrame, values: pl.DataFrame) -> pl.DataFrame:
+    """Add the facts of `_SOURCES` to each call, given the values of their attributes."""
     facts = {name: pl.coalesce(pl.col(keys).replace("", None)) for name, keys in _SOURCES.items()}
-    url, method = pl.col("url"), pl.col("rpc_method")
-    stated = (
-        values.lazy()
-        .select("sequence", **facts)
+    url, method = (pl.when(kind="client").then(name) for name in ("url", "rpc_method"))
+    return (
+        add_by_sequence(spans, values.select("sequence", **facts))
         .with_columns(
             pl.col("host").fill_null(url.str.extract(_HOST_OF_URL)),
             pl.col("port").fill_null(url.str.extract(_PORT_OF_URL)),
             pl.col("rpc_service").fill_null(method.str.extract(_SERVICE_OF_METHOD)),
         )
         .drop("url", "rpc_method")
-    )
-    nodes = recording.lazy().select("sequence", "node")
-    return (
-        recording.calls.lazy()
-        .select("sequence", "service", "kind")
-        .join(nodes, on="sequence", how="left", maintain_order="left")
-        .join(stated, on="sequence", how="left", maintain_order="left")
-        .collect()
     )
 
 

@@ -56,9 +56,10 @@ def routes(recording: Recording) -> tuple[Route, ...]:
     rows = rows.with_columns(pl.col("route", "service").fill_null(NO_ROUTE))
     is_ok = pl.col("outcome").eq_missing("ok")
     totals = (
-        rows.group_by("route", "service", maintain_order=True)
         # In whole nanoseconds, the sum does not depend on the order of the additions.
-        .agg(requests=pl.len(), failed=(~is_ok).sum(), time=_nanoseconds().sum())
+        rows.with_columns(failed=~is_ok, time=_nanoseconds())
+        .group_by("route", "service", maintain_order=True)
+        .agg(pl.sum("failed", "time"), requests=pl.len())
         .with_columns(
             failed_share=pl.col("failed") / pl.col("requests"),
             time_share=_share_of_all("time"),

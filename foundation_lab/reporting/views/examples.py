@@ -111,8 +111,9 @@ def chosen(requests: pl.DataFrame, windows: Windows, most: int) -> pl.DataFrame:
 
 def slowest_of(requests: pl.DataFrame, is_chosen: Numbers, count: int) -> pl.Series:
     """Return the positions of the `count` slowest chosen requests, and of the slowest failure."""
-    rows = requests.select("outcome", pl.col("duration").fill_null(0)).with_row_index()
-    own = rows.filter(is_chosen)
+    places = pl.Series("index", np.flatnonzero(is_chosen), pl.get_index_type())
+    own = requests.select("outcome", "duration")[places]
+    own = own.with_columns(places, pl.col("duration").fill_null(0))
     failed = own.filter(pl.col("outcome") != "ok")
     slowest = (
         each.top_k(most, by=["duration", "index"], reverse=[False, True])["index"]

@@ -167,10 +167,10 @@ def _of_column(column: pl.Series, weights: pl.DataFrame) -> list[_Candidate]:
 
 def _of_callees(calls: pl.DataFrame, rows: pl.DataFrame, weights: pl.DataFrame) -> list[_Candidate]:
     """Return the services that are called within requests."""
-    inner = calls.filter(pl.col("parent").is_not_null())
-    pairs = inner.select("correlation_id", value="service").unique()
-    valued = weights.with_columns(rows["correlation_id"]).join(pairs, on="correlation_id")
-    ranked = _ranked(valued.drop("correlation_id"), weights)
+    inner = calls.lazy().filter(pl.col("parent").is_not_null())
+    numbered = rows.lazy().select("correlation_id").with_row_index("row")
+    pairs = inner.join(numbered, on="correlation_id").select("row", "service").unique().collect()
+    ranked = _ranked(weights[pairs["row"]].with_columns(value=pairs["service"]), weights)
     entries = set(rows["service"].unique())
     return [_Candidate(None, value) for value in ranked["value"] if value not in entries]
 

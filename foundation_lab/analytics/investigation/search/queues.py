@@ -57,9 +57,12 @@ def _is_queue_by_chance(change: Change, calls: pl.DataFrame) -> bool:
     if any(each.signal not in {signals.LATENCY, signals.OWN_TIME} for each in change.episodes):
         return False
     service = (change.suspects or change.episodes)[0].service
-    own = calls.filter(pl.col("service") == service, pl.col("duration").is_finite(), outcome="ok")
-    by_arrival = own.select("time", "duration").sort(pl.col("time") - pl.col("duration"), "time")
-    times, durations = by_arrival["time"].to_numpy(), by_arrival["duration"].to_numpy()
+    own = calls.lazy().filter(
+        pl.col("duration").is_finite(), pl.col("service") == service, outcome="ok"
+    )
+    ends, seconds = own.select("time", "duration").collect().to_numpy().T
+    by_arrival = np.lexsort((ends, ends - seconds))  # fast, since calls are nearly in order
+    times, durations = ends[by_arrival], seconds[by_arrival]
     is_inside = (change.start <= times) & (times <= change.end)
     during, usual = durations[is_inside], durations[~is_inside]
     usual_seconds = np.ptp(times) - change.period.length if len(times) else 0.0

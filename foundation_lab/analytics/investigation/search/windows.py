@@ -226,5 +226,7 @@ def _step_of(series: Series) -> float:
 
 def _split(sums: pl.DataFrame) -> Iterator[tuple[tuple[str | None, str], pl.DataFrame]]:
     """Yield the service and name of each series with its windows, in a fixed order."""
-    for own in sums.sort(*_KEYS, "window").partition_by(_KEYS):
-        yield (own["service"][0], own["name"][0]), own
+    # Sorting all rows by their texts would take several times as long.
+    parts = sums.partition_by(_KEYS, as_dict=True)
+    for service, name in sums.select(_KEYS).unique().sort(_KEYS).iter_rows():
+        yield (service, name), parts[service, name].sort("window")
