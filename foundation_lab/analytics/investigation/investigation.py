@@ -13,13 +13,21 @@ from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.investigation.clues import Source, frame_of
 from foundation_lab.analytics.investigation.inquiry import Inquiry
 from foundation_lab.analytics.investigation.period import ENOUGH_REQUESTS, Period
-from foundation_lab.analytics.investigation.result import SERVICES, Investigation, Requests
+from foundation_lab.analytics.investigation.result import (
+    SERVICES,
+    Investigation,
+    Requests,
+    describe_failures,
+)
 from foundation_lab.analytics.investigation.search.reach import describe_reach
+from foundation_lab.analytics.investigation.search.signals import FAILURES
 from foundation_lab.analytics.investigation.survey import Survey, is_large
 from foundation_lab.analytics.investigation.timeline import (
     INCIDENTS,
     describe_incident,
+    describe_symptom,
     list_other_changes,
+    list_routes,
 )
 from foundation_lab.analytics.series.drift import drift_of
 from foundation_lab.analytics.series.windows import red_metrics
@@ -276,6 +284,9 @@ def _report_search(
     for row, verdict in zip_longest(rows, verdicts):
         has_queue = verdict is not None and verdict.has_queue
         row["is_overload"] = has_queue and bool(inquiry.find_rise_of_traffic(verdict.period, 1))
+    if weight >= _weight_of(inquiry.recording):  # or else an excerpt was thinned
+        for row, incident, verdict in zip(rows, incidents, verdicts, strict=False):
+            row.update(_recount(inquiry.requests, incident, verdict.period, weight))
     frame = pl.DataFrame(rows, schema=INCIDENTS)
     drift = None if incidents or inquiry.requests.is_empty() else drift_of(inquiry.requests)
     if verdicts:
@@ -291,6 +302,20 @@ def _report_search(
         other_changes=list_other_changes([] if only else changes, weight, drift),
         has_one_service=not table.has_several_services,
     )
+
+
+def _recount(
+    requests: pl.DataFrame, incident: Change, period: Period, weight: float
+) -> dict[str, object]:
+    """Return the figures of an outage as the first sentence has them, from single requests."""
+    if incident.lead.signal is not FAILURES or list_routes(incident):
+        return {}
+    rows = requests.select("time", "outcome", "duration")
+    during, usual = (Requests.of(rows.filter(side)) for side in period.sides)
+    if (failures := describe_failures(during, usual)) is None:
+        return {}
+    symptom = describe_symptom(incident, weight, failures)
+    return {"symptom": symptom, "requests": round(weight * during.total)}
 
 
 def _report_period(inquiry: Inquiry, period: Period, weight: float) -> Investigation:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import html
+import math
 from dataclasses import dataclass, field
 from typing import Final, Literal, NamedTuple
 
@@ -39,6 +40,10 @@ these, the search counts failures and a service becomes a suspect."""
 
 _BEYOND_CHANCE: Final = 3.5
 """The score from which more errors are stated. It is high, because the search chose the period."""
+
+_FEWEST_SURVIVORS: Final = {"p50": 20, "p99": 100}
+"""The successful requests from which a percentile is stated beside failures. In a period that was
+chosen for its failures, that of fewer is often higher by chance."""
 
 _MOST_OF_SOURCE: Final = 2
 """The number of further clues that the sentences quote of each source."""
@@ -259,15 +264,14 @@ class Investigation:
         if self.is_silence:
             return str(self.incidents["symptom"][0])
         now, usual = self.during, self.before
-        parts = []
-        counts = now.errors * now.total, now.total, usual.errors * usual.total, usual.total
-        if now.errors > usual.errors + _MORE_ERRORS and score_of_shares(*counts) > _BEYOND_CHANCE:
-            share, before = share_text(now.errors), share_text(usual.errors)
-            parts.append(f"{share} of the requests failed instead of {before}")
+        parts = list(filter(None, [describe_failures(now, usual)]))
+        survivors = now.total * (1 - now.errors) if parts else math.inf
+        figures = ("p50", now.p50, usual.p50), ("p99", now.p99, usual.p99)
         slower = [
             f"{name} {duration_text(new)} instead of {duration_text(old)}"
-            for name, new, old in (("p50", now.p50, usual.p50), ("p99", now.p99, usual.p99))
+            for name, new, old in figures
             if new is not None and old is not None and new > _SLOWER * old
+            if survivors >= _FEWEST_SURVIVORS[name]
         ]
         if slower and now.errors < 1 - _MORE_ERRORS:
             subject = "the others" if parts else "requests"
@@ -320,6 +324,14 @@ class Investigation:
             each = f"{duration_text(now)} per call{usual}"
             lines.append(f"The longest self time is that of {name}: {each}.")
         return lines
+
+
+def describe_failures(now: Requests, usual: Requests) -> str | None:
+    """Return how many more requests failed than usual, if that is beyond chance."""
+    counts = now.errors * now.total, now.total, usual.errors * usual.total, usual.total
+    if now.errors <= usual.errors + _MORE_ERRORS or score_of_shares(*counts) <= _BEYOND_CHANCE:
+        return None
+    return f"{share_text(now.errors)} of the requests failed instead of {share_text(usual.errors)}"
 
 
 def further_clues(found: Investigation) -> list[str]:

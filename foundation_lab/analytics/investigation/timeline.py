@@ -101,15 +101,20 @@ def list_other_changes(changes: list[Change], weight: float, drift: Drift | None
     return pl.DataFrame(rows, OTHER_CHANGES, orient="row").sort("start", "end")
 
 
-def describe_symptom(change: Change, weight: float) -> str:
-    """Return what users saw, or else what was seen within the system."""
+def describe_symptom(change: Change, weight: float, failures: str | None = None) -> str:
+    """Return what users saw, or else what was seen within the system.
+
+    `failures` says how many of all requests failed, if they were counted one by one. The table
+    counts whole windows, which reach beyond the period.
+    """
     texts = []
     for signal in signals.SEEN_BY_USERS:
         own = [each for each in change.episodes if each.signal is signal]
         if own:
             is_confined = bool(_confining_routes(own))
             main = next((each for each in own if bool(each.name) == is_confined), own[0])
-            texts.append(_describe(main, weight))
+            is_counted = signal is signals.FAILURES and not is_confined
+            texts.append(failures if failures and is_counted else _describe(main, weight))
     return ", and ".join(texts) or _describe(change.lead, weight)
 
 

@@ -188,3 +188,59 @@ def test_queue_that_grows_by_chance_is_no_incident(load):
 def test_fault_of_a_busy_queue_is_an_incident(fault):
     found = analytics.investigate(queue(0.7, 0, **fault))
     assert found.start == pytest.approx(160, abs=20)
+
+
+def with_rhythm(rows):
+    return rows.with_columns(pl.col("duration") * (1 - 0.25 * (2 * np.pi * TIME / DAY).cos()))
+
+
+def test_release_on_the_slope_of_the_daily_rhythm_has_its_own_time():
+    rows = with_rhythm(traffic())
+    worse = analytics.investigate(slower(rows, TIME > 8 * HOUR, 1.35)).other_changes
+    assert periods(worse.filter(kind="shift")) == [(8 * HOUR, DAY)]
+    better = analytics.investigate(slower(rows, TIME > 9 * HOUR, 0.55)).other_changes
+    assert periods(better.filter(kind="shift")) == [(0, 9 * HOUR)]
+
+
+def test_night_after_a_weekend_is_no_silence(tmp_path):
+    is_open = (TIME % DAY).is_between(8 * HOUR, 18 * HOUR) & ~during(3 * DAY, 2 * DAY)
+    office = traffic(7 * DAY).filter(is_open)
+    assert analytics.investigate(read(office, tmp_path)).incidents.is_empty()
+
+
+@pytest.mark.parametrize(("factor", "incidents"), [(2, 0), (8, 1)])
+def test_slight_slowdown_during_a_nightly_batch_is_part_of_it(factor, incidents):
+    nights = [
+        traffic(1200, 200, seed=day).with_columns(
+            TIME + day * DAY + 2 * HOUR, operation=pl.lit("/x")
+        )
+        for day in range(3)
+    ]
+    rows = slower(pl.concat([traffic(3 * DAY), *nights]), during(DAY + 2 * HOUR, 1200), factor)
+    assert len(analytics.investigate(rows.sort("time")).incidents) == incidents
+
+
+def test_timeline_has_the_figures_of_the_first_sentence():
+    is_failing = during(3 * DAY, 900) & (pl.int_range(pl.len()) % 3 > 0)
+    found = analytics.investigate(failing(traffic(7 * DAY, 30_000), is_failing))
+    assert f", {found.incidents['symptom'][0]}." in found.sentences[0]
+    assert found.incidents["requests"][0] == found.during.total
+
+
+def test_few_requests_that_survive_an_outage_are_not_called_slower():
+    is_survivor = pl.int_range(pl.len()) % 20 == 0
+    rows = failing(traffic(), during(12 * HOUR, 300) & ~is_survivor)
+    found = analytics.investigate(slower(rows, during(12 * HOUR, 300), 1.6))
+    assert "failed instead of" in found.sentences[0]
+    assert "slower" not in found.sentences[0]
+
+
+def test_service_that_fails_for_seconds_is_found_although_its_caller_hides_it():
+    outer = traffic(1800, 9000).with_row_index("sequence").with_columns(pl.col("sequence") * 2)
+    outer = outer.with_columns(outcome=pl.lit("ok"), parent=pl.lit(None, pl.UInt32))
+    inner = outer.with_columns(
+        pl.col("sequence") + 1, pl.col("duration") / 2, parent="sequence", service=pl.lit("mail")
+    )
+    found = analytics.investigate(pl.concat([outer, failing(inner, during(900, 10))]))
+    assert found.service == "mail"
+    assert (found.start, found.end) == pytest.approx((900, 910), abs=2)

@@ -41,6 +41,9 @@ BASELINE: Final = 20
 _FEWEST_BEFORE: Final = 4
 """The median of fewer blocks is no usual level; an earlier episode is found from its end."""
 
+LASTING: Final = 3_600.0
+"""What lasts for more seconds is a state of the system, which can have incidents of its own."""
+
 FEWEST_BLOCKS: Final = 10
 """A series with fewer blocks does not show its noise."""
 
@@ -140,7 +143,14 @@ def find_episodes(series: Series) -> list[Episode]:
         for span in spans:
             kept = _keep_better(span, kept)
         width *= 2
-    return [_make_episode(series, span) for span in sorted(kept)]
+    episodes = []
+    for span in sorted(kept):
+        episode = _make_episode(series, span)
+        is_open = episode.is_at_start != episode.is_at_end and episode.length > LASTING
+        if is_open and not (episode.has_edge or forwards.is_share):
+            episode = _make_episode(series, forwards.cut_at_step(span, is_rise=episode.is_at_end))
+        episodes.append(episode)
+    return episodes
 
 
 class _Span(NamedTuple):
@@ -245,6 +255,29 @@ class _Windows:
                 inside = self._find_edges(slice((first - 1) * width, (stop + 1) * width), middle)
                 if span := self._measure(inside, width, score):
                     yield span
+
+    def cut_at_step(self, span: _Span, *, is_rise: bool) -> _Span:
+        """Return a gradual span from a lasting rise within it, or up to a fall, if it has one.
+
+        The daily rhythm and a release on its slope look like one gradual episode.
+        """
+        sign, step = 1 if is_rise else -1, max(round(_EDGE * (span.stop - span.first)), 1)
+        places = np.arange(max(span.first + 1, step), min(span.stop, len(self.counts) - step))
+        if not len(places):
+            return span
+        totals, counts = (np.append(0, np.cumsum(each)) for each in (self.totals, self.counts))
+        means = (totals[step:] - totals[:-step]) / (counts[step:] - counts[:-step])
+        place = int(places[np.argmax(sign * (means[places] - means[places - step]))])
+        rise = sign * self._edge(place, step)
+        # An edge adds four means with the factors 1/2, 3/2, 3/2 and 1/2, whose squares make 5.
+        error = self.deviation * math.sqrt(5 / (counts[place + step] - counts[place]))
+        before, after = self.means[:place][-3 * step :], self.means[place:][: 3 * step]
+        lasts = sign * (np.median(after) - np.median(before)) >= rise / 2
+        if not lasts or rise < max(self.signal.floor, LEAST_SCORE * error):
+            return span
+        usual = float(min(means[place], means[place - step]))
+        cut = span._replace(first=place) if is_rise else span._replace(stop=place)
+        return cut._replace(level=usual + rise, usual=usual, rise=rise, has_edge=True)
 
     def _find_edges(self, near: slice, middle: Numbers) -> slice:
         """Return the range of windows that exceeds a level by the largest sum."""
@@ -377,8 +410,9 @@ def _find_gaps(series: Series) -> Iterator[Episode]:
     for first, stop in _runs(is_long):
         start, end = float(starts[first]), float(ends[stop - 1])
         length = end - start
-        begin = max(min(int(starts.searchsorted(start - 2 * length)), first - _NEARBY_GAPS), 0)
-        finish = max(int(ends.searchsorted(end + 2 * length)), stop + _NEARBY_GAPS)
+        # A gap is nearby if any part of it is, as the weekend before the night to Tuesday.
+        begin = max(min(int(ends.searchsorted(start - 2 * length)), first - _NEARBY_GAPS), 0)
+        finish = max(int(starts.searchsorted(end + 2 * length)), stop + _NEARBY_GAPS)
         nearby = np.concatenate([gaps[begin:first], gaps[stop:finish]])
         is_at_edge = min(first, len(gaps) - stop) < _FEWEST_BEFORE
         if is_at_edge or length < series.signal.factor * nearby.max():

@@ -18,6 +18,7 @@ from foundation_lab.analytics.investigation.period import FAILURE, Period
 from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.search.episodes import (
     BASELINE,
+    LASTING,
     LEAST_SCORE,
     Episode,
     find_episodes,
@@ -64,11 +65,9 @@ healthy traces of a few minutes have many that weigh less."""
 
 _HOUR: Final = 3_600.0
 _DAY: Final = 24 * _HOUR
-_LASTING: Final = _HOUR
-"""What lasts longer is a state of the system, which can have incidents of its own."""
 
 _RHYTHM: Final = math.log(3)
-"""The largest gradual rise that is put down to the daily load."""
+"""The largest rise that is put down to the daily load, or to that of a daily job."""
 
 _SAME_TIME: Final = _HOUR / 2
 """By how much the start of a daily job may vary."""
@@ -167,6 +166,8 @@ class Jury:
         groups = [*self._group(others), *self._group(mix)]
         weighed = [replace(each, weight=self._weigh_all(each)) for each in groups]
         changes = [replace(each, kind=self._classify(each)) for each in weighed if each.weight >= 1]
+        jobs = [e for e in changes if e.kind == "recurring" and e.lead.signal is signals.MIX]
+        changes = [replace(e, kind="mix") if _is_load_of_job(e, jobs) else e for e in changes]
         return sorted(changes, key=lambda each: (each.kind != "incident", -each.harm, -each.weight))
 
     def _weigh(self, episode: Episode) -> float:
@@ -212,12 +213,12 @@ class Jury:
         if change.lead.is_at_start:
             return False
         begins_with_it = abs(episode.start - change.start) <= shorter + self._step
-        return begins_with_it or (self._is_felt(episode) and longer < _LASTING)
+        return begins_with_it or (self._is_felt(episode) and longer < LASTING)
 
     def _extend(self, change: Change, episode: Episode) -> Change:
         """Return a change with a further episode, which may show an earlier start or later end."""
         start, end = change.start, change.end
-        is_comparable = episode.length < max(5 * (end - start), _LASTING)
+        is_comparable = episode.length < max(5 * (end - start), LASTING)
         if self._is_felt(episode) and not episode.name and is_comparable:
             start, end = min(start, episode.start), max(end, episode.end)
         elif is_comparable and self._shows_onset(episode, change):
@@ -255,9 +256,11 @@ class Jury:
         return max(together, *alone)
 
     def _weigh_alone(self, episode: Episode) -> float:
-        """Return the weight of what all users saw, which needs no other witness."""
+        """Return the weight of failures and of what all users saw; they need no other witness."""
         if episode.signal in _ALWAYS_HARMFUL:
             return episode.score / LEAST_SCORE
+        if episode.signal is signals.OWN_FAILURES:  # users may not see it, so it counts half
+            return episode.score / LEAST_SCORE / 2
         if episode.signal is signals.LATENCY and not episode.name:
             return self._weights[episode] / self._place_of(episode)
         return 0.0
@@ -270,7 +273,7 @@ class Jury:
     def _classify(self, change: Change) -> Kind:
         lead, seen = change.lead, {each.signal for each in change.episodes}
         has_errors = bool(seen & {signals.FAILURES, signals.ERROR_METRIC})
-        is_lasting = lead.length > max(_LASTING, BASELINE * self._step)
+        is_lasting = lead.length > max(LASTING, BASELINE * self._step)
         if self._is_daily(lead, fewest_days=3 if has_errors else 2):
             return "recurring"
         if lead.signal is signals.MIX:
@@ -308,6 +311,18 @@ def _weigh_chance(table: Table, unit: float) -> float:
     series = max(sum(each.signal.is_noisy for each in table.series), math.e)
     chances = series * math.sqrt(min(unit / _HICCUP, 1))
     return math.log(max(chances, min(series, _FEWEST_CHANCES)))
+
+
+def _is_load_of_job(change: Change, jobs: list[Change]) -> bool:
+    """Return whether an incident is only a slight slowdown for as long as a daily job runs."""
+    is_slowdown = all(each.signal is signals.LATENCY for each in change.episodes)
+    if change.kind != "incident" or not is_slowdown or change.lead.rise >= _RHYTHM:
+        return False
+    return any(
+        min(job.end, change.end) - max(job.start, change.start)
+        > max(job.period.length, change.period.length) / 2
+        for job in jobs
+    )
 
 
 def _size_of(episode: Episode) -> float:
