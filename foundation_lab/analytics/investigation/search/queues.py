@@ -49,11 +49,11 @@ _FASTEST: Final = 0.1
 def mark_queues(changes: list[Change], calls: pl.DataFrame) -> list[Change]:
     """Return the changes, with the kind ``queue`` for the incidents that are no more than that."""
     incidents = [each for each in changes if each.kind == "incident"]
-    queues = [each for each in incidents if _is_queue_by_chance(each, calls)]
+    queues = [each for each in incidents if _is_queue_by_chance(each, incidents, calls)]
     return [replace(each, kind="queue") if each in queues else each for each in changes]
 
 
-def _is_queue_by_chance(change: Change, calls: pl.DataFrame) -> bool:
+def _is_queue_by_chance(change: Change, incidents: list[Change], calls: pl.DataFrame) -> bool:
     if any(each.signal not in {signals.LATENCY, signals.OWN_TIME} for each in change.episodes):
         return False
     service = (change.suspects or change.episodes)[0].service
@@ -70,18 +70,25 @@ def _is_queue_by_chance(change: Change, calls: pl.DataFrame) -> bool:
         return False
     if _mean_step(during) >= _LARGER_STEPS * _mean_step(usual) or _likeness(usual) < _QUEUEING:
         return False
-    if _has_jump(durations, is_inside):
+    in_incidents = [(each.start <= times) & (times <= each.end) for each in incidents]
+    if _has_jump(durations, is_inside, np.logical_or.reduce(in_incidents)):
         return False
     # By Little's law, the rate times the wait is the number of calls that wait.
     backlog = len(usual) / usual_seconds * (during.mean() - np.quantile(usual, _FASTEST))
     return bool(_LOWEST <= backlog / math.sqrt(len(during)) <= _HIGHEST)
 
 
-def _has_jump(durations: Numbers, is_inside: Numbers) -> bool:
-    """Return whether a step in or near a period is far larger than any other, as of a delay."""
-    steps, places = np.abs(np.diff(durations)), np.flatnonzero(is_inside)
-    near = slice(max(places[0] - _FEWEST_CALLS, 0), places[-1] + _FEWEST_CALLS)
-    return bool(steps[near].max() > _JUMP * np.delete(steps, near).max(initial=0))
+def _has_jump(durations: Numbers, is_inside: Numbers, is_unusual: Numbers) -> bool:
+    """Return whether a step in or near a period is far larger than any usual one, as of a delay."""
+    steps = np.abs(np.diff(durations))
+    usual = steps[~_widen(is_unusual)[1:]]
+    return bool(steps[_widen(is_inside)[1:]].max() > _JUMP * usual.max(initial=0))
+
+
+def _widen(is_marked: Numbers) -> Numbers:
+    """Return which calls are marked or near a marked one."""
+    reach = np.ones(2 * _FEWEST_CALLS + 1)
+    return np.convolve(is_marked, reach)[_FEWEST_CALLS:-_FEWEST_CALLS] > 0
 
 
 def _mean_step(durations: Numbers) -> float:
