@@ -155,7 +155,7 @@ def _confining_routes(episodes: list[Episode]) -> list[str]:
 def _meaning_of(change: Change) -> str:
     if change.kind != "shift":
         return _MEANINGS[change.kind]
-    if change.lead.is_at_start:
+    if change.is_at_start:
         return "the system then became better for good"
     return "this is a lasting shift, as after a release"
 

@@ -6,6 +6,9 @@ import pytest
 
 from foundation_lab import analytics, formats
 from foundation_lab.alerting import AlertRule, assess, backtest_series
+from foundation_lab.analytics.investigation.search.episodes import Episode
+from foundation_lab.analytics.investigation.search.incidents import Change
+from foundation_lab.analytics.investigation.search.signals import LATENCY
 from foundation_lab.telemetry.metrics import Series
 
 HOUR, DAY = 3_600, 86_400
@@ -200,6 +203,16 @@ def test_release_on_the_slope_of_the_daily_rhythm_has_its_own_time():
     assert periods(worse.filter(kind="shift")) == [(8 * HOUR, DAY)]
     better = analytics.investigate(slower(rows, TIME > 9 * HOUR, 0.55)).other_changes
     assert periods(better.filter(kind="shift")) == [(0, 9 * HOUR)]
+
+
+def test_slowness_that_most_routes_have_from_the_start_was_there_before():
+    def episode(route, start):
+        figures = 1000, 0.5, 0.0, 0.5, 20
+        return Episode(LATENCY, "web", route, start, 11 * HOUR, *figures, is_at_start=not start)
+
+    late, early = episode("", 3 * HOUR), [episode(route, 0) for route in ("/a", "/b")]
+    assert Change(late.start, late.end, (late, *early)).is_at_start
+    assert not Change(late.start, late.end, (late, early[0])).is_at_start
 
 
 def test_night_after_a_weekend_is_no_silence(tmp_path):

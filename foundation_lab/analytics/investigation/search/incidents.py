@@ -106,6 +106,13 @@ class Change:
         return Period(self.start, self.end)
 
     @property
+    def is_at_start(self) -> bool:
+        """Whether the recording begins with it; the lull of a night may hide that in one series."""
+        alike = [each for each in self.episodes if each.signal is self.lead.signal]
+        is_shared = sum(each.is_at_start for each in alike) > len(alike) / 2
+        return self.lead.is_at_start or (is_shared and self.lead.length > LASTING)
+
+    @property
     def is_sure(self) -> bool:
         """Whether it lies far beyond chance."""
         return self.weight >= _SURE
@@ -282,7 +289,7 @@ class Jury:
             return "incident"
         if is_lasting and not lead.has_edge and lead.rise < _RHYTHM:
             return "drift"
-        if lead.is_at_start and not self._is_simulated:
+        if change.is_at_start and not self._is_simulated:
             return "shift" if is_lasting else "warm-up"
         is_slight = lead.rise < _CLEARLY_SLOWER or seen == {signals.RESOURCE_METRIC}
         return "shift" if is_lasting and lead.is_at_end and is_slight else "incident"
