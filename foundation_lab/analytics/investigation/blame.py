@@ -52,7 +52,7 @@ _NEARLY_ALL: Final = 0.8
 """The share of the added transit time that must precede the server's span for an accept queue."""
 
 _IS_DURING: Final = pl.col("is_during")
-_TIMES: Final = ("self_time", "backlog", "outbound", "closing")
+_TIMES: Final = ("self_time", "backlog", "checkout", "outbound", "closing")
 _JUDGEMENT: Final = {"cost": float, "ambiguous": float, "is_certain": bool, "has_queue": bool}
 
 
@@ -158,6 +158,7 @@ class _Suspect:
         unanswered: The part of `cost` for calls that reached no service.
         added: The seconds that it added to each request that reached it.
         added_closing: The part of `added` after its last call, which is not a wait for a worker.
+        added_checkout: The part of `added` in which it waited for its pool of connections.
         added_work: The part of `added` that is known to be work of its own.
         has_queue: Whether successive requests were slowed alike, as in a queue.
         usual: The usual duration of its calls, with the calls that they make.
@@ -173,6 +174,7 @@ class _Suspect:
     unanswered: float = 0.0
     added: float = 0.0
     added_closing: float = 0.0
+    added_checkout: float = 0.0
     added_work: float = 0.0
     has_queue: bool = False
     usual: float = 0.0
@@ -191,8 +193,11 @@ class _Suspect:
 
         Errors cause retries and open breakers. Slow calls cause a queue in the caller, but only if
         they hold its workers noticeably longer, and at least one of them most of the time. A caller
-        that added far more time than its callee must also show that it has such a queue.
+        that added far more time than its callee must also show that it has such a queue. A pool
+        was filled by whichever of the two added more to the time for which a connection is held.
         """
+        if self.slower and caller.added_checkout > caller.added / 2 > 0 and not self.failing:
+            return self.added > caller.added - caller.added_checkout
         least = math.log1p(NOTICEABLE)
         if self.slower + self.failing <= least:
             return False
@@ -288,15 +293,16 @@ def _by_time(row: dict[str, Any]) -> _Suspect:
 
     factor, impact = (max(_added(row, name) - 2 * error(name), 0) for name in ("factor", "impact"))
     cost = math.sqrt(factor * impact)
-    before_span = _added(row, "transit") + _added(row, "backlog")
-    in_span = _added(row, "self_time") - before_span
+    waiting = sum(_added(row, name) for name in ("transit", "backlog", "checkout"))
+    working = _added(row, "self_time") - waiting
     return _Suspect(
         cost=cost,
         score=score_of_means(_added(row, "factor"), error("factor"), count + before),
         slower=_added(row, "factor") if cost else 0.0,
         added=_added(row, "self_time"),
         added_closing=_added(row, "closing"),
-        added_work=in_span if before_span > in_span else _added(row, "closing"),
+        added_checkout=_added(row, "checkout"),
+        added_work=working if waiting > working else _added(row, "closing"),
         has_queue=row["persistence"] > _QUEUED,
         usual=row["usual"] or 0.0,
         busy=row["busy"],
@@ -319,6 +325,8 @@ def _time_text(row: dict[str, Any]) -> str:
     half = _added(row, "self_time") / 2
     if _added(row, "backlog") > max(half, 0):
         return f"it fell behind, so its messages waited {figures('backlog', unit='')}"
+    if _added(row, "checkout") > max(half, 0):
+        return f"a request waited {figures('checkout', 'for a pooled connection ')}"
     if _added(row, "transit") <= max(half, 0):
         return f"it took {figures('self_time')}" if half > 0 else NO_SLOWER_ON_AVERAGE
     is_outbound = _added(row, "outbound") > _NEARLY_ALL * _added(row, "transit")

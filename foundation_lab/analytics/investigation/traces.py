@@ -16,6 +16,10 @@ if TYPE_CHECKING:
 IS_WAIT: Final = pl.col("is_wait")
 """Whether a result of `place_calls` is a wait, such as for a connection of a pool."""
 
+_CHECKOUT: Final = r"(?i)(^|pool.)connect$|(^|[ ._-])(acquire|checkout|get_?connection)$"
+"""The spans in which a request waits for a connection of its own pool. They name the database as
+their peer, although it does nothing. Those of drivers, such as ``pg.connect``, wait for it."""
+
 
 def place_calls(calls: pl.DataFrame, recording: Recording | None = None) -> pl.DataFrame:
     """Return the calls with the columns that an investigation needs.
@@ -26,6 +30,8 @@ def place_calls(calls: pl.DataFrame, recording: Recording | None = None) -> pl.D
     - `is_wait`: whether the call is a wait, such as for a connection of a pool
     - `self_time`: as in `self_times`, plus `backlog`; null if the duration is unknown
     - `backlog`: the time between the spans of a message's producer and of its consumer
+    - `checkout`: the self time of a span that obtains a pooled connection. The `service` of such a
+      span is the one that has the pool.
     - `outbound`: the part of the transit time before the server's span begins
     - `inbound`: the part after it has ended; 0 if the call failed, or did not wait for that end
     - `is_answer`: whether the parent is the client's span of this call
@@ -62,9 +68,15 @@ def place_calls(calls: pl.DataFrame, recording: Recording | None = None) -> pl.D
     )
     rows = self_times(calls).with_row_index("row").with_columns(service.fill_null("unknown"))
     parents = rows.join(inner, on="sequence", how="semi").select(parent="sequence", above=row)
+    is_checkout = pl.col("operation").cast(pl.String).str.contains(_CHECKOUT)
+    waits_for_pool = pl.col("is_peer") & is_checkout & (outcome == "ok") & above.is_not_null()
     rows = (
         rows.join(parents, on="parent", how="left", maintain_order="left")
         .join(inner, on="sequence", how="left", maintain_order="left")
+        .with_columns(
+            service=service.gather(pl.when(waits_for_pool).then(above).otherwise(row)),
+            checkout=pl.when(waits_for_pool).then("self_time").fill_null(0),
+        )
         .with_columns(caller=service.gather(above))
     )
     is_inside = service.eq_missing(pl.col("caller"))
@@ -91,6 +103,7 @@ def place_calls(calls: pl.DataFrame, recording: Recording | None = None) -> pl.D
             *_KEPT,
             "peer",
             "usual_callee",
+            "checkout",
             pl.col("self_time") + backlog,
             pl.when(is_remote).then("callee"),
             backlog=backlog,

@@ -90,3 +90,28 @@ def test_lost_hits_are_named_without_a_queue():
 def test_callee_is_named_in_a_period_that_lasts_until_the_queue_has_drained():
     recording = shop("store stalls", waits_in_span=True, seconds=70)
     assert investigate(recording, start=START, end=END + 17).service == "store"
+
+
+@pytest.mark.parametrize(
+    ("checkout", "query", "work", "service"),
+    [
+        ("pg-pool.connect", 0.25, 0.02, "postgresql"),
+        ("connect", 0.13, 0.02, "postgresql"),
+        ("pg-pool.connect", 0.1, 0.17, "web"),
+        ("HikariDataSource.getConnection", 0.1, 0.17, "web"),
+    ],
+)
+def test_wait_for_a_pooled_connection_is_not_time_of_the_database(checkout, query, work, service):
+    def web(visit):
+        is_during = START <= visit.env.now < END
+        with visit.slot("pool") as connection:
+            yield from visit.statement(checkout, 0.0002, waits_for=connection)
+            yield from visit.statement("SELECT", query if is_during else 0.1)
+            yield visit.sleep(work if is_during else 0.02)
+
+    found = investigate(
+        World(entry(web), rate=10, count=500, pool=2).recording(), start=START, end=END
+    )
+    assert found.service == service
+    assert ("pooled connection" in found.services["reason"][0]) == (service == "web")
+    assert found.services.filter(service="postgresql")["time_per_request"].item() < 1.1 * query
