@@ -17,11 +17,14 @@ PRIVATE = """client.address http.client_ip net.peer.ip network.peer.address net.
 remote_addr remoteIp ClientAddr ClientHost c-ip clientip ip x_forwarded_for X-Real-IP user.email
 http.request.header.cookie cs(Cookie) Authorization api_key x-api-key access_token password
 JSESSIONID session_id remote_user db.connection_string client_secret authHeader db_pw token_value
-http.request.header.x-envoy-external-address"""
+http.request.header.x-envoy-external-address process.command_args process.command_line
+process.args process.parent.args cmdline _CMDLINE sys.argv CommandLine process.env_vars
+process.environment_variable.DB_LOGIN sun.java.command"""
 
 ORDINARY = """service.version k8s.pod.name k8s.pod.ip cloud.region server.address net.peer.name
 upstream_addr net.host.ip user_agent customer zip ship membership gen_ai.usage.input_tokens
-llm.token_count.prompt time_to_first_token session.id author passenger cache_key peer.service"""
+llm.token_count.prompt time_to_first_token session.id author passenger cache_key peer.service
+deployment.environment env command db.command process.executable.name"""
 
 
 @pytest.mark.parametrize(("keys", "private"), [(PRIVATE, True), (ORDINARY, False)])

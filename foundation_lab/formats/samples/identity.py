@@ -6,6 +6,7 @@ successor. Parts that cover the same period with different samples are not.
 
 from __future__ import annotations
 
+import hashlib
 import re
 from collections import Counter, defaultdict
 from itertools import pairwise
@@ -15,6 +16,7 @@ import msgspec
 import numpy as np
 
 from foundation_lab.formats.samples.parts import UNNAMED
+from foundation_lab.recording.texts.field_names import is_private
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Sequence
@@ -145,10 +147,16 @@ def _labelled(
     labelled = []
     for part in parts:
         names = labels_of.get(scope(part), ())
-        added = {name: value for name, value in getattr(part.key, field) if name in names}
+        pairs = getattr(part.key, field)
+        added = {name: _label_value(name, value) for name, value in pairs if name in names}
         labels = tuple(sorted((added | dict(part.key.labels)).items()))
         labelled.append(_with_key(part, labels=labels))
     return labelled
+
+
+def _label_value(name: str, value: str) -> str:
+    """Return a value, or a short hash of a private one, such as a command line."""
+    return hashlib.sha256(value.encode()).hexdigest()[:8] if is_private(name) else value
 
 
 def _distinguishing(series: Iterable[Sequence[Part]], field: str) -> list[str]:

@@ -15,6 +15,9 @@ _CREDENTIAL: Final = re.compile(
     r"|\b(remote user|auth user|cs username|connection string|dsn)$"
     r"|\b(ur[il] query|query ?(string|params|parameters))\b|^args$"
     r"|\b(req|request) (query|params|body)\b"
+    # A program's arguments and environment may hold secrets that no pattern finds.
+    r"|\b((command|process|parent) args|command ?line|cmd ?line|argv|java command)$"
+    r"|\benv(ironment)? var(iable)?s?\b"
 )
 _ADDRESS: Final = re.compile(
     r"\b(client|remote|peer|source|src|real|user|caller)?ip(v[46])?s?( ?addr(ess)?)?$"

@@ -95,6 +95,13 @@ def test_counters_that_run_at_the_same_time_stay_apart(tmp_path, first, second, 
     assert f"added labels: {labels[0].partition('=')[0]}" in notes(recording)
 
 
+def test_processes_that_differ_only_in_a_secret_stay_apart_without_it(tmp_path):
+    lines = [export(0, 1, process_command_line=f"shop -p hunter{n}") for n in "12"]
+    labels = added_labels(formats.read(write_lines(tmp_path / "m", *lines)))
+    assert len(labels) == 2
+    assert "hunter" not in str(labels)
+
+
 def test_all_metrics_of_a_job_get_the_label_of_the_pod(tmp_path):
     lines = [export(0, 1, host_name=host) for host in "ab"]
     lines += [export(0, 1, name="errors", host_name="b")]

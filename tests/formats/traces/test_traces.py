@@ -297,6 +297,32 @@ def test_zipkin_client_keeps_its_peer_and_its_address(tmp_path):
     assert request.select("node", "attributes").rows() == [("10.0.0.1", '{"peer.service":"db"}')]
 
 
+COMMAND = {"process.command_args": "[java, -jar, shop.jar, -p, hunter2]"}
+COMMAND_TAGS = [{"key": key, "value": value} for key, value in COMMAND.items()]
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        [zipkin(1, tags=COMMAND)],
+        [zipkin(1, binaryAnnotations=COMMAND_TAGS)],
+        jaeger(1, tags=COMMAND_TAGS),
+        jaeger(1, process={"serviceName": "shop", "tags": COMMAND_TAGS}),
+        {
+            "batches": [
+                of_service("shop", spans=[span(1, 0, 9) | {"attributes": attributes(COMMAND)}])
+            ]
+        },
+        {"Timestamp": "2026-03-02 12:00:00", "ServiceName": "shop", "SpanName": "get"}
+        | {"Duration": 5_000_000, "ResourceAttributes": COMMAND},
+    ],
+)
+def test_command_line_is_left_out_wherever_a_format_has_it(tmp_path, content):
+    recording = formats.read(write_lines(tmp_path / "saved", content))
+    assert len(recording.calls) == 1
+    assert "hunter2" not in str(recording.with_attributes().rows())
+
+
 def test_zipkin_message_without_a_duration_has_no_length(calls):
     assert calls([zipkin(1, kind="PRODUCER", duration=None)])["duration"].to_list() == [0]
 
