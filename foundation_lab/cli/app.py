@@ -355,7 +355,7 @@ def say(message: str) -> None:
 
 @contextmanager
 def warnings_said() -> Iterator[None]:
-    """Print the warnings about a page that is written in the block, without a line of code."""
+    """Print the warnings of the block, such as about a page, without a line of code."""
     import warnings
 
     from foundation_lab.output.pages import WrittenAsHtml

@@ -30,6 +30,7 @@ from foundation_lab.cli.app import (
     refuse,
     say,
     show,
+    warnings_said,
 )
 from foundation_lab.cli.memory import REMEDY, MemoryWatch
 
@@ -197,7 +198,10 @@ def _record(
 
     failure = None
     try:
-        with _progress(chosen, shown=not saving.quiet, in_memory=row_limit is None) as progress:
+        with (
+            warnings_said(),
+            _progress(chosen, shown=not saving.quiet, in_memory=row_limit is None) as progress,
+        ):
             recording = lab.run(chosen, row_limit=row_limit, progress=progress, notify=notify)
     except SimulationFailed as error:
         failure, recording = error, error.recording
@@ -334,7 +338,8 @@ def _aggregate(
 
     failure = None
     try:
-        aggregates = lab.aggregate(chosen, progress=not quiet, notify=notify)
+        with warnings_said():
+            aggregates = lab.aggregate(chosen, progress=not quiet, notify=notify)
     except SimulationFailed as error:
         failure, aggregates = error, error.aggregates
     _report_sent(aggregates.facts, quiet=quiet)

@@ -5,6 +5,7 @@ The scenario modules are imported on first use because their models are slow to 
 
 from __future__ import annotations
 
+import warnings
 from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -54,7 +55,7 @@ def run(
     seed 0 by default. If it runs several environments, the recording is that of the last one.
 
     The first Ctrl-C stops the run between two events and returns the recording so far, with the
-    status ``interrupted``.
+    status ``interrupted``. A learned model that misses its own recording gives a warning.
 
     Args:
         scenario: A `Simulation`; a scenario, the path of its YAML file or the name of a bundled
@@ -311,6 +312,8 @@ def _simulated(
     from foundation_lab.scenario.run import simulated
 
     refuse_excessive_load(scenario)
+    if scenario.learned is not None and scenario.learned.misfit is not None:
+        warnings.warn(scenario.learned.misfit.text, stacklevel=3)
     if recipients is not None:
         from foundation_lab.alerting.notifying.recipients import recipients_of
         from foundation_lab.scenario.alerts.notifications import as_keys

@@ -62,8 +62,8 @@ def load_scenario(
         seed: Seed that replaces that of the file.
         until: Horizon in virtual seconds that replaces that of the file.
         keep: Data to keep of the run, in place of the file's `keep`.
-        note: Called with a line of text about each table that is read, about each part of a
-            group of rules that Prometheus would refuse, and if a learned model misses its traces.
+        note: Called with a line of text about each table that is read, and about each part of a
+            group of rules that Prometheus would refuse.
 
     Raises:
         InvalidFile: The file, an override or a table is invalid; the message lists all problems.
@@ -93,8 +93,6 @@ def complete_scenario(
 
         changed = reduce(Document.overridden, changes, document)
         alert_rules.note_inline_groups(scenario.alerts, changed, "alerts", note)
-    if note is not None and scenario.learned is not None and scenario.learned.misfit is not None:
-        note(scenario.learned.misfit.text)
     has_tables = next(_sources(scenario), None) is not None
     if not has_tables and scenario.what_if is None:
         return scenario

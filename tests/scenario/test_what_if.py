@@ -92,7 +92,7 @@ def test_what_ifs_are_swept_and_found(tmp_path):
         ),
         ("what_if.slower.retry=2", "what_if.slower.retry: .*slow"),
         ("what_if.time_limit.limit=2", "no workload, endpoint or consumer calls 'limit'"),
-        ("what_if.hit_ratio.db=0.5", "learn it in the exact form, or edit `chance`"),
+        ("what_if.hit_ratio.db=0.5", "--form exact., or edit `chance`"),
         ("what_if.hit_ratio.db=50", "what_if.hit_ratio.db: .*1"),
         ("what_if.slow.db=2", "did you mean 'slower'"),
     ],

@@ -52,6 +52,11 @@ _FAR_BUSIER_CAUTION: Final = (
     "period with `check`."
 )
 
+_NO_LIMIT_CAUTION: Final = (
+    "No time limit expires in the model, and traces show only those that did. If real callers give "
+    "up, more requests fail, and the others are faster; set what_if.time_limit.SERVICE."
+)
+
 
 class Trust(NamedTuple):
     """What to know about the forecast for one setting.
@@ -154,7 +159,7 @@ def _trust(
         return caution.when == "always" or has_timeouts
 
     cautions = [each.text for each in basis.cautions if applies(each)]
-    cautions += _of_utilisation(utilisation)
+    cautions += _of_utilisation(utilisation, has_timeouts=has_timeouts)
     if any(
         in_progress.get(name, 0.0) > max(_FAR_BUSIER * observed, _LEAST_IN_PROGRESS)
         for name, observed in basis.in_progress.items()
@@ -185,7 +190,7 @@ def _is_busier(
     return any(in_progress.get(name, 0.0) > _BUSIER * observed[name] for name in names)
 
 
-def _of_utilisation(utilisation: Mapping[str, float]) -> Iterator[str]:
+def _of_utilisation(utilisation: Mapping[str, float], *, has_timeouts: bool) -> Iterator[str]:
     saturated = [name for name, share in utilisation.items() if share >= _SATURATED]
     steep = [name for name, share in utilisation.items() if share >= _STEEP]
     if saturated:
@@ -193,6 +198,8 @@ def _of_utilisation(utilisation: Mapping[str, float]) -> Iterator[str]:
             f"Saturated: {', '.join(saturated)}. The queue does not empty, so latencies depend on "
             "the length of the run."
         )
+        if not has_timeouts:
+            yield _NO_LIMIT_CAUTION
     elif steep:
         yield (
             f"Over {share_text(_STEEP)} busy: {', '.join(steep)}. Near saturation, a small error "

@@ -168,8 +168,8 @@ class _Draft:
                         sections[f"{service}.{endpoint}"] = step["recorded"]
         if not sections:
             message = (
-                "this needs the recorded requests of a learned model; learn it in the exact form, "
-                f"or edit `{key}` in the steps of the callers"
+                "this needs the recorded requests of a learned model; learn it in the exact form "
+                f"(--form exact), or edit `{key}` in the steps of the callers"
             )
             raise ValueError(message)
         endpoints = {target: requests_in(each["requests"]) for target, each in sections.items()}

@@ -61,9 +61,26 @@ def test_a_model_that_missed_its_traces_says_so_and_has_a_wide_range(model):
     assert (row["range_low"], row["range_high"]) == pytest.approx((0.95 / 1.5, 1.1 * 1.5))
     assert results.cautions[0] == "Caution: It misses."
     assert "from 37 % faster to 65 % slower" in " ".join(command("compare", path).split())
-    notes = []
-    load_scenario(path, note=notes.append)
-    assert notes == ["It misses."]
+
+
+@pytest.mark.parametrize("run", [lab.run, lab.aggregate])
+@pytest.mark.parametrize("given", [str, load_scenario])
+def test_a_single_run_repeats_that_the_model_missed_its_traces(model, run, given):
+    path = model(learned=LEARNED[:-1] + ", misfit: {factor: 1.5, text: It misses.}}")
+    with pytest.warns(UserWarning, match="It misses.") as warned:
+        run(given(path), until=1)
+    assert [each.filename for each in warned] == [__file__]
+
+
+@pytest.mark.filterwarnings("default:It misses")
+@pytest.mark.parametrize("keep", ["events", "aggregates"])
+def test_the_command_run_says_once_that_the_model_missed_its_traces(model, tmp_path, keep):
+    path = model(learned=LEARNED[:-1] + ", misfit: {factor: 1.5, text: It misses.}}")
+    options = ["--until", "1", "--keep", keep, "--no-report", "--out", str(tmp_path / "run.json")]
+    done = CliRunner().invoke(app, ["run", str(path), *options])
+    assert [each for each in done.stderr.splitlines() if "misses" in each] == [
+        "warning: It misses."
+    ]
 
 
 def test_the_range_widens_near_saturation(model):
@@ -140,6 +157,13 @@ def test_a_growing_backlog_is_a_collapse(model):
     assert not relaxed
     assert tight.startswith("Over 80 % busy: workers of api.")
     assert overloaded.startswith("Saturated: workers of api.")
+
+
+def test_an_overload_in_which_no_call_is_given_up_names_the_time_limit(model):
+    path = model(call="limit, api", more="limit: {kind: timeout, seconds: 99}")
+    trust = swept(path, {RATE: [2, 5.5], "services.limit.seconds": [99, 3]}).trust()
+    are_named = ["what_if.time_limit" in " ".join(each) for each in trust["cautions"]]
+    assert are_named == [False, False, True, False]
 
 
 def test_a_collapse_at_one_end_of_the_range_is_counted(model):
