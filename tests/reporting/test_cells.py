@@ -4,9 +4,11 @@ import html
 import re
 
 import polars as pl
+import pytest
 from rich.console import Console
 
 from foundation_lab import Simulation, formats, lab
+from foundation_lab.alerting import AlertRule, backtest_series
 from foundation_lab.cli.printing.terminal import render
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import cells, summarise, tables
@@ -77,3 +79,13 @@ def test_a_damaged_recording_shows_the_error_instead_of_raising(tmp_path):
 
 def test_an_empty_recording_says_so():
     assert "No request ended in this recording." in text_of(Simulation().recording)
+
+
+@pytest.mark.parametrize(
+    ("expression", "fired"), [("typo > 1", "0 alerts"), ("absent(typo)", "1 alert")]
+)
+def test_alerts_show_the_notes_on_their_rules_whether_or_not_one_fired(expression, fired):
+    rules = [AlertRule("A", expression), AlertRule("B", "other_typo > 1")]
+    text = text_of(backtest_series([], rules, until=60))
+    assert f"{fired} of 2 rules fired" in text
+    assert "other_typo" in text

@@ -75,6 +75,18 @@ def test_more_traffic_on_a_slow_and_failing_route_is_not_a_regression():
     assert named(what_changed(*sides)) == [("traffic", "route = /pay")]
 
 
+@pytest.mark.parametrize("route", ["/product", "/search"])
+def test_a_route_that_lost_its_traffic_is_named_and_not_those_whose_share_rose(route):
+    is_lost = (pl.col("route") == route) & (pl.int_range(pl.len()) % 10 > 0)
+    found = named(what_changed(BEFORE, AFTER.filter(~is_lost)))
+    assert [name for measure, name in found if measure == "traffic"] == [f"route = {route}"]
+
+
+def test_a_new_route_has_no_latency_to_compare():
+    new = slower(requests(3, 600, count=400), 20, pl.lit(1) == 1).with_columns(route=pl.lit("/zip"))
+    assert not what_changed(BEFORE, pl.concat([AFTER, new])).regressions
+
+
 def test_a_higher_rate_is_stated_in_requests_per_second():
     (change,) = what_changed(BEFORE, requests(2, 600, count=12_000)).findings
     assert change.measure == "rate"

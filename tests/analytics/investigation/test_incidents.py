@@ -95,6 +95,14 @@ def test_silence_is_an_incident(tmp_path):
     assert "no request was recorded" in found.sentences[0]
 
 
+def test_silence_goes_on_although_single_requests_get_through(tmp_path):
+    single = traffic(count=2).with_columns(time=pl.Series([600.0, 1500.0]) + 12 * HOUR)
+    rows = pl.concat([traffic().filter(~during(12 * HOUR, 2400)), single])
+    found = analytics.investigate(read(rows, tmp_path))
+    assert periods(found.incidents) == [(12 * HOUR, 12 * HOUR + 2400)]
+    assert found.incidents["requests"][0] == pytest.approx(15_000 * 2400 / DAY, rel=0.2)
+
+
 def test_pauses_that_a_log_always_has_are_no_silence(tmp_path):
     in_bursts = traffic().filter(TIME % HOUR < 1200)
     assert analytics.investigate(read(in_bursts, tmp_path)).incidents.is_empty()

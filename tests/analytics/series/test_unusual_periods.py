@@ -235,3 +235,14 @@ def test_periods_of_a_recording_with_a_date_have_clock_times():
 def test_periods_of_requests_say_that_they_leave_out_the_sessions():
     sim, _ = teams.votes(loss=0.2, until=30, with_requests=True)
     assert "recording.sessions" in about_of(anomalies(sim.recording)).caption
+
+
+@pytest.mark.parametrize("finding", ["slow", "failing"])
+def test_clear_period_has_exactly_its_calls(chance, finding):
+    durations = chance.lognormal(-3, 0.1, len(ROWS))
+    if finding == "slow":
+        earlier_failures = ROWS % 300 == 100  # these have no duration that counts
+        frame = calls(np.where(FAULT, 20, 1) * durations, earlier_failures)
+    else:
+        frame = calls(durations, FAULT)
+    assert periods(frame) == [(800, 999, finding)]

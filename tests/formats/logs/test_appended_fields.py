@@ -276,3 +276,9 @@ def test_quoted_field_before_the_status_must_name_a_request(read_lines):
     assert len(read_lines([each.replace("GET ", "shop.test") for each in log]).calls) == 10
     with pytest.warns(formats.DoesNotFit, match="is no request"):
         read_lines([each.replace("GET /cart HTTP/1.1", "curl/8.1") for each in log])
+
+
+def test_number_in_a_query_string_is_not_taken_for_a_lost_duration(read_lines, recwarn):
+    log = [line(n, "", path=f"/map?zoom=1.{n}").rstrip() for n in range(4)]
+    assert durations(read_lines(log)) == [None] * 4
+    assert not recwarn.list

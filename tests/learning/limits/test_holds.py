@@ -63,6 +63,21 @@ def test_time_that_only_calls_after_a_wait_lose_is_the_handover_of_their_pool(re
     assert hold == {"hold": "api_pool", **expected, "steps": hold["steps"]}
 
 
+def test_calls_to_each_service_can_have_a_pool_of_their_own():
+    def page(start, connected, callee):
+        times = {"sent": connected, "received": connected + 104, "is_timed_by_caller": True}
+        call = request(connected + 2, connected + 102, f"{callee}.get", **times)
+        return request(start, connected + 104, "api.get", call)
+
+    # The two services are called at the same time only in some rounds.
+    starts = [(1000 * n, "prices") for n in range(24)]
+    starts += [(1000 * n + (20 if n % 2 else 500), "stock") for n in range(24)]
+    firsts = [page(at, at, callee) for at, callee in starts]
+    waiting = [page(at + 50, at + 104, callee) for at, callee in starts]
+    pools = System(traces(*firsts, *waiting), Quality()).pools
+    assert [pool.size for pool in pools.values()] == [1, 1]
+
+
 def test_request_that_fails_within_a_hold_does_not_fail_twice():
     system = System(traces(*rounds(), transaction(20_000, 0, outcome="error")), Quality())
     assert "error_rate" not in json.dumps(steps(system)[-1])

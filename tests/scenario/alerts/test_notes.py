@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+from datetime import UTC, datetime
 
 import pytest
 
@@ -82,6 +83,27 @@ def test_configuration_that_alertmanager_refuses_gets_a_note(tmp_path, note):
 def test_configuration_that_alertmanager_accepts_is_read_without_a_note(tmp_path, text, receiver):
     to, notes = read(tmp_path, text)
     assert (notified(to, env="prod"), notes) == ([receiver] if receiver else [], [])
+
+
+@pytest.mark.parametrize(
+    ("interval", "muted_months"),
+    [
+        ("months: [3]", [3]),
+        ("months: ['0:1']", [1]),
+        ("months: ['12:13']", [12]),
+        ("months: [0, '2:3', '13:14']", [2, 3]),
+        ("years: [2026], months: [7]", [7]),
+    ],
+)
+def test_numbered_months_mute_only_those_months(tmp_path, interval, muted_months):
+    to, _ = read(tmp_path, muted(interval))
+    (found,) = to.routes[0].routes[0].mute_time_intervals
+    months = [
+        month
+        for month in range(1, 13)
+        if found.contains(datetime(2026, month, 9, tzinfo=UTC).timestamp())
+    ]
+    assert months == muted_months
 
 
 @pytest.mark.skipif(shutil.which("amtool") is None, reason="install prometheus-alertmanager")

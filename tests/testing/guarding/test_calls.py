@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import weakref
 from unittest import mock
 
 import pytest
@@ -132,6 +133,18 @@ def test_calls_that_were_meant_so_are_silent(action, recwarn) -> None:
         sim.run(until=2)
     sim._calls.warn_of_unstarted("test")
     assert not recwarn.list
+
+
+def test_calls_are_not_kept_alive_once_a_call_of_their_place_has_started() -> None:
+    sim, db, _ = shop()
+
+    def prepare():
+        return db.request()
+
+    sim.process(prepare())
+    sim.run(until=1)
+    dropped = weakref.ref(prepare())
+    assert dropped() is None
 
 
 def test_process_in_a_simulation_that_never_ran_warns() -> None:

@@ -233,7 +233,8 @@ def _find_envoy(text: str) -> Iterator[_Found]:
         seen.add(id(value))
         own = _operators(value)
         if sum(bool(re.search(ENVOY.mark, each)) for each in own.values()) > 1:
-            yield _Found("", own, ENVOY)
+            keys = dict.fromkeys(map(str, value), "")  # one with a fixed value may begin a line
+            yield _Found("", keys | own, ENVOY)
         elif own and isinstance(value, dict):
             for form in (each for each in own.values() if each.count("%") > 2):
                 yield from list(_find_envoy(form)) or [_Found("", form, ENVOY)]

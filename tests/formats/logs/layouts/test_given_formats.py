@@ -120,6 +120,16 @@ FORMATS = {
         ),
         '{"code":504,"to":"/pay","took":2500,"verb":"POST","at":"2026-03-02T12:00:00.000Z"}',
     ),
+    "Envoy, a key with a fixed value": (
+        (
+            "json_format:\n  at: '%START_TIME%'\n  took: '%DURATION%'\n  code: '%RESPONSE_CODE%'\n"
+            "  app: shop\n  zone: west\n  to: '%REQ(:METHOD)% %REQ(:PATH)%'"
+        ),
+        (
+            '{"app":"shop","zone":"west","code":504,"to":"POST /pay","took":2500,'
+            '"at":"2026-03-02T12:00:00.000Z"}'
+        ),
+    ),
     "pattern": (
         "{method} {path} responded {status} in {duration} ms",
         "2026-03-02 12:00:02,500 INFO shop: HTTP POST /pay   responded 504 in 2500.0 ms (db 7 ms)",
