@@ -67,7 +67,7 @@ def test_new_notebook_runs_follows_the_theme_and_is_readable_untrusted(address, 
         page.goto(f"{server}lab/tree/shop.ipynb{token}")
         page.wait_for_function(IDLE)
         command("notebook:run-all-cells")
-        answer = page.locator(".ready p", has_text="success in the last").inner_text()
+        answer = page.locator(".ready p", has_text="success in the last").last.inner_text()
         assert "short_queue" in answer
         assert "longer_timeout" not in answer
         page.get_by_label("time", exact=True).press("Home")
