@@ -103,7 +103,8 @@ def find_unusual_periods(frame: Frame, by: str | Sequence[str], time: str) -> Fr
     timed = replace(timed, about=replace(timed.about, series=series, time="time"))
     timed = timed.noting(*notes, *note_on_sessions(frame))
     seconds = ["duration", "baseline"] if timed.about.is_seconds else []
-    return cast("Frame", timed.converted(found, "time", "end", seconds=seconds))
+    result: Frame = timed.converted(found, "time", "end", seconds=seconds)
+    return result
 
 
 # -- private ---------------------------------------------------------------------------------------

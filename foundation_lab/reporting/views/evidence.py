@@ -22,6 +22,8 @@ from foundation_lab.recording.excerpt import between, excerpt, is_in_sample
 from foundation_lab.reporting.views.examples import EXAMPLES, chosen, examples, windows_of
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from foundation_lab.recording.recording import Recording
     from foundation_lab.reporting.views.examples import Example
 
@@ -103,7 +105,7 @@ class Evidence:
         return drift_of(self._usual_requests())
 
     @cached_property
-    def hidden_drifts(self) -> dict[str, Drift]:
+    def hidden_drifts(self) -> Mapping[str, Drift | None]:
         """The trends of the busiest clients, by subject, if all requests together have none.
 
         A growing share of fast requests can hide that every kind of request becomes slower.

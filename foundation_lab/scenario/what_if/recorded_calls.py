@@ -15,7 +15,7 @@ import hashlib
 from collections import Counter
 from functools import reduce
 from itertools import cycle, pairwise
-from operator import and_, getitem
+from operator import and_
 from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
@@ -137,7 +137,7 @@ class _Cache(NamedTuple):
         calls = (Counter(_targets(each)) for each in sequels)
         of_every_hit = reduce(and_, (each for each in calls if self.sign not in each))
         places = [self._find_refill(each, of_every_hit) for each in sequels]
-        refills = list(map(getitem, sequels, places))
+        refills = [sequel[place] for sequel, place in zip(sequels, places, strict=True)]
 
         # The order of hashes is like a random one, and the same for every ratio and seed.
         shuffled = sorted(range(len(refills)), key=lambda n: hashlib.sha256(b"%d" % n).digest())
