@@ -107,6 +107,7 @@ class Found:
     _has_answer: bool
     range: tuple[Any, Any] | None = None
     _judged: Runs | None = None
+    _skipped_first: str = ""
 
     def __bool__(self) -> bool:
         return self._has_answer
@@ -118,6 +119,11 @@ class Found:
     def remarks(self) -> list[str]:
         """How far to trust the answer, and for a learned model its range."""
         remarks = [] if self.range is None else [_range_text(self.name, *self.range)]
+        if self._skipped_first and not self:
+            remarks.append(
+                f"{printable(self._skipped_first)} was not tried. If earlier values are better, as "
+                "lower loads are, give the values in reverse order."
+            )
         trust = self._trust()
         if trust is None and self._judged is not None:
             label = f"{self.name}={as_text(self._judged.setting[self.name])}"
@@ -339,6 +345,7 @@ class _Search:
             self._has_answer(),
             self._range,
             self._runs.get(judged),
+            "" if 0 in self._checks else f"{self.name}={as_text(self.values[0])}",
         )
 
     # -- Choosing runs -------------------------------------------------------------------------

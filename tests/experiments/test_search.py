@@ -115,3 +115,17 @@ def test_wrong_arguments_are_refused_before_any_run(tmp_path):
     for values in ([0, 1, 2], [2, 1, 0]):
         with pytest.raises(ValueError, match="concurrency=0"):
             find(shop(tmp_path), SLOTS, values, "p99", at_most=1, progress=pytest.fail)
+
+
+def test_search_without_an_answer_says_that_the_order_may_be_the_reason():
+    def latency(seed, load):
+        return load + seed % 2 / 100
+
+    assert find(latency, "load", [1, 2, 3], "value", at_most=1.5).remarks == [
+        (
+            "load=1 was not tried. If earlier values are better, as lower loads are, "
+            "give the values in reverse order."
+        )
+    ]
+    in_reverse = find(latency, "load", [3, 2, 1], "value", at_most=1.5)
+    assert (in_reverse.value, in_reverse.remarks) == (1, [])
