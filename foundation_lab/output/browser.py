@@ -92,7 +92,7 @@ def _print(browser: str, page: str, folder: Path) -> bytes:
     command += [f"--print-to-pdf={target}", source.as_uri()]
     try:
         with log.open("wb") as output:  # its child processes would keep a pipe open
-            subprocess.run(  # noqa: S603  (a browser of this machine, without a shell)
+            subprocess.run(  # noqa: S603  (an installed browser, without a shell)
                 command,
                 stdin=subprocess.DEVNULL,
                 stdout=output,

@@ -111,7 +111,7 @@ def write_report(
     million imported requests, the whole report is that of a sample.
 
     The ending of `path` selects the format. ``.html`` is one page that works offline. ``.pdf`` is
-    that page, printed by a Chrome, Edge or Chromium on this machine. ``.xlsx`` has the answer on
+    that page, printed by a Chrome, Edge or Chromium that is installed. ``.xlsx`` has the answer on
     its first sheet and a sheet for each table; it needs the extra ``excel``. If the format cannot
     be written, the file holds HTML, and a warning names the remedy.
 
