@@ -207,6 +207,8 @@ def find_duration(
     doubt = None
     if len(likely) > 1 and not (whole and has_lists):  # with commas, they may be parts of a list
         doubt = "several fields may be the duration"
+    elif others := _narrow([each for each in fields if not each.values.keys() & field.values]):
+        doubt = f"other lines have {others[0].name} instead, so the layout seems to change"
     elif given is None and field.is_of_upstream:
         doubt = "it has lists or gaps, as the time of an upstream server has"
     elif not (field.unit or options.unit or is_confirmed) and _seems_slow(field, rows, sample):

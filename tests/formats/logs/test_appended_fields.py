@@ -282,3 +282,9 @@ def test_number_in_a_query_string_is_not_taken_for_a_lost_duration(read_lines, r
     log = [line(n, "", path=f"/map?zoom=1.{n}").rstrip() for n in range(4)]
     assert durations(read_lines(log)) == [None] * 4
     assert not recwarn.list
+
+
+def test_duration_that_moves_within_a_file_gets_a_warning(read_lines):
+    with pytest.warns(formats.DoesNotFit, match="other lines have field_10 instead"):
+        recording = read_lines(lines("0.020", "0.020", "rt=0.030", "rt=0.030", "rt=0.030"))
+    assert durations(recording) == [None, None, 0.03, 0.03, 0.03]
