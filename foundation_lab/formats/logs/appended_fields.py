@@ -204,11 +204,9 @@ def find_duration(
             f"{_ask_for_format(line)}"
         )
     is_confirmed = bool(whole) and any(_is_near(field, each) for each in likely if each != field)
-    doubt = None
+    doubt = _describe_move(field, fields)
     if len(likely) > 1 and not (whole and has_lists):  # with commas, they may be parts of a list
         doubt = "several fields may be the duration"
-    elif others := _narrow([each for each in fields if not each.values.keys() & field.values]):
-        doubt = f"other lines have {others[0].name} instead, so the layout seems to change"
     elif given is None and field.is_of_upstream:
         doubt = "it has lists or gaps, as the time of an upstream server has"
     elif not (field.unit or options.unit or is_confirmed) and _seems_slow(field, rows, sample):
@@ -324,6 +322,14 @@ def _narrow(fields: list[_Field]) -> list[_Field]:
         or [each for each in unnamed if each.may_be_seconds]
         or (unnamed if len(unnamed) == 1 else [])
     )
+
+
+def _describe_move(field: _Field, fields: list[_Field]) -> str | None:
+    """Return that the lines without the chosen field seem to have their duration elsewhere."""
+    others = _narrow([each for each in fields if not each.values.keys() & field.values])
+    if not others:
+        return None
+    return f"other lines have {others[0].name} instead, so the layout seems to change"
 
 
 def _is_near(field: _Field, other: _Field) -> bool:
