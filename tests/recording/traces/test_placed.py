@@ -6,7 +6,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, formats
-from foundation_lab.recording.traces.placed import placed_calls
+from foundation_lab.recording.traces.placed import add_callees, placed_calls, served_calls
 from foundation_lab.recording.traces.requests import table_of
 from foundation_lab.recording.traces.skew import remove_skew
 from foundation_lab.reporting import charts
@@ -88,6 +88,22 @@ PEERS = [
         [{"service.peer.name": "api", "service.peer.namespace": each} for each in "ab"],
         ["a/api", "b/api"],
     ),
+    ([{"service.peer.name": "new", "peer.service": "old"}], ["new"]),
+    ([{"service.peer.name": "", "peer.service": "old"}], ["old"]),
+    ([{"server.address": "pay.test", "url.full": "http://proxy.test/"}], ["pay.test"]),
+    ([{"server.address": "pay.test", "rpc.service": "shop.Cart"}], ["pay.test"]),
+    ([{"rpc.method": "/shop.Ads/List"}, {"rpc.method": "List"}], ["shop.Ads", None]),
+    ([{"url.full": f"http://{host}/a"} for host in ("ann@a.test", "[::1]")], ["a.test", "[::1]"]),
+    ([{"server.address": each} for each in ("localhost", "::1")], ["localhost", "::1"]),
+    ([database("east"), {"db.system": "redis", "net.peer.name": "west"}], ["postgresql", "redis"]),
+    (
+        [database("east"), database("west"), database()],
+        ["postgresql@east", "postgresql@west", "postgresql"],
+    ),
+    (
+        [OLD, database("east", "5433"), database("east"), database("west", "1")],
+        ["postgresql@east:5432", "postgresql@east:5433", "postgresql@east", "postgresql@west"],
+    ),
 ]
 
 
@@ -101,6 +117,12 @@ def test_span_without_an_address_belongs_to_the_only_server_of_its_service(read)
     traces = calling(database("east"), "a"), calling(database("west"), "b")
     calls = placed_calls(read(*traces, calling(database(), "b")))
     assert calls["callee"].drop_nulls()[-1] == "postgresql@west"
+
+
+def test_span_without_a_port_has_the_only_one_that_its_service_uses(read):
+    traces = calling(database("east", "1"), "a"), calling(database("east", "2"), "b")
+    calls = placed_calls(read(*traces, calling(database("east"), "b")))
+    assert calls["callee"].drop_nulls()[-1] == "postgresql@east:2"
 
 
 def test_namespace_is_part_of_a_name_only_if_the_name_is_shared(read):
@@ -188,3 +210,109 @@ def test_skews_add_up_along_a_chain_of_hosts():
         }
     )
     assert remove_skew(calls)["start"].to_list() == pytest.approx([0, 0.01, 0.015, 0.025, 0.026])
+
+
+@pytest.mark.parametrize(
+    ("kinds", "outcome", "span", "moved"),
+    [
+        ("client server", "ok", (0.95, 1.05), (1, 1.1)),
+        ("client server", "ok", (1.45, 1.59), (1.36, 1.5)),
+        ("client server", "ok", (1.0625, 1.5625), (1, 1.5)),
+        ("client server", "ok", (1.45, 1.61), None),
+        ("client server", "ok", (0.89, 1.05), None),
+        ("client server", "ok", (0.99, 1.55), None),
+        ("client server", "timeout", (1.45, 1.55), None),
+        ("client consumer", "ok", (1.45, 1.55), None),
+        ("producer server", "ok", (1.45, 1.55), None),
+    ],
+)
+def test_only_a_near_and_shorter_answer_is_moved_into_its_call(kinds, outcome, span, moved):
+    calls = pl.DataFrame(
+        {
+            "sequence": [1, 2],
+            "parent": [None, 1],
+            "kind": kinds.split(),
+            "outcome": [outcome, "ok"],
+            "start": [1.0, span[0]],
+            "time": [1.5, span[1]],
+        }
+    )
+    assert remove_skew(calls)["start", "time"].rows() == [(1, 1.5), pytest.approx(moved or span)]
+
+
+def callee_after(answers, *, peer="host", outcomes=("ok",)):
+    """Return `callee` and `is_peer` of an empty call, after others with (service, kind) inside."""
+    rows = []
+    for service, kind in answers:
+        rows.append((len(rows), None, "web", "client", peer, "ok"))
+        rows.append((len(rows), len(rows) - 1, service, kind, None, "ok"))
+    for outcome in outcomes:
+        rows.append((len(rows), None, "web", "client", peer, outcome))
+    types = dict.fromkeys(("sequence", "parent"), pl.Int64)
+    types |= dict.fromkeys(("service", "kind", "peer", "outcome"), pl.String)
+    calls = pl.DataFrame(rows, types, orient="row")
+    calls = add_callees(calls.with_columns(operation=pl.lit("GET"), is_setup=False))
+    return calls["callee", "is_peer"].row(-1)
+
+
+STOCK, PROXY = ("stock", "server"), ("proxy", "server")
+
+
+@pytest.mark.parametrize(
+    ("answers", "expected"),
+    [
+        ([], ("host", True)),
+        ([STOCK] * 9 + [PROXY], ("stock", False)),
+        ([STOCK] * 8 + [PROXY], (None, False)),
+        ([("stock", "internal")], ("stock", False)),
+        ([("web", "server")], ("web", False)),
+        ([("web", "internal")], ("host", True)),
+        ([("stock", "retry")], ("host", True)),
+    ],
+)
+def test_callee_gives_nine_of_ten_answers_from_another_place(answers, expected):
+    assert callee_after(answers) == expected
+
+
+@pytest.mark.parametrize(
+    ("outcomes", "callee"),
+    [(["ok"], "stock"), (["ok", "ok"], None), (["ok", "error", "error"], "stock")],
+)
+def test_call_without_a_peer_needs_more_answers_than_unanswered_successes(outcomes, callee):
+    assert callee_after([STOCK] * 2, peer=None, outcomes=outcomes) == (callee, False)
+
+
+def test_only_a_call_within_a_request_counts_as_a_span_of_its_peer(read):
+    alone = [span("job", "call", CLIENT, 0, 5, None, database())]
+    calls = served_calls(read(calling(database()), alone)).sort("start")
+    assert calls["service", "kind", "callee"].rows() == [
+        ("web", "server", None),
+        ("postgresql", "server", None),
+        ("job", "client", "postgresql"),
+    ]
+
+
+def test_connection_is_setup_unless_a_request_opens_it_or_it_holds_work(read):
+    def connect(start, parent, name="tcp.connect"):
+        return span("web", name, INTERNAL, start, start + 1.5, parent)
+
+    in_call = [*calling({}), connect(6, 1, "tls.connect"), connect(6.1, 2)]
+    in_request = [span("web", "GET /", SERVER, 0, 30), connect(1, 0)]
+    with_work = [connect(0, None), span("web", "work", INTERNAL, 0.1, 1, 0)]
+    calls = placed_calls(read(in_call, in_request, with_work, [connect(0, None)])).sort("start")
+    assert calls["is_setup"].arg_true().to_list() == [2, 3, 8]
+
+
+def test_start_up_has_ended_before_the_first_request_of_its_own_process(read):
+    other = [span("api", "GET /", SERVER, 0, 1)]
+    before = [span("web", "load", INTERNAL, 0, 5), span("web", "read", INTERNAL, 1, 2, 0)]
+    until_then = [span("web", "warm", INTERNAL, 0, 1000)]
+    served = [span("web", "GET /", SERVER, 0, 9)]
+    calls = placed_calls(read(other, before, until_then, served, served))
+    assert sorted(calls.filter("is_start_up")["operation"]) == ["load", "read"]
+
+
+def test_pod_and_process_are_told_apart_and_a_server_has_no_peer(read):
+    stated = {"k8s.pod.name": "web-1", "service.instance.id": "p7", "server.address": "shop.test"}
+    calls = placed_calls(read([span("web", "GET /", SERVER, 0, 9, None, stated)]))
+    assert calls["instance", "process", "peer"].rows() == [("web-1", "p7", None)]
