@@ -130,3 +130,12 @@ def test_file_that_lacks_the_given_format_may_be_read_in_another_way(
     except InvalidFile as error:
         told = f"refused: {error}"
     assert told.replace("log: ", "").partition(",")[0].partition(".")[0] == expected
+
+
+@pytest.mark.parametrize("banner", [0, 3])
+def test_pattern_with_a_time_is_found_even_below_the_first_lines(monkeypatch, tmp_path, banner):
+    monkeypatch.setattr(recognition, "SAMPLE", 3)
+    lines = ["starting"] * banner + [f"got 200 at 170000000{n} in 5 ms" for n in range(4)]
+    (path := tmp_path / "shop.log").write_text("\n".join(lines))
+    calls = formats.read_calls(path, format="got {status} at {time} in {duration} ms")
+    assert calls["duration"].to_list() == pytest.approx([0.005] * 4)

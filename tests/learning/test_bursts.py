@@ -41,6 +41,18 @@ def test_load_that_waits_too_long_even_if_steady_is_lowered_by_two_standard_erro
     assert found.factors == pytest.approx([1 - 2 / 10**0.5] * 6)
 
 
+def test_burst_is_placed_where_the_waits_grow():
+    waits = [0] * 20 + [500, 1000, 1500, 1500, 1000, 500] + [0] * 14
+    requests = [
+        request(1000 * n, 1000 * n + wait + 100, begin=1000 * n + wait)
+        for n, wait in enumerate(waits)
+    ]
+    factors = find_bursts({"db": traces(*requests)}, {"db": ONE}, 40, 0.2).factors
+    assert factors.argmax() in {10, 11}  # 21 intervals, so these lie between 19 s and 23 s
+    assert factors.max() > 2
+    assert factors.mean() == pytest.approx(1)
+
+
 def test_arrivals_are_whole_counts_with_the_total_of_the_factors():
     found = Bursts("db", set(), np.array([0.34, 0.34, 0.34, 3]))
     assert found.arrivals(np.arange(8) * 1000 * MS, 8, 0.5) == {

@@ -15,11 +15,16 @@ from foundation_lab.tables.parse_options import ParseOptions
 SLOW, SEVERAL, GAPS = "seem too slow", "several fields may be", "it has lists or gaps"
 
 
-def examine(function, ends, request="GET /a HTTP/1.1", host="10.0.0.1", **options):
-    """Return the result and the doubts for lines that differ from their status on."""
-    lines = [f'{host} - - [04/Mar/2025:01:02:03 +0000] "{request}" {each}' for each in ends]
+def log(ends, request="GET /a HTTP/1.1", host="10.0.0.1"):
+    """Return lines that differ from their status on."""
+    return pl.Series([f'{host} - - [04/Mar/2025:01:02:03 +0000] "{request}" {end}' for end in ends])
+
+
+def examine(function, ends, **settings):
+    """Return the result and the doubts; the settings are those of `log` and of `Options`."""
+    lines = log(ends, **{key: settings.pop(key) for key in {"request", "host"} & settings.keys()})
     contents = Contents()
-    result = function(Path("log"), pl.Series(lines), Options(ParseOptions(), **options), contents)
+    result = function(Path("log"), lines, Options(ParseOptions(), **settings), contents)
     return result, " ".join(contents.doubts)
 
 
@@ -67,7 +72,7 @@ def test_field_with_the_strongest_sign_is_the_duration(rests, columns, unit, dou
         (after_size("0.099", *["1.000"] * 9), {}, False),
         (after_size("0.100", *["0.999"] * 9), {}, False),
         (after_size("0.100", *["1.000"] * 8), {}, False),
-        (after_size(*["2.000"] * 10), {}, False),
+        (after_size(*["3.000"] * 10), {}, False),
         ([*after_size(*["1.500"] * 10), "404 0 0.001"], {}, True),
         ([*after_size(*["1.500"] * 10), "304 0 0.001"], {}, False),
         (after_size("0.100"), {"host": "::ffff:10.0.0.1"}, True),
@@ -144,3 +149,18 @@ def test_log_with_mostly_other_statuses_is_refused_unless_the_user_allows_them()
 def test_ten_lines_without_a_request_are_doubted(count, is_doubted):
     _, doubts = examine(check_statuses, ["200 5"] * count, request="curl")
     assert ("the field before the status is no request" in doubts) is is_doubted
+
+
+@pytest.mark.parametrize(
+    ("rests", "values"),
+    [
+        (['"a b" 7 0.250', '"-" 8 0.500'], ["0.250", "0.500"]),
+        (['"a b" rt=0.250', "x y art=1 rt=0.500"], ["0.250", "0.500"]),
+        (["a, b 0.250, 0.125", "a 0.500"], ["0.375000", "0.500"]),
+        (["x 12ms", "x 3s"], ["12ms", "3s"]),
+    ],
+)
+def test_format_takes_the_chosen_field_from_each_line(rests, values):
+    form, _ = examine(find_duration, after_size(*rests))
+    found = log(after_size(*rests)).str.extract_groups(form.patterns[-1]).struct.unnest()
+    assert form.finish(found)[form.dialect.columns.rpartition("=")[2]].to_list() == values

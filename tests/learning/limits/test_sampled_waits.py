@@ -49,6 +49,13 @@ def test_queue_needs_three_and_a_half_standard_errors(count, is_queue):
     assert (explain_delays(instances(pairs(count)), 1) is not None) is is_queue
 
 
+def test_waits_behind_the_same_trace_show_no_queue():
+    requests = pairs(20)
+    for number, each in enumerate(requests):
+        each.trace, each.start = number // 2, each.start - number % 2  # they overlap by 1 ns
+    assert explain_delays(instances(requests), 1) is None
+
+
 def test_delays_without_other_requests_are_no_queue():
     requests = [request(1000 * n, 1000 * n + 100, sent=1000 * n - n % 2 * 90) for n in range(1, 41)]
     assert explain_delays(instances(traces(*requests)), 1) is None

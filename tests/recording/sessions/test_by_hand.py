@@ -6,6 +6,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import Simulation
+from foundation_lab.recording.sessions import protocols
 from foundation_lab.recording.sessions.table import (
     SCHEMA,
     are_sessions,
@@ -143,6 +144,7 @@ def test_second_candidate_of_a_term_opens_no_election_and_the_first_result_ends_
     events.send(1, "ada>bela", "vote?", "[7, 0]")
     events.send(2, "bela>ada", "vote?", "[7, 0]")
     events.send(2, "ada>bela", "vote", "7")
+    events.send(2, "ada>bela", "chat", "7")
     events.add(ELECTED, 3, term=7, agent_id="bela")
     events.add(ELECTED, 4, term=7, agent_id="ada")
     assert rows(events, "session_id", "service", "result", "duration", "messages") == [
@@ -179,3 +181,10 @@ def test_rumour_lasts_from_the_first_agent_that_knows_it_to_the_last():
 def test_frame_without_a_main_column_has_no_sessions(column):
     assert are_sessions(pl.DataFrame(schema=SCHEMA))
     assert not are_sessions(pl.DataFrame(schema=SCHEMA).drop(column))
+
+
+def test_messages_without_recorded_bodies_keep_their_sessions():
+    events = Events()
+    events.add(SOLD, 1, item="vase", buyer="bela")
+    sent = pl.DataFrame({"type": ["offer"], "session_id": ""})
+    assert protocols.with_session_ids(sent, protocols.shapes_in(events)).equals(sent)

@@ -5,12 +5,14 @@ import json
 import polars as pl
 import pytest
 
-from foundation_lab import analytics, formats
+from foundation_lab import analytics, formats, lab
+from foundation_lab.recording.traces import placed
 from foundation_lab.recording.traces.placed import add_callees, placed_calls, served_calls
 from foundation_lab.recording.traces.requests import table_of
 from foundation_lab.recording.traces.skew import remove_skew
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.views.examples import examples
+from tests.scenario.test_what_if import shop
 
 INTERNAL, SERVER, CLIENT = 1, 2, 3
 
@@ -316,3 +318,10 @@ def test_pod_and_process_are_told_apart_and_a_server_has_no_peer(read):
     stated = {"k8s.pod.name": "web-1", "service.instance.id": "p7", "server.address": "shop.test"}
     calls = placed_calls(read([span("web", "GET /", SERVER, 0, 9, None, stated)]))
     assert calls["instance", "process", "peer"].rows() == [("web-1", "p7", None)]
+
+
+def test_times_of_a_simulation_are_not_taken_for_ticks(monkeypatch):
+    monkeypatch.setattr(placed, "correct_ticks", lambda calls, _: calls.with_columns(start=-1.0))
+    recording = lab.run(shop("horizon=2"))
+    assert recording.calls["parent"].count() > 0
+    assert placed_calls(recording)["start"].equals(recording.calls["start"])

@@ -65,6 +65,11 @@ def delays_of(*spans, clocks=None, others=(100, 200, 300)):
     ("spans", "expected"),
     [
         pytest.param([(0, 9, -1), (1, 3.999, 0), (3, 5, 0)], [0, 0, 0.999], id="nearly a tick"),
+        pytest.param(
+            [(0, 9, -1), (1, 3.999999, 0), (3, 5, 0), (3, 6, 0)],
+            [0, 0, 0.999999, 0.999999],
+            id="nearly a tick, side by side",
+        ),
         pytest.param([(0, 9, -1), (1, 4, 0), (3, 5, 0)], [0, 0, 0], id="a whole tick"),
         pytest.param([(0, 9, -1), (1, 3.7, 0), (3.5, 5, 0)], [0, 0, 0], id="exact start"),
         pytest.param([(0, 5.2, -1), (1, 5.5, 0)], [0.3, 0], id="outlasts its parent"),

@@ -15,6 +15,7 @@ from foundation_lab.formats.logs.layouts.variables import (
     HAPROXY,
     NGINX,
     PATTERN,
+    REQUEST_OF_ENVOY,
 )
 
 
@@ -160,6 +161,10 @@ LINES = [
         "502, 200|0.100 : 0.250",
         ["200", "0.350000"],
     ),
+    (NGINX, "[$uri] $status", "[/a b] 200", ["/a b", "200"]),
+    (GUNICORN, '"%(r)s" %(s)s', '"any text" 400', ["any text", "400"]),
+    (ENVOY, "[%START_TIME%]", "[2025-03-04T01:02:03.045Z]", ["2025-03-04T01:02:03.045Z"]),
+    (ENVOY, f'"{REQUEST_OF_ENVOY}" 5%%', '"GET /a HTTP/2" 5%', ["GET /a HTTP/2"]),
     (NGINX, "[$status $request_time]", "[200 -]", None),
     (APACHE, "[%>s %D 100%%]", "[- - 100%]", ["-", "-"]),
     (GUNICORN, '"%(r)s" %(s)s', r'"\x16\x03" 400', [r"\x16\x03", "400"]),
@@ -205,3 +210,17 @@ def test_only_lists_of_attempts_are_added_up():
     sums = ["0.5", "-, -", "0.250000", "1.500000", "3.000004", None]
     assert add_up_attempts("t", rows)["t"].to_list() == sums
     assert rows["t"][2] == "-, 0.25"
+
+
+def test_plain_line_needs_only_the_fastest_pattern():
+    form = compile_format('$a|id=$b "$uri"', NGINX, "log")._replace(patterns=())
+    assert fields(form, r'nil|id=7 "/a\x22"') == {"a": "nil", "b": "7", "uri": r"/a\x22"}
+
+
+def test_remark_is_made_only_if_a_partial_duration_is_read():
+    remarks = [compile_format(each, HAPROXY, "log").dialect.remark for each in ("%Tr %Ta", "%Tr")]
+    assert remarks[0] == ""
+    assert remarks[1] == (
+        "the duration is response_time, which is only the time of the upstream server; log that "
+        "of the whole request"
+    )

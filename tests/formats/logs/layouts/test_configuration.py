@@ -57,7 +57,7 @@ TEXTS = [
     ("other = '%(h)s'\naccess_log_format = ('%(s)s ' '%(D)s')", "gunicorn", [("", "%(s)s %(D)s")]),
     ("gunicorn --access-logformat='%(s)s' app", "gunicorn", [("", "%(s)s")]),
     (
-        "a:\n- b: {app: x, s: '%RESPONSE_CODE%', d: '%DURATION%'}",
+        "a:\n- b: {app: 5, s: '%RESPONSE_CODE%', d: '%DURATION%'}",
         "Envoy",
         [("", {"app": "", "s": "%RESPONSE_CODE%", "d": "%DURATION%"})],
     ),

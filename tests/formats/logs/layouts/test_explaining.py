@@ -114,3 +114,7 @@ def test_misfit_is_shown_for_the_format_that_fits_furthest(line, sentence):
 def test_misfit_of_a_regular_expression_is_a_proposal():
     form = compile_expression("(?<status>[0-9]+)!", "log")
     assert explain_misfit([form], "GET /a").startswith("A line seems to have method=GET | path=/a;")
+
+
+def test_private_number_is_not_proposed_as_a_duration():
+    assert propose_format("phone=3 b=4").startswith("A line seems to have number_1=4;")
