@@ -137,5 +137,5 @@ def test_pattern_with_a_time_is_found_even_below_the_first_lines(monkeypatch, tm
     monkeypatch.setattr(recognition, "SAMPLE", 3)
     lines = ["starting"] * banner + [f"got 200 at 170000000{n} in 5 ms" for n in range(4)]
     (path := tmp_path / "shop.log").write_text("\n".join(lines))
-    calls = formats.read_calls(path, format="got {status} at {time} in {duration} ms")
+    calls = formats.read(path, format="got {status} at {time} in {duration} ms").calls
     assert calls["duration"].to_list() == pytest.approx([0.005] * 4)

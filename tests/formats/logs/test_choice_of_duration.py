@@ -45,6 +45,7 @@ def after_size(*rests):
         (["7 0.123456"], "time=time duration=field_9", "s", ""),
         (["1700000000.123 0.100"], "time=time duration=field_9", "s", ""),
         (["0.100 0.104"], "time=time duration=field_8", "s", ""),
+        (["0.100, 0.200"], "time=time duration=field_9", "s", SEVERAL),
         (["0.100 0.106"], "time=time duration=field_9", "s", ""),
         (["0.100 0.200", "0.200 0.100"], "time=time duration=field_8", "s", SEVERAL),
         (["0.001 0.001", "- 0.001", "0.001 0.001"], "time=time duration=field_9", "s", ""),

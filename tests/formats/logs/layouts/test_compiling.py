@@ -162,6 +162,7 @@ LINES = [
         ["200", "0.350000"],
     ),
     (NGINX, "[$uri] $status", "[/a b] 200", ["/a b", "200"]),
+    (NGINX, "[$http_user_agent $uri $a]", "[x y /p q, r]", ["x y", "/p", "q, r"]),
     (GUNICORN, '"%(r)s" %(s)s', '"any text" 400', ["any text", "400"]),
     (ENVOY, "[%START_TIME%]", "[2025-03-04T01:02:03.045Z]", ["2025-03-04T01:02:03.045Z"]),
     (ENVOY, f'"{REQUEST_OF_ENVOY}" 5%%', '"GET /a HTTP/2" 5%', ["GET /a HTTP/2"]),
