@@ -92,6 +92,7 @@ def propose_format(line: str) -> str:
             f"It begins with {line[:80]!r}. A pattern can describe its lines, as in "
             "--set format='{time} {method} {path} {status} in {duration}ms'"
         )
+    pattern = pattern.replace("***", "{}")  # the log has the secret in this place
     option = "--set format='" + pattern.replace("\t", " ").replace("'", "...") + "'"
     if "duration" not in fields:
         option += ", and call a duration {duration_ms}, {duration_us} or {duration_s}"

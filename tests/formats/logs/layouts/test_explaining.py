@@ -118,3 +118,7 @@ def test_misfit_of_a_regular_expression_is_a_proposal():
 
 def test_private_number_is_not_proposed_as_a_duration():
     assert propose_format("phone=3 b=4").startswith("A line seems to have number_1=4;")
+
+
+def test_proposed_pattern_skips_a_secret():
+    assert "format='{number_1} password={} b={number_2}'" in propose_format("a=1 password=3 b=4")
