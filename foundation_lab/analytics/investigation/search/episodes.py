@@ -16,7 +16,13 @@ import numpy as np
 
 from foundation_lab.analytics.investigation.chance import score_of_shares
 from foundation_lab.analytics.investigation.period import Period
-from foundation_lab.analytics.investigation.search.signals import GAPS, NEUTRAL, Series, Signal
+from foundation_lab.analytics.investigation.search.signals import (
+    GAPS,
+    LATENCY,
+    NEUTRAL,
+    Series,
+    Signal,
+)
 from foundation_lab.analytics.investigation.shapes import RARE
 
 if TYPE_CHECKING:
@@ -124,7 +130,7 @@ class Episode(NamedTuple):
 
 
 def find_episodes(series: Series) -> list[Episode]:
-    """Return the episodes of a series in the order of time; they do not overlap."""
+    """Return the episodes of a series in the order of time; a long one may contain short ones."""
     if series.signal in GAPS:
         return list(_find_gaps(series))
     if len(series.counts) < FEWEST_BLOCKS:
@@ -149,8 +155,10 @@ def find_episodes(series: Series) -> list[Episode]:
         is_open = episode.is_at_start != episode.is_at_end and episode.length > LASTING
         if is_open and not (episode.has_edge or forwards.is_share):
             episode = _make_episode(series, forwards.cut_at_step(span, is_rise=episode.is_at_end))
+        elif is_open and series.signal is LATENCY:
+            episodes += _find_within(series, span, kept)
         episodes.append(episode)
-    return episodes
+    return sorted(episodes, key=lambda each: each.start)
 
 
 class _Span(NamedTuple):
@@ -379,6 +387,19 @@ def _keep_better(new: _Span, kept: list[_Span]) -> list[_Span]:
         return kept
     score = max([new.score, *(each.score for each in rivals)])
     return [*(each for each in kept if each not in rivals), new._replace(score=score)]
+
+
+def _find_within(series: Series, state: _Span, kept: list[_Span]) -> Iterator[Episode]:
+    """Yield the further short rises during a lasting step, whose windows the search passes over."""
+    part = Series(*series[:3], *(each[state.first : state.stop] for each in series[3:]))
+    whole = _make_episode(series, state)
+    known = [_make_episode(series, each).period for each in kept if each != state]
+    for each in find_episodes(part):
+        if each.length < whole.length / 5 and not any(map(each.period.overlaps, known)):
+            yield each._replace(
+                is_at_start=each.is_at_start and whole.is_at_start,
+                is_at_end=each.is_at_end and whole.is_at_end,
+            )
 
 
 def _make_episode(series: Series, span: _Span) -> Episode:
