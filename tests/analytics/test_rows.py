@@ -1,0 +1,100 @@
+"""How frames that are made by hand are named, and which of their columns are measures."""
+
+from datetime import timedelta
+
+import polars as pl
+import pytest
+
+from foundation_lab import Simulation
+from foundation_lab.analytics import subjects
+
+CALLS = pl.DataFrame(
+    {
+        "sequence": [1, 2, 3],
+        "parent": [None, 1, 2],
+        "start": 0.0,
+        "service": ["web", "web", "db"],
+        "kind": ["server", "client", "server"],
+        "outcome": ["ok", "timeout", "error"],
+    }
+)
+VOTES = CALLS.drop("parent").with_columns(session_id=1, protocol=pl.lit("majority_vote"))
+
+
+@pytest.mark.parametrize(
+    ("rows", "groups", "text"),
+    [
+        (CALLS, [], "3 nested calls, 2 failed"),
+        (CALLS, ["service"], "3 calls, 1 inner or outgoing, 2 failed"),
+        (CALLS, ["service", "kind"], "3 calls, 2 failed"),
+        (CALLS, ["operation"], "3 calls, 2 failed"),
+        (CALLS[[0, 2]], [], "2 calls, 1 failed"),
+        (CALLS[:1], [], "1 request"),
+        (CALLS[:0], [], "0 calls"),
+        (CALLS.drop("start"), [], "3 nested calls"),
+        (CALLS.drop("parent"), [], "3 rows"),
+        (VOTES, [], "3 votes of agents, 2 failed"),
+        (pl.DataFrame({"resource": ["desk"], "change": "granted"}), [], "1 row"),
+        (
+            pl.DataFrame({"resource": ["desk"], "change": "granted", "waiting": 0}),
+            [],
+            "1 row (1 s is a unit of model time)",
+        ),
+    ],
+)
+def test_rows_are_counted_as_what_they_are(rows, groups, text):
+    assert subjects.rows_text(rows, groups) == text
+
+
+@pytest.mark.parametrize(
+    ("columns", "measures"),
+    [
+        ("time start attempt end", "start attempt end"),
+        ("sequence start attempt", "start attempt"),
+        ("sequence parent start attempt end", "end"),
+        ("session_id protocol outcome sequence start attempt", "protocol outcome"),
+        ("window start end count", "count"),
+        ("window start", "window start"),
+        ("__row ID net.port cause report statuses", "report statuses"),
+    ],
+)
+def test_measures_are_neither_times_nor_identifiers(columns, measures):
+    rows = pl.DataFrame({name: [1] for name in columns.split()})
+    assert subjects.measures_of(rows) == measures.split()
+
+
+def test_durations_are_measures_unless_they_are_bounds():
+    rows = pl.DataFrame({name: [timedelta(1)] for name in ("start", "end", "wait")})
+    assert subjects.measures_of(rows.with_columns(route=pl.lit("/"))) == ["wait"]
+
+
+def test_only_groups_that_mix_metrics_are_warned_of():
+    samples = pl.DataFrame({"sequence": [1, 2], "metric": ["a", "b"], "labels": "", "value": 1})
+    note = "these are the samples of 2 metrics; filter by metric, or give by='metric'"
+    with pytest.warns(UserWarning, match=note) as caught:
+        assert subjects.warn_of_metrics(samples, ["labels"]) == (note,)
+    assert caught[0].filename == __file__
+    for rows, groups in ((samples, ["metric"]), (samples[:1], []), (samples.drop("labels"), [])):
+        assert subjects.warn_of_metrics(rows, groups) == ()
+
+
+def test_recording_without_calls_names_its_most_frequent_event():
+    sim, lack = Simulation(), "this recording has no calls that have ended"
+    assert subjects.lack_of_calls(sim.recording) == lack
+    for name in ("shop.opened", "shop.sold", "shop.sold", "shop.closed"):
+        sim.telemetry.emit(name)
+    assert subjects.lack_of_calls(sim.recording) == (
+        f"{lack}; give the frame of one of its events, such as recording.frame('shop.sold')"
+    )
+
+
+def test_recording_with_logs_is_given_only_their_remedy():
+    sim = Simulation()
+    sim.telemetry.emit("log.record")
+    assert subjects.lack_of_calls(sim.recording).endswith("counts them over time")
+
+
+def test_list_is_refused_only_if_it_has_recordings():
+    with pytest.raises(TypeError, match="several recordings"):
+        subjects.refuse_several([Simulation().recording])
+    assert subjects.refuse_several([]) is subjects.refuse_several([1.0]) is None
