@@ -65,7 +65,7 @@ def with_routes(recording: Recording) -> pl.DataFrame:
 
 def with_nodes(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
     """Return some of `Recording.calls` with the column `node`."""
-    nodes = recording.lazy().select("sequence", "node").collect()
+    nodes = pl.concat(recording.batches(columns=["sequence", "node"]))
     return add_by_sequence(calls.drop("node", strict=False), nodes)
 
 
