@@ -24,10 +24,15 @@ def test_a_recording_of_agents_stands_for_its_sessions(lossy):
     assert analytics.percentiles(sim.recording.to_pandas("sessions"))["p90"][0] == result["p90"][0]
 
 
-@pytest.mark.parametrize("analysis", ["service_map", "incoming", "requests", "self_times"])
+@pytest.mark.parametrize("analysis", ["service_map", "incoming", "self_times"])
 def test_analyses_of_trees_say_where_the_sessions_are(lossy, analysis):
     with pytest.warns(UserWarning, match=r"recording\.sessions"):
         assert getattr(analytics, analysis)(lossy[0].recording).is_empty()
+
+
+def test_requests_of_a_recording_without_calls_are_its_sessions(lossy):
+    recording = lossy[0].recording
+    assert analytics.requests(recording).equals(recording.sessions)
 
 
 def test_what_changed_compares_sessions_and_says_when_it_left_them_out():

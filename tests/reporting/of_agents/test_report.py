@@ -79,6 +79,7 @@ def test_the_answer_and_the_patterns_have_every_unusual_period_of_the_votes():
 
 
 def test_without_sessions_the_answer_names_lost_messages_crashes_and_failed_model_calls():
+    pytest.importorskip("openai")
     sim = Simulation(seed=1)
     network, model = Network(sim, loss=1), ModelServer(sim, [ModelError(500), "Yes"])
 
