@@ -113,13 +113,15 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     # Hypothesis looks for the owner of its generator, which `pytest_collection` may have hidden.
     config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed")
-    by_default = runs_default_tests(config) and not os.environ.get("CI")
-    sizes.quick = by_default or config.option.markexpr == "not special"
-    if runs_default_tests(config) or sizes.quick:
+    sizes.quick = runs_default_tests(config) or config.option.markexpr == "not special"
+    if sizes.quick:
         gc.set_threshold(*RARE_COLLECTIONS)
     # The tests of a file share recordings, so neighbours should run in the same worker.
     if getattr(config.option, "dist", None) == "load":
         config.option.dist = "worksteal"
+        # The workers fill all cores. Further threads would cost a fifth more CPU time.
+        os.environ.setdefault("POLARS_MAX_THREADS", "1")
+        os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 
 
 @pytest.hookimpl(wrapper=True)

@@ -1,4 +1,4 @@
-"""The size of property tests: smaller in runs of the default tests, except in CI."""
+"""The size of property tests: smaller in runs of the default tests."""
 
 from __future__ import annotations
 
