@@ -61,7 +61,7 @@ _OWN_OPTIONS = {"path", "more", "period", "workers", "executor", "scratch"}
     "import",
     epilog=examples(
         "import access.log",
-        "import access.log --set format=/etc/nginx/nginx.conf:main",
+        "import access.log --set format=nginx.conf:main",
         "import access.csv --set time=timestamp --set duration=ms",
         "import http://localhost:16686 --last 1h",
     ),
