@@ -149,7 +149,7 @@ def find_episodes(series: Series) -> list[Episode]:
         for span in spans:
             kept = _keep_better(span, kept)
         width *= 2
-    episodes = []
+    episodes: list[Episode] = []
     for span in sorted(kept):
         episode = _make_episode(series, span)
         is_open = episode.is_at_start != episode.is_at_end and episode.length > LASTING
