@@ -118,15 +118,15 @@ def _outputs(cell: NotebookNode) -> Iterator[tuple[str, str]]:
             yield SVG, data[SVG]
         elif not text or _NO_TEXT.fullmatch(text):
             continue
-        elif HTML in data and not _is_plain_frame(data[HTML]):
+        elif HTML in data and not _is_better_as_text(data[HTML]):
             yield HTML, data[HTML]
         else:
             yield "text/plain", _LOCAL_FOLDERS.sub("…", text)
 
 
-def _is_plain_frame(html: str) -> bool:
-    """Return whether an output is a table of polars or pandas, without a caption or units."""
-    return 'class="dataframe"' in html
+def _is_better_as_text(html: str) -> bool:
+    """Return whether an output is a plain frame, or has text that is aligned by spaces."""
+    return 'class="dataframe"' in html or "<pre" in html
 
 
 def _without_styles(html: str) -> str:
