@@ -43,6 +43,12 @@ class OrderPlaced(Event, frozen=True):
 make_class: Any = type(Event)
 
 
+@pytest.fixture(autouse=True)
+def own_catalogue(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep the invalid classes of these tests from other tests, whose patterns would match them."""
+    monkeypatch.setattr(catalogue, "_classes", dict(catalogue._classes))
+
+
 def define(**annotations: Any) -> Any:
     body = {
         "__annotations__": {"event_name": ClassVar[str], **annotations},
