@@ -6,6 +6,9 @@ MANUAL_TESTS = tests/manual tests/test_readme.py tests/cli/test_examples.py \
                tests/agents/recipes/test_recipes.py tests/collecting/test_real_sdk.py
 WITHOUT_MANUAL = $(addprefix --deselect ,$(MANUAL_TESTS))
 
+# The workers of the two longest jobs of CI.
+WORKERS ?= auto
+
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types contracts sleeps test test-special \
         test-manual test-downloads test-newer test-internals search coverage coverage-report floors latest bench docs manual outputs gallery \
@@ -52,7 +55,7 @@ test:  ## the tests, without those that need a browser, a server, a download or 
 	$(BIN)pytest -n auto
 
 test-special:  ## those other tests, but not those of the manual and downloads
-	$(BIN)pytest -q -n $(or $(SPECIAL_WORKERS),auto) -m 'special and not download' $(WITHOUT_MANUAL)
+	$(BIN)pytest -q -n $(WORKERS) -m 'special and not download' $(WITHOUT_MANUAL)
 
 test-manual:  ## the examples and commands of README.md, the manual and --help, from the installed wheel
 	CI=true .ci/manual $(BIN)python -n auto $(MANUAL_TESTS)
@@ -61,7 +64,7 @@ test-downloads:  ## the tests that download public packages
 	CI=true $(BIN)pytest -q -n auto -m download $(WITHOUT_MANUAL) $$(grep -rl --include='test_*.py' mark.download tests)
 
 test-newer:  ## the tests of `make test`, with fewer cases, on the newest Python for which all dependencies have wheels
-	.ci/pythons all 3.14
+	.ci/pythons all 3.14 -n $(WORKERS)
 
 test-internals:  ## the tests of virtual time and of the compiled core on the newest Python
 	.ci/pythons internals 3.15
