@@ -55,7 +55,7 @@ _WITH_OFFSET = r"(:\d\d(?:\.\d+)?) ?(?:Z|[-+]\d\d(?::?\d\d)?)$"
 _SMALLER_UNIT = re.compile(r"(?i)(^|[\W_])[mµun]s(ec)?\W?$|milli|micro|nano")
 
 _BY_OUTCOME = ("red_metrics", "anomalies")
-"""The analyses that tell failed calls from successful ones themselves."""
+"""The analyses that already separate failed calls from successful ones."""
 
 _CHECKED = 100
 """The number of rows that show whether durations are seconds."""

@@ -64,7 +64,7 @@ RAILS: Final = LineFormat(
         columns="duration=duration operation=path",
         unit="ms",
         remark="a request has no operation if its lines mix with those of others; "
-        "config.log_tags = [:request_id] tells them apart",
+        "config.log_tags = [:request_id] separates the requests",
     ),
     (_WRITER + RAILS_STARTED, _WRITER + _RAILS_COMPLETED),
     _join_lines_of_rails,

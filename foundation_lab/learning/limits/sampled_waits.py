@@ -4,7 +4,7 @@ Such a wait is recorded in full: it is the time from the caller's span to the se
 quickest such time. What a sample hides is the cause. So this module asks two questions:
 
 - Was it a queue? Then the waits are longer when more of the other recorded requests are present.
-  A network takes its time whoever else is there.
+  The time in a network does not depend on the other requests.
 - How many workers? While a request waits, all are busy, and the sample has its share of the
   requests that they serve.
 """

@@ -71,7 +71,7 @@ def served_calls(recording: Recording) -> pl.DataFrame:
 
 
 def add_callees(calls: pl.DataFrame) -> pl.DataFrame:
-    """Add the `callee` of each client's span that has nothing inside, if it can be told.
+    """Add the `callee` of each client's span without child spans, if the callee is known.
 
     Collectors lose spans, and a service that is down writes none. The callee is then the service
     that usually answers the same call from the same place. If none ever does, it is the peer that

@@ -1,7 +1,7 @@
 """Whether slow requests are only a queue that grew by chance, as in every system at a high load.
 
 The length of such a queue is a random walk. Its excursions look like incidents in the table of
-windows, but single calls tell them apart: the steps are the usual ones, and the height is what
+windows, but single calls show the difference: the steps are the usual ones, and the height is what
 these steps reach by chance in that time.
 
 The figures below are from 43 excursions in simulated queues with 1 and 4 servers, at loads of 70 %

@@ -49,7 +49,7 @@ SILENCE: Final = Signal("silence", "traces", 5)
 """The gaps between requests, each relative to the longest gap around it."""
 
 MIX: Final = Signal("mix", "traces", 5, least_share=0.1)
-"""The share of one route in the requests. Its rise harms nobody, but explains other figures."""
+"""The share of one route in the requests. A rise is no incident, but explains other figures."""
 
 OWN_FAILURES: Final = Signal("own failures", "traces", 5, least_share=0.05)
 """The share of the requests in which a failure began in a service, even if a retry hid it."""
