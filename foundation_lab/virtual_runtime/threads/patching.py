@@ -12,7 +12,9 @@ import _thread
 import _threading_local
 import asyncio
 import concurrent.futures.thread as pools
+import functools
 import queue
+import reprlib
 import sys
 import threading
 import weakref
@@ -326,8 +328,10 @@ def _wrapped(cls: type, name: str, replacement: Callable[..., Any]) -> Patch:
 def _patches_for_all_threads() -> Iterator[Patch]:
     for name in ("Lock", "_allocate_lock"):
         yield threading, name, VirtualLock
-    yield threading, "RLock", VirtualRLock
-    yield threading, "get_ident", ident_of_running
+    for module in (threading, functools):
+        yield module, "RLock", VirtualRLock
+    for module in (threading, reprlib):
+        yield module, "get_ident", ident_of_running
     yield threading, "local", _threading_local.local
     yield _threading_local, "current_thread", owner_of_values
     yield queue, "SimpleQueue", _PythonQueue

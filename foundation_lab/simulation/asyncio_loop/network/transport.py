@@ -8,6 +8,7 @@ import socket
 from asyncio.constants import _SendfileMode
 from asyncio.transports import _FlowControlMixin
 from collections import deque
+from contextlib import contextmanager
 from contextvars import copy_context
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any
@@ -16,7 +17,7 @@ from foundation_lab.simulation.asyncio_loop.network.pipe import END, Pipe
 from foundation_lab.simulation.kernel.timer import Timer
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
     from foundation_lab.simulation.asyncio_loop.network.memory import MemoryNetwork
@@ -226,14 +227,31 @@ class MemoryTransport(_FlowControlMixin):
     def _read(self, piece: bytes) -> None:
         protocol = self._protocol
         if isinstance(protocol, asyncio.BufferedProtocol):
-            asyncio.protocols._feed_data_to_buffered_proto(protocol, piece)  # type: ignore[attr-defined]
+            with self._failing_in("buffer_updated"):
+                asyncio.protocols._feed_data_to_buffered_proto(protocol, piece)  # type: ignore[attr-defined]
         else:
-            protocol.data_received(piece)
+            with self._failing_in("data_received"):
+                protocol.data_received(piece)
         self.other.out.taken(len(piece))
 
     def _read_end(self) -> None:
-        if not self._closing and not self._protocol.eof_received():
-            self.close()
+        with self._failing_in("eof_received"):
+            if not self._closing and not self._protocol.eof_received():
+                self.close()
+
+    @contextmanager
+    def _failing_in(self, callback: str) -> Iterator[None]:
+        """Lose the connection if the protocol raises an exception in the block."""
+        try:
+            yield
+        except (SystemExit, KeyboardInterrupt):
+            raise
+        except (Exception, asyncio.CancelledError) as error:
+            if not isinstance(error, OSError):
+                message = f"Fatal error: protocol.{callback}() call failed."
+                place = {"transport": self, "protocol": self._protocol}
+                self.loop.call_exception_handler({"message": message, "exception": error, **place})
+            self._force_close(error)  # type: ignore[arg-type]
 
     def _finish(self, error: OSError | None) -> None:
         if not self._closed:
