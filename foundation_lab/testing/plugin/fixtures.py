@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from foundation_lab.testing.plugin.hanging import watch
+from foundation_lab.testing.plugin.own_names import uses_our_fixture
 from foundation_lab.testing.plugin.repetitions import bench_of
 
 if TYPE_CHECKING:
@@ -177,9 +178,9 @@ def pytest_itemcollected(item: pytest.Item) -> None:
     does not belong to the simulation, so `sim.do` and waits refuse it. Fixtures of modules and
     sessions keep their place.
     """
-    names = getattr(item, "fixturenames", ())
-    if _FIRST not in names:
+    if not uses_our_fixture(item, _FIRST):
         return
+    names = getattr(item, "fixturenames", ())
     definitions: Any = getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {})
     place = names.index(_FIRST)
     for number, name in enumerate(names[:place]):

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from foundation_lab.testing.plugin.own_names import setting
 from foundation_lab.testing.plugin.plan import uses_simulation
 
 if TYPE_CHECKING:
@@ -24,7 +25,7 @@ def wall_limit(config: pytest.Config) -> float | None:
     option = config.getoption("--lab-wall-limit")
     where, limit = "--lab-wall-limit", option
     if option is None:
-        where, limit = "lab_wall_limit", config.getini("lab_wall_limit")
+        where, limit = "lab_wall_limit", setting(config, "lab_wall_limit")
     if limit == "":
         return None
     from foundation_lab.quantities import as_seconds  # noqa: PLC0415  (for a fast start)

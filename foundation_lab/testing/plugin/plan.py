@@ -6,6 +6,8 @@ import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from foundation_lab.testing.plugin.own_names import is_declared_by_others, setting, uses_our_fixture
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
@@ -50,14 +52,13 @@ class Plan:
 
 def uses_simulation(item: pytest.Item) -> bool:
     """Return whether a test uses a simulation of the plugin."""
-    names = getattr(item, "fixturenames", ())
-    return any(name in names for name in LAB)
+    return any(uses_our_fixture(item, name) for name in LAB)
 
 
 def runs_unchanged(item: pytest.Item) -> bool:
     """Return whether a test runs in virtual time without a fixture of the plugin."""
     is_wanted = item.config.getoption("--lab-virtual") or any(
-        marker.kwargs.get("search") for marker in item.iter_markers("lab")
+        marker.kwargs.get("search") for marker in item.iter_markers("lab") if _is_ours(item, marker)
     )
     return bool(is_wanted) and not (uses_simulation(item) or asks_for_real_time(item))
 
@@ -85,11 +86,35 @@ def refuse_seeds(item: Any) -> None:
     """
     for marker in getattr(item, "own_markers", ()):
         # Only this marker is written out: the `repr` of a user's parameters may be slow, or fail.
-        if marker.name == "seeds" or (marker.name == "lab" and "seeds" in marker.kwargs):
+        if _is_ours(item, marker) and _is_count(_seeds_of(marker)):
             raise ValueError(
                 f"{_written(marker)} has no effect, because the test does not use the fixture "
                 "'sim'; a simulation that the test makes itself has one seed"
             )
+
+
+def _is_ours(item: pytest.Item, marker: pytest.Mark) -> bool:
+    """Return whether a marker is ``lab`` or ``seeds``, and not the project's of the same name.
+
+    A project that has its own ``lab`` can still give our keys to tests in virtual time.
+    """
+    if marker.name not in {"lab", "seeds"}:
+        return False
+    if not is_declared_by_others(item.config, marker.name):
+        return True
+    is_in_use = item.config.getoption("--lab-virtual") or uses_simulation(item)
+    return marker.name == "lab" and is_in_use and _has_our_keys(marker)
+
+
+def _has_our_keys(marker: pytest.Mark) -> bool:
+    return bool(marker.kwargs) and not marker.args and set(marker.kwargs) <= set(KEYS)
+
+
+def _seeds_of(marker: pytest.Mark) -> object:
+    """Return what a marker gives as the number of seeds, or ``None``."""
+    if marker.name == "lab":
+        return _plain(marker.kwargs["seeds"]) if "seeds" in marker.kwargs else None
+    return _plain(marker.args[0]) if len(marker.args) == 1 and not marker.kwargs else None
 
 
 def plan_of(item: Any) -> Plan:
@@ -101,7 +126,7 @@ def plan_of(item: Any) -> Plan:
     from foundation_lab.testing.trial import Trial  # noqa: PLC0415  (as everywhere in the plugin)
 
     config, said = item.config, dict(_said(item))
-    leaks = said.get("leaks", config.getini("lab_leaks"))
+    leaks = said.get("leaks", setting(config, "lab_leaks"))
     _check(leaks in {"allow", "lost", "forbid"}, f"leaks={leaks!r}; give allow, lost or forbid")
     failures = said.get("failures", ())
     replay = config.getoption("--lab-replay")
@@ -143,22 +168,22 @@ def _kinds(without: Any) -> tuple[str, ...]:
 def _said(item: Any) -> Iterator[tuple[str, Any]]:
     """Yield the arguments of the markers, outermost marker first."""
     for marker in reversed(list(item.iter_markers())):
+        if not _is_ours(item, marker):
+            continue
         if marker.name == "seeds":
-            few = len(marker.args) == 1 and not marker.kwargs
             _check(
-                few and _is_count(_plain(marker.args[0])),
+                _is_count(_seeds_of(marker)),
                 f"{_written(marker)}: give a number of seeds, as @pytest.mark.seeds(200)",
             )
-            yield "seeds", _plain(marker.args[0])
-        elif marker.name == "lab":
+            yield "seeds", _seeds_of(marker)
+        else:
             yield from _checked(marker)
 
 
 def _checked(marker: pytest.Mark) -> Iterator[tuple[str, Any]]:
     said = {name: _plain(value) for name, value in marker.kwargs.items()}
-    known = not marker.args and said and set(said) <= set(KEYS)
     _check(
-        known,
+        _has_our_keys(marker),
         f"{_written(marker)}: give some of {', '.join(KEYS)}, "
         "as @pytest.mark.lab(seed=7, seeds=200)",
     )

@@ -9,6 +9,7 @@ import pytest
 
 from foundation_lab.testing.expecting.pending import Attempt, begin_attempt
 from foundation_lab.testing.plugin.long_tracebacks import put_reason_first
+from foundation_lab.testing.plugin.own_names import uses_our_fixture
 from foundation_lab.testing.plugin.plan import (
     asks_for_real_time,
     is_virtual,
@@ -61,11 +62,11 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
 
         run_and_keep(item, plan, nextitem, kept)
     elif config.getoption("--lab-check-determinism"):
-        from foundation_lab.testing.plugin.determinism import check  # noqa: PLC0415
+        from foundation_lab.testing.plugin.determinism.checks import check  # noqa: PLC0415
 
         check(item, plan, nextitem)
     elif config.getoption("--lab-flaky"):
-        from foundation_lab.testing.plugin.determinism import examine  # noqa: PLC0415
+        from foundation_lab.testing.plugin.determinism.checks import examine  # noqa: PLC0415
 
         examine(item, plan, nextitem)
     elif (plan.search or plan.points) and isinstance(item, pytest.Function):
@@ -137,7 +138,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.write_line(RAN_ONCE)
     if not config.getoption("--lab-flaky"):
         return
-    from foundation_lab.testing.plugin.determinism import verdicts  # noqa: PLC0415  (as the others)
+    from foundation_lab.testing.plugin.determinism.checks import verdicts  # noqa: PLC0415  (as the others)
 
     found = verdicts(reports)
     if found:
@@ -200,7 +201,7 @@ def _limits(
     is_unchanged = item.config.getoption("--lab-virtual") and not (
         uses_simulation(item) or asks_for_real_time(item)
     )
-    if not (is_unchanged or "virtual_time" in getattr(item, "fixturenames", ())):
+    if not (is_unchanged or uses_our_fixture(item, "virtual_time")):
         return
     from foundation_lab.testing.plugin.limits import describe_limits  # noqa: PLC0415  (heavy)
 

@@ -58,8 +58,8 @@ def sweep(
 
 def run_and_keep(item: Any, plan: Plan, nextitem: Any, folder: str) -> None:
     """Run a test once, and save its result for another run of pytest."""
-    from foundation_lab.testing.plugin.comparison import outcome  # noqa: PLC0415
-    from foundation_lab.testing.plugin.subprocess_run import keep_round  # noqa: PLC0415
+    from foundation_lab.testing.plugin.determinism.comparison import outcome  # noqa: PLC0415
+    from foundation_lab.testing.plugin.determinism.subprocess_run import keep_round  # noqa: PLC0415
 
     done = run_round(item, plan.trials[0], plan, nextitem)
     keep_round(folder, item.nodeid, done, outcome(done))

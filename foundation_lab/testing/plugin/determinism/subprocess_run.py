@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from foundation_lab.output.scratch import Scratch
+from foundation_lab.testing.plugin.own_names import PLUGIN
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -19,8 +20,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.recording.recording import Recording
     from foundation_lab.testing.plugin.repetitions import Round
-
-PLUGIN = "foundation_lab.testing.plugin"
 
 
 class SubprocessRun:
@@ -90,7 +89,7 @@ class SubprocessRun:
 
 def keep_round(folder: str, nodeid: str, done: Round, outcome: str) -> None:
     """Save the outcome and recordings of a test for the run of pytest that requested them."""
-    from foundation_lab.testing.plugin.comparison import recordings  # noqa: PLC0415
+    from foundation_lab.testing.plugin.determinism.comparison import recordings  # noqa: PLC0415
 
     place = Path(folder) / key(nodeid)
     kept = recordings(done)

@@ -5,13 +5,14 @@ from __future__ import annotations
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any
 
-from foundation_lab.testing.plugin.comparison import (
+from foundation_lab.testing.plugin.determinism.comparison import (
     OTHER_HASHES,
     outcome,
     recordings,
     suspicion,
     what_differs,
 )
+from foundation_lab.testing.plugin.determinism.subprocess_run import subprocess_run_of
 from foundation_lab.testing.plugin.plan import runs_unchanged
 from foundation_lab.testing.plugin.repetitions import (
     Round,
@@ -20,7 +21,6 @@ from foundation_lab.testing.plugin.repetitions import (
     log_reports,
     run_round,
 )
-from foundation_lab.testing.plugin.subprocess_run import subprocess_run_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
