@@ -7,8 +7,9 @@ import logging
 import sys
 import warnings
 from contextlib import ExitStack, contextmanager, suppress
+from itertools import starmap
 from math import inf
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import pytest
 
@@ -19,7 +20,7 @@ from foundation_lab.testing.plugin.search_summary import Verdict
 from foundation_lab.testing.plugin.sweeps import finish, sweep
 from foundation_lab.testing.searching.guidance import Guidance
 from foundation_lab.testing.searching.run import Conditions, Run
-from foundation_lab.testing.searching.search import Search
+from foundation_lab.testing.searching.search import Search, run_in_turns
 from foundation_lab.testing.searching.story import short_story, wait_lines
 from foundation_lab.testing.searching.tracing import new_tracer
 from foundation_lab.testing.watchdog import STANDS_STILL
@@ -29,7 +30,9 @@ if TYPE_CHECKING:
 
     from foundation_lab.testing.plugin.plan import Plan
     from foundation_lab.testing.plugin.repetitions import Round
+    from foundation_lab.testing.searching.failures import Failure
     from foundation_lab.testing.searching.points import Point
+    from foundation_lab.testing.searching.run import Survey
     from foundation_lab.testing.searching.search import Finding, Result
 
 ENDLESS_FACTOR: Final = 20
@@ -78,11 +81,11 @@ def replay(item: Any, plan: Plan, nextitem: Any) -> None:
         with _repeated(item, plan, done) as rounds:
             with suppress(StuckInC):  # the replay shows it again
                 rounds.run_plainly()
-            done, run = rounds.tell(plan.points)
-        missed = [str(point) for point in plan.points if point not in run.outcome().points]
+            done, story, taken = rounds.tell(plan.points)
+        missed = [str(point) for point in plan.points if point not in taken]
         if missed and not done.broken:
             _fail(item, done, NOT_REACHED.format(points=" and ".join(missed)))
-        _add_section(done, "what happened", _story(run))
+        _add_section(done, "what happened", story)
     finish(item, done, nextitem)
 
 
@@ -99,25 +102,46 @@ def _searched(rounds: Rounds, first: Round) -> tuple[Round | None, Verdict]:
     if plain.error is not None:
         return None, Verdict(problem=f"it fails when it is repeated: {plain.outcome().failure}")
     guidance = Guidance(Streams(plan.trials[0].seed).new("search"), plan.without)
-    keeps_going = item.config.getoption("--lab-keep-going")
-    result = Search(rounds.execute, plain, guidance).run(plan.search, keeps_going=keeps_going)
-    verdict = Verdict(result.runs, len(result.findings), result.is_exhausted, _gap(rounds, result))
-    if not result.findings:
-        return None, verdict
-    told = [(finding, *rounds.tell(finding.points)) for finding in result.findings]
-    reported = told[0][1]
+    searches = {rounds: Search(rounds.survey, plain.survey(), guidance, plan.search)}
+    run_in_turns(searches.values(), keeps_going=item.config.getoption("--lab-keep-going"))
+    results = {source: search.result for source, search in searches.items()}
+    found = _findings(results)
+    verdict = Verdict(
+        runs=sum(result.runs for result in results.values()),
+        findings=len(found),
+        is_exhausted=all(result.is_exhausted for result in results.values()),
+        problem="; ".join(filter(None, starmap(_gap, results.items()))),
+    )
+    return _report(item, found, verdict.runs) if found else None, verdict
+
+
+def _findings(results: dict[Rounds, Result]) -> list[tuple[Rounds, Finding]]:
+    """Return one finding for each failure with its rounds, those without notes first."""
+    found = [
+        (rounds, one) for rounds, result in results.items() for one in result.findings.values()
+    ]
+    best: dict[Failure, tuple[Rounds, Finding]] = {}
+    for rounds, finding in sorted(found, key=lambda pair: bool(pair[1].notes)):
+        best.setdefault(finding.failure, (rounds, finding))
+    return list(best.values())
+
+
+def _report(item: Any, found: list[tuple[Rounds, Finding]], runs: int) -> Round:
+    """Return the round of the first finding, with the stories of all."""
+    told = [rounds.tell(finding.points) for rounds, finding in found]
+    reported = told[0].done
     if not (reported.broken or reported.failed_as_expected):
-        _fail(item, reported, NOT_REPEATED.format(result.findings[0].failure))
-    for number, (finding, _, run) in enumerate(told, 1):
+        _fail(item, reported, NOT_REPEATED.format(found[0][1].failure))
+    for number, ((rounds, finding), one) in enumerate(zip(found, told, strict=True), 1):
         title = "what happened" if number == 1 else f"failure {number} of {len(told)}"
-        _add_section(reported, title, _description(rounds, finding, run, result.runs))
-    return reported, verdict
+        _add_section(reported, title, _description(rounds, finding, one.story, runs))
+    return reported
 
 
 def _gap(rounds: Rounds, result: Result) -> str:
     """Return why a search is not conclusive, if it is not."""
     if result.spoiled_by is not None:
-        again = command_of(rounds.item, rounds.plan.trials[0], result.spoiled_by)
+        again = rounds.command(result.spoiled_by)
         return (
             f"after {result.runs} runs it fails without any disturbance, so some state outlives a "
             f"run; create that state in the test or a fixture. The first run that failed: {again}"
@@ -128,13 +152,13 @@ def _gap(rounds: Rounds, result: Result) -> str:
     return ""
 
 
-def _description(rounds: Rounds, finding: Finding, run: Run, runs: int) -> list[str]:
+def _description(rounds: Rounds, finding: Finding, story: list[str], runs: int) -> list[str]:
     count = f"; {finding.runs} of {runs} runs failed in this way" if finding.runs > 1 else ""
     return [
         f"Run {finding.first_run} of the search ended with {finding.failure}{count}.",
-        *_story(run),
+        *story,
         *finding.notes,
-        f"again: {command_of(rounds.item, rounds.plan.trials[0], finding.points)}",
+        f"again: {rounds.command(finding.points)}",
     ]
 
 
@@ -159,6 +183,14 @@ def _fail(item: Any, done: Round, message: str) -> None:
 
 class StuckInC(Exception):
     """A run waited in C code, perhaps for a held thread; real threads would have continued."""
+
+
+class Told(NamedTuple):
+    """A round with pytest's usual reports, its story, and the disturbances that have happened."""
+
+    done: Round
+    story: list[str]
+    taken: tuple[Point, ...]
 
 
 class Rounds:
@@ -193,14 +225,23 @@ class Rounds:
         """
         _, run = self._round(points, tells=False)
         if isinstance(run.error, pytest.fail.Exception) and STANDS_STILL in str(run.error):
-            raise StuckInC(command_of(self.item, self.plan.trials[0], points))
+            raise StuckInC(self.command(points))
         if run.takes_time:
             self._conditions = self._conditions._replace(takes_time=True)
         return run
 
-    def tell(self, points: tuple[Point, ...]) -> tuple[Round, Run]:
+    def survey(self, points: tuple[Point, ...]) -> Survey:
+        """Return what a search learns from a run; see `execute`."""
+        return self.execute(points).survey()
+
+    def tell(self, points: tuple[Point, ...]) -> Told:
         """Run the test with pytest's usual reports, and keep the story."""
-        return self._round(points, tells=True)
+        done, run = self._round(points, tells=True)
+        return Told(done, _story(run), run.outcome().points)
+
+    def command(self, points: tuple[Point, ...]) -> str:
+        """Return the command that repeats a run."""
+        return command_of(self.item, self.plan.trials[0], points)
 
     def _round(self, points: tuple[Point, ...], *, tells: bool) -> tuple[Round, Run]:
         self.count += 1

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from foundation_lab.testing.searching.failures import Failure
-    from foundation_lab.testing.searching.run import Outcome, Run, Taken
+    from foundation_lab.testing.searching.run import Outcome, Survey, Taken
 
 PAUSES: Final = frozenset({"stall", "nap", "delay"})
 """The kinds of disturbance that only take time."""
@@ -55,7 +55,7 @@ class Controls:
         outcome_with: Returns the outcome of a run with disturbances at some points.
     """
 
-    def __init__(self, plain: Run, outcome_with: Callable[[tuple[Point, ...]], Outcome]) -> None:
+    def __init__(self, plain: Survey, outcome_with: Callable[[tuple[Point, ...]], Outcome]) -> None:
         self._plain = plain
         self._outcome_with = outcome_with
 
@@ -85,7 +85,7 @@ class Controls:
         kinds = {point.kind for point in outcome.points}
         if failure.is_hang or len(outcome.points) < 2 or not kinds <= {"expire", *BREAKS}:
             return False
-        callers = self._plain.loop_points.callers.get(_repeated_limit(outcome), ())
+        callers = self._plain.callers.get(_repeated_limit(outcome), ())
         if failure.is_deliberate and failure.function in callers:
             return True
         refusal = next((point for point, _ in self._offered() if point.kind == "refuse"), None)
@@ -119,8 +119,8 @@ class Controls:
         Such a test also fails if the limit expires at once, and either at most other moments, too,
         or in a function that waits for the limited work.
         """
-        line, limits = expiry.subject[1], self._plain.loop_points
-        if line in limits.ran_out:
+        line = expiry.subject[1]
+        if line in self._plain.ran_out:
             return "also runs out in the plain run, only later"
         same_limit = expiry.subject, expiry.actor
         sampled = self._sample([point for point, whose in self._offered() if whose == same_limit])
@@ -128,13 +128,13 @@ class Controls:
         if not controls or controls[0].finding is None:
             return None
         failed = sum(control.finding is not None for control in controls)
-        if failure.function in limits.callers.get(line, ()) or 2 * failed > len(controls):
+        if failure.function in self._plain.callers.get(line, ()) or 2 * failed > len(controls):
             return f"failed the test at {failed} of {len(controls)} arbitrary moments"
         return None
 
     def _needs_only_a_late_thread(self, failure: Failure) -> bool:
         """Return whether the test also fails if a thread is held before its first line."""
-        first_lines = self._plain.thread_points.first_lines
+        first_lines = self._plain.first_lines
         controls = self._sample([Point(site.name, 1) for site in first_lines if site.offers])
         return any(failure.is_like(control.finding) for control in controls)
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection
 
     from foundation_lab.testing.searching.points import Site
-    from foundation_lab.testing.searching.run import Run
+    from foundation_lab.testing.searching.run import Survey
 
 DEPTH: Final = 3
 """The most disturbances in one run. Nearly all known races need one or two."""
@@ -94,18 +94,15 @@ class Guidance:
         self._set_price(situation)
         return (*option.earlier, Point(option.site, nth))
 
-    def learn(self, run: Run) -> None:
+    def learn(self, run: Survey) -> None:
         """Add the points of a run that has passed."""
-        earlier = tuple(taken.point for taken in run.taken)
-        if run.taken:
-            self._count_failures(run.taken[-1].subject, has_failed=run.error is not None)
-        if run.error is not None or len(earlier) >= DEPTH or earlier != run.points:
+        earlier, has_failed = run.outcome.points, run.outcome.failure is not None
+        if earlier:
+            self._count_failures(run.outcome.taken[-1].subject, has_failed=has_failed)
+        if has_failed or len(earlier) >= DEPTH or not run.is_as_planned:
             return
-        threads = run.thread_points
-        threads.mark_shared_lines()
-        repeated, by_several = threads.repeated_lines()
-        is_new_overlap = bool(earlier) and not by_several <= self._repeated_lines
-        self._repeated_lines |= repeated
+        is_new_overlap = bool(earlier) and not run.common_lines <= self._repeated_lines
+        self._repeated_lines |= run.repeated_lines
         self._overlaps += is_new_overlap
         skipped = self._without if run.takes_time else self._without | {"nap"}
         for site in run.sites.values():

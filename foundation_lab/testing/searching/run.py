@@ -74,6 +74,32 @@ class Outcome(NamedTuple):
         return None if self.is_excused else self.failure
 
 
+class Survey(NamedTuple):
+    """All that a search learns from a run. It refers to no object of the run, and can be pickled.
+
+    Attributes:
+        outcome: The result.
+        is_as_planned: Whether exactly the planned disturbances have happened, in their order.
+        sites: The sites that were offered, by kind, place and actor.
+        takes_time: See `Run.takes_time`.
+        repeated_lines: The lines of threads that have run more than once.
+        common_lines: The lines that several threads have run.
+        first_lines: The site of each thread's first hold, in the order of their start.
+        ran_out: The lines of the limits that ran out in full.
+        callers: For each line that has set a limit, the functions that were running then.
+    """
+
+    outcome: Outcome
+    is_as_planned: bool
+    sites: dict[tuple[str, tuple[object, ...], str], Site]
+    takes_time: bool
+    repeated_lines: set[object]
+    common_lines: set[object]
+    first_lines: list[Site]
+    ran_out: set[str]
+    callers: dict[object, set[str]]
+
+
 class Conditions(NamedTuple):
     """What earlier runs have shown of a test.
 
@@ -205,6 +231,23 @@ class Run(HangWatch):
             is_excused=is_excused,
             has_cut_work_short=self.loop_points.has_cut_work_short,
             beyond_the_gil=tuple(self.thread_points.beyond_the_gil),
+        )
+
+    def survey(self) -> Survey:
+        """Return the result of the run, and the points that it has offered."""
+        outcome, threads = self.outcome(), self.thread_points
+        threads.mark_shared_lines()
+        repeated, common = threads.repeated_lines()
+        return Survey(
+            outcome=outcome,
+            is_as_planned=outcome.points == self.points,
+            sites=self.sites,
+            takes_time=self.takes_time,
+            repeated_lines=repeated,
+            common_lines=common,
+            first_lines=threads.first_lines,
+            ran_out=self.loop_points.ran_out,
+            callers=self.loop_points.callers,
         )
 
     # -- points --------------------------------------------------------------------------------

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 from foundation_lab.testing.searching.controls import Controls
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Collection
 
     from foundation_lab.testing.searching.failures import Failure
     from foundation_lab.testing.searching.guidance import Guidance
     from foundation_lab.testing.searching.points import Point
-    from foundation_lab.testing.searching.run import Outcome, Run
+    from foundation_lab.testing.searching.run import Outcome, Survey
 
 
 @dataclass
@@ -40,18 +40,30 @@ class Result:
     """What a search has found.
 
     Attributes:
-        findings: The findings, those without notes first.
+        findings: The findings, by their failure.
         runs: The number of disturbed runs, without those for shrinking.
         is_exhausted: Whether all combinations of disturbances were tried.
         unrepeated: Failures that did not occur again with the same disturbances.
         spoiled_by: The disturbances of a run after which the test failed without any.
     """
 
-    findings: list[Finding] = field(default_factory=list)
+    findings: dict[Failure, Finding] = field(default_factory=dict)
     runs: int = 0
     is_exhausted: bool = False
     unrepeated: list[Failure] = field(default_factory=list)
     spoiled_by: tuple[Point, ...] | None = None
+
+
+def run_in_turns(searches: Collection[Search], *, keeps_going: bool = False) -> None:
+    """Run the searches of one test, so that each has always used the same share of its runs.
+
+    They stop at the first finding without a note, unless `keeps_going`.
+    """
+    while unfinished := [search for search in searches if not search.is_over]:
+        search = min(unfinished, key=lambda one: one.result.runs / one.most_runs)
+        search.try_next()
+        if not keeps_going and any(not one.notes for one in search.result.findings.values()):
+            return
 
 
 class Search:
@@ -61,41 +73,52 @@ class Search:
         execute: Runs the test with disturbances at some points.
         plain: A run without disturbances, which has passed.
         guidance: Chooses the points.
+        most_runs: The number of disturbed runs after which it is over.
+
+    Attributes:
+        result: What it has found so far.
     """
 
     def __init__(
-        self, execute: Callable[[tuple[Point, ...]], Run], plain: Run, guidance: Guidance
+        self,
+        execute: Callable[[tuple[Point, ...]], Survey],
+        plain: Survey,
+        guidance: Guidance,
+        most_runs: int,
     ) -> None:
+        self.result = Result()
+        self.most_runs = most_runs
         self._execute = execute
         self._controls = Controls(plain, self._outcome)
         self._guidance = guidance
-        self._result = Result()
-        self._findings: dict[Failure, Finding] = {}
-        self._outcomes: dict[tuple[Point, ...], Outcome] = {(): plain.outcome()}
+        self._findings = self.result.findings
+        self._outcomes: dict[tuple[Point, ...], Outcome] = {(): plain.outcome}
         self._first_failed: tuple[Point, ...] | None = None
+        self._has_points = True
         guidance.learn(plain)
 
-    def run(self, runs: int, *, keeps_going: bool = False) -> Result:
-        """Try up to `runs` runs; stop at the first finding without a note, unless `keeps_going`."""
-        result = self._result
-        while result.runs < runs and result.spoiled_by is None:
-            points = self._guidance.next_points()
-            if points is None:
-                result.is_exhausted = self._guidance.is_complete
-                break
-            result.runs += 1
-            outcome = self._try(points)
-            if outcome.finding is not None:
-                self._examine(outcome.finding, outcome)
-            if not keeps_going and any(not one.notes for one in self._findings.values()):
-                break
-        result.findings = sorted(self._findings.values(), key=lambda one: bool(one.notes))
-        return result
+    @property
+    def is_over(self) -> bool:
+        """Whether no run or no point is left, or the test fails without disturbances by now."""
+        has_runs = self.result.runs < self.most_runs
+        return not (has_runs and self._has_points and self.result.spoiled_by is None)
+
+    def try_next(self) -> None:
+        """Try the next combination of disturbances, and examine it if the test fails."""
+        points = self._guidance.next_points()
+        if points is None:
+            self._has_points = False
+            self.result.is_exhausted = self._guidance.is_complete
+            return
+        self.result.runs += 1
+        outcome = self._try(points)
+        if outcome.finding is not None:
+            self._examine(outcome.finding, outcome)
 
     def _try(self, points: tuple[Point, ...]) -> Outcome:
         run = self._execute(points)
         self._guidance.learn(run)
-        outcome = self._outcomes[points] = run.outcome()
+        outcome = self._outcomes[points] = run.outcome
         if outcome.failure is None:
             self._first_failed = None
         elif self._first_failed is None:
@@ -104,7 +127,7 @@ class Search:
 
     def _outcome(self, points: tuple[Point, ...]) -> Outcome:
         if points not in self._outcomes:
-            self._outcomes[points] = self._execute(points).outcome()
+            self._outcomes[points] = self._execute(points).outcome
         return self._outcomes[points]
 
     def _examine(self, failure: Failure, outcome: Outcome) -> None:
@@ -124,7 +147,7 @@ class Search:
         if (known is None or not notes) and self._is_confirmed(failure, outcome):
             runs = 1 if known is None else known.runs
             self._findings[failure] = Finding(
-                failure, outcome.points, notes, self._result.runs, runs
+                failure, outcome.points, notes, self.result.runs, runs
             )
 
     def _shrink(self, failure: Failure, outcome: Outcome) -> Outcome:
@@ -144,11 +167,11 @@ class Search:
 
     def _is_confirmed(self, failure: Failure, outcome: Outcome) -> bool:
         """Return whether the test still passes without the disturbances, and fails with them."""
-        if self._execute(()).error is not None:
-            self._result.spoiled_by = self._first_failed or outcome.points
+        if self._execute(()).outcome.failure is not None:
+            self.result.spoiled_by = self._first_failed or outcome.points
             return False
-        if outcome.points and failure.is_like(self._execute(outcome.points).outcome().finding):
+        if outcome.points and failure.is_like(self._execute(outcome.points).outcome.finding):
             return True
-        if failure not in self._result.unrepeated:
-            self._result.unrepeated.append(failure)
+        if failure not in self.result.unrepeated:
+            self.result.unrepeated.append(failure)
         return False
