@@ -1,0 +1,1 @@
+"""How a search repeats a test. Start with `rounds`."""
