@@ -40,6 +40,10 @@ TURN: Final = "its turn"
 class Disturber(Protocol):
     """Decides at each point whether the run is disturbed there, and keeps the story of the run."""
 
+    @property
+    def has_disturbed(self) -> bool:
+        """Whether the run has been disturbed so far."""
+
     def disturbs(
         self, kind: str, place: tuple[object, ...], actor: str, story: str | Callable[[], str]
     ) -> bool:

@@ -6,10 +6,11 @@ run copies of all virtual threads of its parent.
 
 from __future__ import annotations
 
+import gc
 import os
 from contextlib import contextmanager, nullcontext
 from functools import partial, wraps
-from types import SimpleNamespace
+from types import BuiltinMethodType, SimpleNamespace
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 if TYPE_CHECKING:
@@ -70,6 +71,53 @@ class replaced_below_mocks(replaced):  # noqa: N801  (as its base)
         _restore([each for each in self._before if each[:2] not in mocked])
 
 
+class MethodsInC:
+    """The place at which to patch a class that is written in C, and refuses `setattr`."""
+
+    __slots__ = ("__dict__", "_cls")
+    _cls: type
+
+    def __init__(self, cls: type) -> None:
+        (attributes,) = gc.get_referents(vars(cls))
+        object.__setattr__(self, "__dict__", attributes)
+        object.__setattr__(self, "_cls", cls)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        """Replace a method of the class."""
+        import ctypes  # noqa: PLC0415  (not in every build of Python)
+
+        # Caches of the interpreter hold methods without a reference, so none may ever be freed.
+        _KEPT.add(vars(self)[name])
+        vars(self)[name] = value
+        ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))(self._cls)
+
+
+class StoredMethod:
+    """The patch of an attribute in which the instances of a class store a method written in C.
+
+    Reading the attribute returns ``replace(method)``, also in instances that exist already.
+    """
+
+    def __init__(self, cls: type, name: str, replace: Callable[[Any], Any]) -> None:
+        self._name = name
+        self._replace = replace
+        self._of_the_class: Any = vars(cls).get(name)
+
+    def __get__(self, instance: object, owner: type) -> Any:
+        stored = None if instance is None else vars(instance).get(self._name)
+        if stored is not None:
+            return self._replace(stored) if isinstance(stored, BuiltinMethodType) else stored
+        if self._of_the_class is None:
+            raise AttributeError(self._name)
+        return self._of_the_class.__get__(instance, owner)
+
+    def __set__(self, instance: object, method: object) -> None:
+        vars(instance)[self._name] = method
+
+    def __delete__(self, instance: object) -> None:
+        del vars(instance)[self._name]
+
+
 def outermost(block: Callable[[], Iterator[None]]) -> Callable[[], AbstractContextManager[None]]:
     """Make a context manager of a generator; inside of its own block, it does nothing."""
     state, enter = SimpleNamespace(is_open=False), contextmanager(block)
@@ -96,6 +144,7 @@ def _undo_all() -> None:
 
 
 _INHERITED: Final = object()
+_KEPT: Final[set[object]] = set()
 _PENDING: Final[dict[object, Callable[[], object]]] = {}
 
 if hasattr(os, "register_at_fork"):

@@ -43,7 +43,7 @@ def in_a_real_thread(function, *arguments):
     def run(work):
         with (ended := originals.new_lock()):
             originals.start_thread(body, (work, ended))
-            ended.acquire()
+            originals.acquire_really(ended)
 
     return _outcome(run, function, arguments)
 

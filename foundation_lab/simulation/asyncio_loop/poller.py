@@ -121,7 +121,6 @@ class Poller:
         is_of_a_suite: Whether the simulation runs a whole suite that was written for real time.
         awaited_files: The files that loops watch only while they expect an answer.
         unanswered: The files that were watched in vain when nothing was scheduled any more.
-        has_real_locks: Whether the modules of that suite were imported with real locks.
         serves_in_memory: Whether even that suite's servers of asyncio on localhost are in memory.
         is_polling: Whether a watch is being checked.
     """
@@ -135,7 +134,6 @@ class Poller:
         self.is_of_a_suite = False
         self.awaited_files: set[int] = set()
         self.unanswered: list[int] = []
-        self.has_real_locks = False
         self.serves_in_memory = False
         self.is_polling = False
         self._sim = sim
@@ -176,6 +174,12 @@ class Poller:
         upcoming = self._sim.peek()
         self.wake()
         return upcoming
+
+    def watches_the_outside(self) -> bool:
+        """Return whether the clock would wait in real time for a file, a process or a thread."""
+        files = (file for watch in self._watches for file in watch.files())
+        has_holds = any(watch.hold() is not None for watch in self._watches)
+        return has_holds or not all(map(self.peers.is_in_memory, files))
 
     # -- files of event loops, which read all the time and not only when they expect data ---------
 

@@ -78,6 +78,11 @@ class HangWatch:
         self._latest_loop = 0  # its id
         self._noted = 0
 
+    @property
+    def has_disturbed(self) -> bool:
+        """False."""
+        return False
+
     def disturbs(
         self,
         kind: str,  # noqa: ARG002  (Disturber's)

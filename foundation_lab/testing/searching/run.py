@@ -305,6 +305,11 @@ class Run(HangWatch):
 
     # -- what the simulation reports; see `Disturber` --------------------------------------------
 
+    @property
+    def has_disturbed(self) -> bool:
+        """Whether a planned point has been reached."""
+        return bool(self.taken)
+
     def disturbs(
         self, kind: str, place: tuple[object, ...], actor: str, story: str | Callable[[], str]
     ) -> bool:

@@ -10,12 +10,14 @@ import os
 import weakref
 from contextlib import suppress
 from functools import partial
-from multiprocessing.synchronize import SemLock
+from multiprocessing.synchronize import Condition, SemLock
 from subprocess import Popen, TimeoutExpired
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch
+from foundation_lab.virtual_runtime.patches import StoredMethod
+from foundation_lab.virtual_runtime.threads.locks import for_this_thread
 from foundation_lab.virtual_runtime.threads.system_waits import (
     Waits,
     cooperative,
@@ -24,12 +26,15 @@ from foundation_lab.virtual_runtime.threads.system_waits import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
     from foundation_lab.virtual_runtime.patches import Patch
 
 BACKGROUND: Final = 10.0
 """Real seconds for which the clock keeps pace with a child process that no code waits for."""
+
+_REENTRANT: Final = 0
+"""The kind of the semaphore of a `multiprocessing.RLock`."""
 
 
 def process_patches() -> Iterator[Patch]:
@@ -41,7 +46,8 @@ def process_patches() -> Iterator[Patch]:
         yield cooperative(Popen, "_wait", _wait)
         yield cooperative(multiprocessing.process.BaseProcess, "start", _start)
         yield cooperative(multiprocessing.connection.Connection, "_recv_bytes", _receive)
-        yield cooperative(SemLock, "_make_methods", _make_methods)
+        for cls in (SemLock, Condition):
+            yield cls, "acquire", StoredMethod(cls, "acquire", _cooperative_acquire)
         yield cooperative(SemLock, "__enter__", _enter)
 
 
@@ -130,9 +136,8 @@ def _receive(waits: Waits, real: Any, connection: Any, *args: Any) -> Any:
     return real(connection, *args)
 
 
-def _make_methods(_waits: Waits, real: Any, lock: Any) -> None:
-    real(lock)
-    lock.acquire = partial(_acquire, lock._semlock)
+def _cooperative_acquire(method: Any) -> Any:
+    return partial(_acquire, method.__self__)
 
 
 def _enter(_waits: Waits, _real: Any, lock: Any) -> Any:
@@ -142,9 +147,14 @@ def _enter(_waits: Waits, _real: Any, lock: Any) -> Any:
 def _acquire(semaphore: Any, block: bool = True, timeout: float | None = None) -> Any:  # noqa: FBT001, FBT002
     """Acquire a lock of `multiprocessing`, which a process or a virtual thread may hold."""
     waits = Waits.active
-    if not block or waits is None or not waits.can_block():
+    if waits is None or not waits.can_block():
         return semaphore.acquire(block, timeout)
-    ask, hold = partial(semaphore.acquire, block=False), Hold()
+    ask: Callable[[], bool] = partial(semaphore.acquire, block=False)
+    if semaphore.kind == _REENTRANT:
+        ask = for_this_thread(semaphore, ask, semaphore._is_mine)
+    if not block:
+        return ask()
+    hold = Hold()
     hold.limit_to(timeout)
     what = "a lock of multiprocessing"
     return waits.until(ask, timeout, what, hold=lambda: hold if has_workers() else None)

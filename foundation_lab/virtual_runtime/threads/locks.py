@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, NoReturn
 
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import Wait
-from foundation_lab.virtual_runtime.originals import new_lock, running_thread
+from foundation_lab.virtual_runtime.originals import acquire_really, new_lock, running_thread
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -50,9 +50,7 @@ class VirtualLock:
         virtual = scheduler is not None and scheduler.is_here()
         if virtual and self._real.locked() and _is_in_trio():
             virtual = False
-        got = (
-            self._real.acquire(blocking=False) if virtual else self._real.acquire(blocking, timeout)
-        )
+        got = self._try() if virtual else acquire_really(self._real, blocking, timeout)
         if got:
             self._holder = ident_of_running()
         elif scheduler is not None and virtual and blocking and timeout != 0:
@@ -101,9 +99,12 @@ class VirtualLock:
         self._holder = None
         self._waiters.clear()
 
+    def _try(self) -> bool:
+        return acquire_really(self._real, False)  # noqa: FBT003  (faster than a keyword)
+
     def _hand_over_if_free(self) -> None:
         """Serve a thread that began to wait just while a real thread released the lock."""
-        if self._waiters and self._real.acquire(blocking=False):
+        if self._waiters and self._try():
             self.release()
 
     def _wait(self, scheduler: ThreadScheduler, timeout: float) -> bool:
@@ -220,6 +221,38 @@ class EndlessWait(Wait):
         if self.on_release is not None:
             self.on_release()
         return self
+
+
+def for_this_thread(
+    lock: object, attempt: Callable[[], bool], is_held_here: Callable[[], bool]
+) -> Callable[[], bool]:
+    """Make a real reentrant lock, to which all virtual threads are one, tell them apart.
+
+    Args:
+        lock: The lock.
+        attempt: Acquires it without waiting, and returns whether that succeeded.
+        is_held_here: Returns whether this real thread holds it.
+
+    Returns:
+        The function with which the running virtual thread makes an attempt.
+    """
+    scheduler, thread = VirtualLock.scheduler, ident_of_running()
+    if scheduler is None:
+        return attempt
+
+    def own_attempt() -> bool:
+        if (is_held_here() and not has_acquired(lock, thread)) or not attempt():
+            return False
+        scheduler.holders[id(lock)] = thread
+        return True
+
+    return own_attempt
+
+
+def has_acquired(lock: object, thread: int) -> bool:
+    """Return whether a thread was the last to acquire a lock; see `for_this_thread`."""
+    scheduler: Any = VirtualLock.scheduler
+    return bool(scheduler.holders.get(id(lock), scheduler.main_ident) == thread)
 
 
 def ident_of_running() -> int:

@@ -8,7 +8,6 @@ threads wait for them as before.
 
 from __future__ import annotations
 
-import gc
 import time
 from _queue import Empty, SimpleQueue
 from collections import deque
@@ -17,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.simulation.asyncio_loop.poller import Watch
 from foundation_lab.virtual_runtime.clocks.c_functions import is_supported
-from foundation_lab.virtual_runtime.originals import c_api
+from foundation_lab.virtual_runtime.patches import MethodsInC
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
@@ -37,29 +36,10 @@ _WAITERS: Final[dict[int, deque[VirtualLock]]] = {}
 def queue_patches() -> Iterator[Patch]:
     """Yield the replacements of the methods, if this interpreter allows them."""
     if is_supported():
-        methods = _MethodsOfTheQueue()
+        methods = MethodsInC(SimpleQueue)
         yield methods, "get", _get
         yield methods, "put", _put
         yield methods, "put_nowait", _put
-
-
-class _MethodsOfTheQueue:
-    """The attributes of the class, which Python does not let programs set directly."""
-
-    def __init__(self) -> None:
-        (attributes,) = gc.get_referents(vars(SimpleQueue))
-        object.__setattr__(self, "__dict__", attributes)
-
-    def __setattr__(self, name: str, value: object) -> None:
-        import ctypes  # noqa: PLC0415  (not in every build of Python)
-
-        # Caches of the interpreter hold methods without a reference, so none may ever be freed.
-        _KEPT.add(vars(self)[name])
-        vars(self)[name] = value
-        ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", c_api))(SimpleQueue)
-
-
-_KEPT: Final[set[object]] = set()
 
 
 def _put(queue: Any, item: object, block: bool = True, timeout: float | None = None) -> None:  # noqa: FBT001, FBT002

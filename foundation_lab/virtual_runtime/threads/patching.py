@@ -38,10 +38,7 @@ from foundation_lab.virtual_runtime.threads.locks import (
     VirtualRLock,
     ident_of_running,
 )
-from foundation_lab.virtual_runtime.threads.older_locks import (
-    wrap_locks_of_plugins,
-    wrap_older_locks,
-)
+from foundation_lab.virtual_runtime.threads.older_locks import lock_patches
 from foundation_lab.virtual_runtime.threads.older_queues import queue_patches
 from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT, ThreadScheduler
@@ -75,8 +72,8 @@ def virtual_threads(
     `concurrent.futures.ThreadPoolExecutor`. In `threading`, it patches `Thread`, `local`,
     `get_ident`, `Lock` and `RLock`, and with them `Condition`, `Event`, `Semaphore`, `Barrier` and
     `Timer`. Names imported directly, as with ``from threading import Lock``, are patched too. Locks
-    created before the block stay real. A wait for such a lock blocks in real time, so create locks
-    and queues inside the block.
+    created before the block stay real, except in `virtual_time`. A wait for such a lock blocks in
+    real time, so create locks and queues inside the block.
 
     - Each thread is a process with a name and a context. While the main program blocks, the
       simulation runs. A process of the simulation must not block.
@@ -145,14 +142,10 @@ def locks_for_all_threads() -> Iterator[None]:
     """Make the locks and queues created in the block work with real and virtual threads.
 
     Modules create locks, queues and thread pools when they are imported, before virtual threads are
-    in use. Those of modules that are loaded already, such as plugins of pytest, are wrapped.
+    in use.
     """
     keep_trio_real()
-    with (
-        replaced(_patches_for_all_threads()),
-        replaced(PRIMITIVES.patches()),
-        wrap_locks_of_plugins(),
-    ):
+    with replaced(_patches_for_all_threads()), replaced(PRIMITIVES.patches()):
         yield
 
 
@@ -173,8 +166,6 @@ def _start(real: Any, thread: Any) -> None:
         return
     if Waits.active is None:
         _refuse_if_blocking(thread)
-    else:
-        wrap_older_locks(Waits.active)
     context = _context_of(thread)
 
     def body() -> None:
@@ -304,6 +295,7 @@ def _fresh_state(scheduler: ThreadScheduler) -> list[Patch]:
 
 def _replacements() -> Iterator[Patch]:
     yield from _patches_for_all_threads()
+    yield from lock_patches()
     yield _thread, "allocate_lock", VirtualLock
     yield _thread, "get_ident", ident_of_running
     yield _thread, "start_new_thread", _start_new_thread

@@ -7,6 +7,7 @@ import concurrent.futures.thread as pools
 import threading
 from collections import deque
 from itertools import count, filterfalse
+from math import inf
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary, WeakSet
 
@@ -20,6 +21,7 @@ from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.loop import Idle
 from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch, poller_of
 from foundation_lab.simulation.kernel.process import MainProgramError, Process
+from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.simulation.kernel.waiting import describe_event
 from foundation_lab.virtual_runtime.clocks.dispatch import real
 from foundation_lab.virtual_runtime.originals import running_thread
@@ -45,6 +47,12 @@ GENERATIONS = 10
 A timer that starts itself again would otherwise keep the block open forever.
 """
 
+LAST_INSTANTS = 100
+"""Times that the clock may advance at the end of a disturbed run, before its threads are ended.
+
+A thread that is about to finish needs a few. One that polls forever uses them up in milliseconds.
+"""
+
 REFUSALS = 100
 """Times that a terminated thread may try to wait again before it is abandoned."""
 
@@ -65,6 +73,7 @@ class ThreadScheduler:
         names: Names of all threads by identifier, also after their end.
         main_ident: Identifier of the real thread that runs the main program and all virtual ones.
         sent_exceptions: By identifier, the exception that a thread raises after its present wait.
+        holders: By the `id` of a real reentrant lock, the thread that acquired it last.
         switches: How often a thread was resumed, or has returned control.
         time_slices: Interrupts code that computes for long; only in a suite.
         pools: Pools that have started threads.
@@ -89,9 +98,11 @@ class ThreadScheduler:
         self.main_ident = running_thread()
         self.names: dict[int | None, str] = {}
         self.sent_exceptions: dict[int, Any] = {}
+        self.holders: dict[int, int] = {}
         self.switches = 0
         self.time_slices: TimeSlices | None = None
         self._processes: dict[Process, threading.Thread | None] = {}
+        self._inherited: list[Process] = []  # the threads of earlier blocks
         self._lasting: dict[Process, Any] = {}
         self.pools: WeakSet[Any] = WeakSet()
         self._ends: WeakKeyDictionary[threading.Thread, Any] = WeakKeyDictionary()
@@ -291,22 +302,51 @@ class ThreadScheduler:
         self.keeps_idle = False
 
     def join_all(self) -> None:
-        """Wait for all threads but daemons, and end the idle threads of pools."""
+        """Wait for all threads but daemons, and end the idle threads of pools.
+
+        After a disturbance, which may have kept the test from stopping its threads, the wait ends
+        after `LAST_INSTANTS`, or when only something outside of the simulation could end it.
+        """
         self.is_closing = True
         in_use = [pool for pool in self.pools if not pool._shutdown]
         with replaced([(pools, "_shutdown", True)]):
             for work in list(pools._threads_queues.values()):
                 work.put(None)
-            # In real time, the end of a test would not wait for any thread.
-            for _ in range(1 if poller_of(self.sim).is_of_a_suite else GENERATIONS):
-                self._join_present()
+            if not self._is_disturbed() or self._let_threads_finish():
+                # In real time, the end of a test would not wait for any thread.
+                for _ in range(1 if poller_of(self.sim).is_of_a_suite else GENERATIONS):
+                    self._join_present()
         for pool in in_use:
             pool._shutdown = False  # the ended threads have set it
+
+    def _is_disturbed(self) -> bool:
+        return self.sim.disturber is not None and self.sim.disturber.has_disturbed
+
+    def _let_threads_finish(self) -> bool:
+        """Run the simulation for `LAST_INSTANTS`; return whether a join would now end at once.
+
+        A join also ends at once in a deadlock, which it reports.
+        """
+        poller = poller_of(self.sim)
+        for _ in range(LAST_INSTANTS):
+            if not any(map(self._is_awaited, self._processes)):
+                return True
+            poller.poll()
+            upcoming = poller.peek()
+            if upcoming == inf:
+                return not poller.watches_the_outside()
+            has_passed = self.sim.wait("the threads to end")
+            Timer(self.sim, upcoming, has_passed.succeed, last=True)
+            self.block(has_passed)
+        return False
+
+    def _is_awaited(self, process: Process) -> bool:
+        return process.is_alive and not process.daemon and process not in self._lasting
 
     def _join_present(self) -> None:
         """Wait for the threads that exist now, except for daemons and lasting ones."""
         for process, thread in list(self._processes.items()):
-            if process.is_alive and not process.daemon and process not in self._lasting:
+            if self._is_awaited(process):
                 # The thread that manages a pool of processes ends only with the pool.
                 managed = getattr(thread, "executor_reference", lambda: None)()
                 if managed is not None:
@@ -327,7 +367,9 @@ class ThreadScheduler:
     def _end_threads(self, run_alone: Callable[..., None]) -> None:
         self.is_ending = True
         self._lasting = {each: body for each, body in self._lasting.items() if each.is_alive}
-        kept = {*self._lasting, *filter(_is_idle, self._processes if self.keeps_idle else ())}
+        # The next run of a search must not meet the threads that a disturbance has left behind.
+        may_stay = self._inherited if self._is_disturbed() else self._processes
+        kept = {*self._lasting, *filter(_is_idle, may_stay if self.keeps_idle else ())}
         present = self._processes.copy()
         for process, thread in present.items():
             if not process.is_alive or process in kept:
@@ -345,6 +387,7 @@ class ThreadScheduler:
             pool._idle_semaphore = threading.Semaphore(0)
         self.is_closing = False
         self._processes = {each: thread for each, thread in self._processes.items() if each in kept}
+        self._inherited = list(self._processes)
         if kept:
             _SCHEDULERS[self.sim] = self
 

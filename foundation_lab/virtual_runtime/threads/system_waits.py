@@ -13,7 +13,7 @@ import select
 import selectors
 import socketserver
 import sys
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any, ClassVar, Final
@@ -56,8 +56,6 @@ def system_waits(sim: Simulation, block: Callable[[Any], object]) -> Iterator[Wa
             waits.poller.peers.has_started_processes = False
             for watch in waits.children:
                 waits.poller.remove(watch)
-            if waits.older_locks is not None:
-                waits.older_locks.close()
 
 
 class Waits:
@@ -66,7 +64,6 @@ class Waits:
     Attributes:
         active: The instance of the present block.
         children: A watch for each process that the block has started.
-        older_locks: Restores the locks of modules, once they are wrapped; see `older_locks`.
     """
 
     active: ClassVar[Waits | None] = None
@@ -76,7 +73,6 @@ class Waits:
         self.block = block
         self.poller = poller_of(sim)
         self.children: list[Watch] = []
-        self.older_locks: ExitStack | None = None
         self._thread = running_thread()
         self._unanswered: dict[tuple[int, ...], Hold] = {}
 

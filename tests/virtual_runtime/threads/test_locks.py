@@ -200,12 +200,12 @@ def test_lock_is_free_and_has_no_waiters_after_a_fork(sim, kind):
 
 
 def test_lock_that_is_released_just_after_the_first_attempt_is_granted(sim):
-    def fail_once(blocking):
-        lock._real = real
+    def fail_once():
+        del lock._try
         return False
 
     lock = threading.Lock()
-    real, lock._real = lock._real, SimpleNamespace(acquire=fail_once, locked=lambda: True)
+    lock._try = fail_once
     assert (lock.acquire(timeout=5), sim.now) == (True, 0)
 
 

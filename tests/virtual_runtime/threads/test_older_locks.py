@@ -1,9 +1,7 @@
-"""Locks that virtual time did not create: those of the user's modules, and those of files."""
+"""Locks that virtual time did not create: those that are older, and those of files."""
 
 # lab: allow-sleep-in-file every sleep is on the virtual clock
 
-import argparse
-import copy
 import subprocess
 import sys
 import threading
@@ -19,7 +17,7 @@ from foundation_lab.errors import DeadlockError
 from foundation_lab.simulation.asyncio_loop.poller import Hold
 from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime.threads import older_locks
-from tests.virtual_runtime.blocks import in_a_real_thread, in_a_thread, started, suite
+from tests.virtual_runtime.blocks import in_a_real_thread, in_a_thread, started
 
 pytest.importorskip("greenlet")
 
@@ -40,13 +38,7 @@ class Stock:
         self.changed = threading.Condition(self.guard)
 
 
-class Lazy:
-    @property
-    def __dict__(self):
-        READ.append(self)
-
-
-stock, lazy, READ = Stock(), Lazy(), []
+stock = Stock()
 """
 
 
@@ -82,13 +74,11 @@ def test_a_lock_of_a_module_excludes_virtual_threads(shop, name):
         with virtual_time(Simulation()):
             assert ends_of(lock, lock, lock) == [60, 120, 180]
         assert lock() is before
-    assert shop.READ == []
 
 
 def test_all_references_to_a_lock_exclude_each_other(shop):
     with virtual_time(Simulation()):
         ends = ends_of(lambda: shop.HIDDEN[0], lambda: shop.SAME, lambda: shop.LOCK)
-        assert copy.copy(shop.LOCK).locked() is False
     assert ends == [60, 120, 180]
 
 
@@ -132,21 +122,6 @@ def test_a_condition_releases_a_lock_of_a_module(shop, is_older):
         assert sim.now == 5
 
 
-def test_a_lock_that_the_program_has_replaced_is_not_restored(shop):
-    with virtual_time(Simulation()):
-        ends_of(lambda: shop.LOCK)
-        new = shop.LOCK = threading.Lock()
-    assert shop.LOCK is new
-
-
-def test_a_lock_has_one_wrapper_for_all_its_names_and_for_all_threads(shop):
-    real = shop.LOCK
-    with virtual_time(Simulation()):
-        wrappers = [in_a_thread(getattr, shop, name) for name in ("LOCK", "SAME")]
-    assert wrappers[0] is wrappers[1] is not real
-    assert shop.SAME is real
-
-
 def test_a_real_thread_uses_the_real_lock(shop):
     with virtual_time(Simulation()) as sim:
         started(int).join()
@@ -156,28 +131,6 @@ def test_a_real_thread_uses_the_real_lock(shop):
             with pytest.raises(ValueError, match="timeout"):
                 shop.LOCK.acquire(timeout=-2)
     assert sim.now == 0
-
-
-@pytest.mark.parametrize(
-    ("name", "file"),
-    [("shop", "/lib/site-packages/shop.py"), ("json.shop", __file__), ("pluggy.shop", __file__)],
-    ids=["library", "standard library", "tool"],
-)
-def test_locks_of_other_code_than_the_users_are_not_wrapped(shop, name, file):
-    shop.__name__, shop.__file__, real = name, file, shop.LOCK
-    with virtual_time(Simulation()):
-        assert in_a_thread(lambda: shop.LOCK) is real
-
-
-def test_locks_in_imported_classes_modules_and_standard_objects_are_not_wrapped(shop):
-    real = threading.Lock()
-    shop.Imported = type("Imported", (), {"__module__": "library"})
-    shop.library, shop.options = type("Lazy", (ModuleType,), {})("library"), argparse.Namespace()
-    places = shop.Imported, shop.library, shop.options
-    for place in places:
-        place.lock = real
-    with virtual_time(Simulation()):
-        assert in_a_thread(lambda: [place.lock for place in places]) == [real] * 3
 
 
 def test_real_threads_hold_the_clock_while_a_lock_of_a_module_is_awaited(shop, wall, monkeypatch):
@@ -194,10 +147,36 @@ def test_the_holder_of_an_rlock_may_acquire_it_again_after_the_first_thread_has_
         shop.RLOCK.release()
 
 
-def test_a_suite_wraps_no_locks(shop):
-    real = shop.LOCK
-    with suite():
-        assert in_a_thread(lambda: shop.LOCK) is real
+def test_a_condition_gets_its_lock_back_only_after_the_notifier_has_released_it(shop):
+    def notify():
+        with pytest.raises(RuntimeError, match="un-acquired"):
+            changed.notify()
+        with changed:
+            changed.notify()
+            time.sleep(5)
+
+    changed = shop.stock.changed
+    with virtual_time(Simulation()) as sim, changed, changed:
+        started(notify)
+        time.sleep(1)
+        changed.wait()
+        assert sim.now == 6
+
+
+def test_a_tool_waits_for_its_lock_in_real_time(shop):
+    tool = {"__name__": "coverage.data", "LOCK": shop.LOCK}
+    with virtual_time(Simulation()) as sim, shop.LOCK:
+        started(int).join()
+        assert eval("LOCK.acquire(timeout=1e-6)", tool) is False
+    assert sim.now == 0
+
+
+def test_the_classes_of_locks_get_their_methods_back(shop):
+    classes = type(shop.LOCK), type(shop.RLOCK), threading.Condition
+    before = [dict(vars(each)) for each in classes]
+    with virtual_time(Simulation()):
+        pass
+    assert [dict(vars(each)) for each in classes] == before
 
 
 # -- Files -----------------------------------------------------------------------------------------
