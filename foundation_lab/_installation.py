@@ -6,14 +6,14 @@ installer would look that name up in a package index, where it may belong to ano
 
 from __future__ import annotations
 
-import os
 import re
-import shlex
 import shutil
 import sys
 from contextlib import suppress
 from importlib.util import find_spec
 from pathlib import Path
+
+from foundation_lab._shell import command_line
 
 _PROJECT = "foundation-lab"
 _PYPROJECT = Path(__file__).parents[1] / "pyproject.toml"
@@ -21,8 +21,6 @@ _PYPROJECT = Path(__file__).parents[1] / "pyproject.toml"
 
 _NAME = re.compile(r"[\w.-]+")
 _EXTRA = re.compile(r"""extra == ['"]([\w.-]+)['"]""")
-_PLAIN_ON_WINDOWS = re.compile(r"[\w.:\\/-]+")
-"""Arguments that need no quotes there. ``>`` in a requirement would redirect the output."""
 
 
 def missing(package: str, extra: str, *, alone: bool = False) -> str:
@@ -43,13 +41,15 @@ def missing(package: str, extra: str, *, alone: bool = False) -> str:
 def how_to_install(*requirements: str) -> str:
     """Return ``run:`` and the command that installs requirements such as ``psutil>=6``."""
     python = sys.executable or "python"  # empty in an embedded interpreter
-    with_pip = _command(python, "-m", "pip", "install", *requirements)
+    with_pip = command_line(python, "-m", "pip", "install", *requirements)
     if find_spec("pip") is not None:
         command = with_pip
     elif shutil.which("uv") is None and find_spec("ensurepip") is not None:
-        command = f"{_command(python, '-m', 'ensurepip')} && {with_pip}"
+        # Windows PowerShell lacks &&; the cells of a notebook use cmd.exe.
+        then = "\n" if sys.platform == "win32" and not _is_kernel() else " && "
+        command = command_line(python, "-m", "ensurepip") + then + with_pip
     else:
-        command = _command("uv", "pip", "install", "--python", python, *requirements)
+        command = command_line("uv", "pip", "install", "--python", python, *requirements)
     # `%pip` would fail in a kernel without pip.
     return f"run in a cell: !{command}" if _is_kernel() else f"run: {command}"
 
@@ -65,7 +65,7 @@ def program(name: str) -> str:
     found = shutil.which(name)
     if own is None or (found is not None and Path(own).samefile(found)):
         return name
-    return _command(own)
+    return command_line(own)
 
 
 def _requirements(extra: str) -> list[str]:
@@ -84,13 +84,6 @@ def _requirements(extra: str) -> list[str]:
         return []
     parts = (line.partition(";") for line in lines)
     return [wanted.strip() for wanted, _, marker in parts if extra in _EXTRA.findall(marker)]
-
-
-def _command(*words: str) -> str:
-    """Return a command line for the usual shell of this system."""
-    if os.name != "nt":
-        return shlex.join(words)
-    return " ".join(word if _PLAIN_ON_WINDOWS.fullmatch(word) else f'"{word}"' for word in words)
 
 
 def _is_kernel() -> bool:

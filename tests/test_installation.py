@@ -16,7 +16,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from foundation_lab import _installation
+from foundation_lab import _installation, _shell
 from foundation_lab._installation import how_to_install, missing, program
 from foundation_lab.errors import MissingExtra
 
@@ -66,14 +66,14 @@ def test_command_for_a_notebook_is_a_cell(environment, monkeypatch):
     environment("uv")
     shell = SimpleNamespace(kernel=object())
     monkeypatch.setitem(sys.modules, "IPython", SimpleNamespace(get_ipython=lambda: shell))
-    assert how_to_install("a") == f"run in a cell: !uv pip install --python '{PYTHON}' a"
+    assert how_to_install("a") == f'run in a cell: !uv pip install --python "{PYTHON}" a'
     del shell.kernel  # IPython in a terminal
     assert how_to_install("a").startswith("run: uv ")
 
 
 def test_command_for_windows_has_double_quotes(environment, monkeypatch):
     environment("pip")
-    monkeypatch.setattr(_installation, "os", SimpleNamespace(name="nt"))
+    monkeypatch.setattr(_shell, "_is_windows", lambda: True)
     monkeypatch.setattr(sys, "executable", r"C:\My Work\python.exe")
     assert how_to_install("a>=1") == r'run: "C:\My Work\python.exe" -m pip install "a>=1"'
 

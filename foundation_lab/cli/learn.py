@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from foundation_lab._shell import quoted
 from foundation_lab.cli.app import AsJson, Force, app, examples, print_json, refuse, say, show
 from foundation_lab.cli.importing import ReadingOptions, read_files
 from foundation_lab.cli.output_files import load_recording
@@ -96,7 +97,7 @@ def learn(
     if saved is None:
         say("note: nothing was saved; add --out FILE")
     else:
-        say(f"saved; try it with: foundation-lab run {saved} --variant more_load")
+        say(f"saved; try it with: foundation-lab run {quoted(saved)} --variant more_load")
 
 
 def require_sample_rate(sample_rate: float | None) -> None:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
 from foundation_lab._installation import program
+from foundation_lab._shell import quoted
 from foundation_lab.cli.app import app, examples, refuse, show
 from foundation_lab.cli.output_files import created
 
@@ -53,7 +53,7 @@ def new(
         contents[folder / _SETTINGS] = (_STARTER / f"{_SETTINGS}.txt").read_bytes()
     for path in _created_together(folder, contents):
         show(path)
-    notebook, scenario, test = (shlex.quote(path.as_posix()) for path in files)
+    notebook, scenario, test = map(quoted, files)
     show(f"\nRun it:   {program('foundation-lab')} run {scenario}")
     show(f"Test it:  {program('pytest')} {test}")
     show(f"Next:     {program('jupyter')} lab {notebook}")

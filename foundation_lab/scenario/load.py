@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from pydantic import ValidationError
 
+from foundation_lab._shell import quoted
 from foundation_lab.errors import InvalidFile, nearest
 from foundation_lab.output.reservation import expanded
 from foundation_lab.recording.storage.forks import require_threads
@@ -216,7 +217,7 @@ def _located(document: Document, path: DataPath, name: str) -> Path:
     file = folder / name if in_file else expanded(name)
     if in_file and not file.resolve().is_relative_to(folder.resolve()):
         message = f"{shortened(name)} lies outside of the scenario's folder"
-        hint = f"copy it there, or name it yourself with --set '{dotted(path)}={name}'"
+        hint = f"copy it there, or name it yourself with --set {quoted(f'{dotted(path)}={name}')}"
     elif not (file.is_file() or (path[-1] == "recording" and file.is_dir())):
         near = nearest(file.name, (each.name for each in file.parent.glob("*")))
         message = f"there is no file {shortened(str(file))}"

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import os
 import re
-import shlex
 from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakKeyDictionary
 
+from foundation_lab._shell import command_line, relative_path
 from foundation_lab.testing.configuration import current
 
 if TYPE_CHECKING:
@@ -132,9 +131,9 @@ def command(test: str, trial: Trial | None = None, points: Iterable[object] = ()
     path, *names = test.split("::", 1)
     if folders is not None:
         root, here = folders
-        path = os.path.relpath(root / path, here)
-    how = "" if trial is None else f" --lab-replay={'+'.join(map(str, (trial, *points)))}"
-    return f"pytest {shlex.quote('::'.join([path, *names]))}{how}"
+        path = relative_path(root / path, here).as_posix()
+    how = [] if trial is None else [f"--lab-replay={'+'.join(map(str, (trial, *points)))}"]
+    return command_line("pytest", "::".join([path, *names]), *how)
 
 
 def command_for(test: str, sim: Simulation) -> str:

@@ -14,6 +14,7 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab._shell import quoted
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.kernel.process import MainProgramError, Process
 from foundation_lab.testing.expecting.failure_message import waiting_processes
@@ -291,7 +292,7 @@ class Watchdog:
                 *describe_stack(stack),
                 *waiting_tasks(),
                 WAITS if part.is_blocked else remedy,
-                f"to skip it: --deselect={part.name}",
+                f"to skip it: --deselect={quoted(part.name)}",
                 *(waiting_processes(self.sim, most=5) if self.sim and self.sim.blocked() else ()),
             ]
         )

@@ -107,7 +107,7 @@ def test_traffic_file_outside_the_scenario_folder_is_rejected(tmp_path: Path, na
     assert found.path == "workloads.web.arrivals.file"
     assert found.message.endswith("lies outside of the scenario's folder")
     assert found.line == line_of(path, "kind: file")
-    assert f"--set 'workloads.web.arrivals.file={name}'" in found.hint
+    assert f"--set workloads.web.arrivals.file={name}" in found.hint
 
 
 def test_symlink_to_a_file_outside_the_scenario_folder_is_rejected(tmp_path: Path) -> None:

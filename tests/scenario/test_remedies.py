@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 
 import pytest
 
@@ -30,7 +31,7 @@ def test_override_begins_a_list_and_appends_to_it() -> None:
 )
 def test_override_in_a_hint_works(path: str, value: str) -> None:
     (problem,) = problems(f"{path}={value}")
-    (remedy,) = re.findall(r"--set '(.*)'", problem.hint)
+    (remedy,) = shlex.split(problem.hint.partition("--set ")[2])
     assert small(remedy.replace("…", value)) != small()
 
 
@@ -100,7 +101,7 @@ def test_another_kind_is_suggested_only_if_it_does_the_same_job(override: str, h
 
 def test_index_beyond_a_list_names_the_one_that_appends() -> None:
     (problem,) = problems(f"faults[0]={OUTAGE}", f"faults[5]={OUTAGE}")
-    assert problem.hint.endswith("add an entry: --set 'faults[1]=…'")
+    assert problem.hint.endswith('add an entry: --set "faults[1]=…"')
 
 
 @pytest.mark.parametrize(

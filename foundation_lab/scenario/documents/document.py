@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from pydantic import BaseModel, ValidationError
 from pydantic.json_schema import GenerateJsonSchema
 
+from foundation_lab._shell import quoted
 from foundation_lab.errors import InvalidFile, nearest
 from foundation_lab.output.reservation import expanded
 from foundation_lab.scenario.documents.diagnostics import (
@@ -339,27 +340,32 @@ def _replaced(node: Node, path: DataPath, steps: list[str], value: Node, place: 
         if index >= length:
             hint = f"{here} is a list of {length}, counted from 0"
             if step.isdecimal():
-                hint += f"; add an entry: --set '{here}[{length}]={_nested(rest)}'"
+                hint += f"; add an entry: {_set_option(f'{here}[{length}]', rest)}"
             message = f"there is no entry {shortened(str(step))}"
             raise InvalidFile(Problem.at(place, message, hint, path=(*path, step)))
         entries[index] = _replaced(entries[index], (*path, index), rest, value, place)
         return replace(node, content=entries)
     if not isinstance(node.content, dict):
         message = f"{here} is {shortened(node.content)}, which has no keys"
-        hint = f"set all of it: --set '{here}={_nested(steps)}'"
+        hint = f"set all of it: {_set_option(here, steps)}"
         raise InvalidFile(Problem.at(place, message, hint, path=(*path, step)))
     if len(path) == 2 and path[0] == "services":
         step = _name_in_use(step, node.content)
     begins_list = rest == ["0"] and isinstance(rest[0], _Index)
     if step not in node.content and rest and not begins_list:
         missing, known = (*path, step), tuple(node.content)
-        whole = f"set all of it: --set '{dotted(missing)}={_nested(rest)}'"
+        whole = f"set all of it: {_set_option(dotted(missing), rest)}"
         hint = suggestion(step, known) or whole
         message = f"there is no key {shortened(step)}"
         raise InvalidFile(Problem.at(place, message, hint, path=missing, known=known))
     inner = node.content.get(step, Node(place, None))
     content = {**node.content, str(step): _replaced(inner, (*path, step), rest, value, place)}
     return replace(node, content=content, keys={step: place, **node.keys})
+
+
+def _set_option(path: str, keys: list[str]) -> str:
+    """Return the option that sets a path to nested mappings with these keys."""
+    return f"--set {quoted(f'{path}={_nested(keys)}')}"
 
 
 def _with_mappings(root: Node, steps: list[str], place: Place) -> Node:

@@ -21,6 +21,7 @@ class Limit(Enum):
         "on the speed of the machine"
     )
     PROCESSES = "other processes run in real time, and the first 2 s of a wait take no virtual time"
+    WINDOWS_PROCESSES = "on Windows, asyncio cannot start subprocesses; subprocess.run can"
     REAL_CLOCKS = "file times, and clocks of C code and of other processes, are real"
     MEMORY_SERVERS = (
         "servers of asyncio that listen on all addresses or on another host than localhost are in "

@@ -26,6 +26,7 @@ else:
 async def start_child(loop: Any, *args: Any, **options: Any) -> Any:
     """Start a child process, whose end the poller detects; return its transport."""
     if os.name != "posix":
+        MET.add(Limit.WINDOWS_PROCESSES)
         message = "the virtual loop starts no subprocesses on Windows: use subprocess.run"
         raise NotImplementedError(message)
     MET.add(Limit.PROCESSES)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -11,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal
 import pytest
 from _pytest.runner import runtestprotocol
 
+from foundation_lab._shell import quoted
 from foundation_lab.testing.plugin.plan import plan_of, runs_unchanged
 
 if TYPE_CHECKING:
@@ -123,7 +123,7 @@ def command_of(item: Any, trial: Trial, points: Collection[object] = ()) -> str:
     if runs_unchanged(item) and not points:  # disturbances imply it
         words.append("--lab-virtual")
     values = {name: item.config.getoption(name) for name in ("--lab-start", "--lab-read-cost")}
-    words += [shlex.quote(f"{name}={value}") for name, value in values.items() if value is not None]
+    words += [quoted(f"{name}={value}") for name, value in values.items() if value is not None]
     return " ".join(words)
 
 

@@ -78,10 +78,10 @@ def test_override_of_an_unknown_key_is_rejected_with_a_suggestion(write: Write) 
     ("override", "path", "message", "hint"),
     [
         ("service.db.x=1", "service", "there is no key 'service'", "did you mean 'services'?"),
-        ("qqq.x=1", "qqq", "there is no key 'qqq'", "--set 'qqq={x: …}'"),
+        ("qqq.x=1", "qqq", "there is no key 'qqq'", '--set "qqq={x: …}"'),
         ("faults[1].start=1", "faults.1", "there is no entry '1'", "a list of 1"),
         ("faults.x=1", "faults.x", "there is no entry 'x'", "a list of 1"),
-        ("faults[0].end.x=1", "faults[0].end.x", "faults[0].end is 2.5", "'faults[0].end={x: …}'"),
+        ("faults[0].end.x=1", "faults[0].end.x", "faults[0].end is 2.5", '"faults[0].end={x: …}"'),
         ("nothing", "", "not an override", "write a path"),
         ("a b=1", "", "not an override", "write a path"),
         ("\udcff=1", "", "not an override", "write a path"),

@@ -509,15 +509,15 @@ def test_the_command_appears_once_and_works_from_this_folder(
         "            sim.telemetry.emit('kit.told')\n"
     )
     outside = run_pytest(pytester)
-    outside.stdout.fnmatch_lines(["again: pytest 'some tests/test_shop.py::test_it?a b]' --lab-r*"])
+    outside.stdout.fnmatch_lines(['again: pytest "some tests/test_shop.py::test_it?a b]" --lab-r*'])
     assert outside.stdout.str().count("again: pytest") == 1
     pytester.chdir()
     with pytest.MonkeyPatch.context() as patches:
         patches.chdir(folder)
         inside = run_pytest(pytester)
-        inside.stdout.fnmatch_lines(["again: pytest 'test_shop.py::test_it?a b]' --lab-replay=12"])
+        inside.stdout.fnmatch_lines(['again: pytest "test_shop.py::test_it?a b]" --lab-replay=12'])
         again = run_pytest(pytester, "test_shop.py::test_it[a b]", "--lab-replay=13")
-    told = "again: pytest 'test_shop.py::test_it[a b]' --lab-replay=13"
+    told = 'again: pytest "test_shop.py::test_it[a b]" --lab-replay=13'
     assert again.stdout.str().count(told) == 1
 
 
