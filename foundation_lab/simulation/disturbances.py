@@ -79,6 +79,9 @@ class Disturber(Protocol):
     def after_callback(self, loop: VirtualLoop, handle: Any) -> None:
         """Report that it has done so. The loop may be blocked here."""
 
+    def exception_logged(self, context: dict[str, Any]) -> None:
+        """Report what the exception handler of a loop receives."""
+
     def thread_added(self) -> None:
         """Report that the caller has started a virtual thread, or resumed a parked one."""
 

@@ -499,6 +499,12 @@ class VirtualLoop(_Loop):
 
     # -- unhandled exceptions ------------------------------------------------------------------
 
+    def call_exception_handler(self, context: dict[str, Any]) -> None:
+        """Pass an unhandled exception to the handler, and to a search."""
+        if self.sim.disturber is not None:
+            self.sim.disturber.exception_logged(context)
+        super().call_exception_handler(context)
+
     def default_exception_handler(self, context: dict[str, Any]) -> None:
         """Log an unhandled exception, and keep it for `raise_unhandled`.
 

@@ -66,6 +66,13 @@ class Round:
         """Whether the test was skipped or failed as expected."""
         return any(report.skipped for report in self.reports)
 
+    def replace_call(self, report: pytest.TestReport) -> None:
+        """Put a report in the place of that of the test function, whose output it takes over."""
+        for index, call in enumerate(self.reports):
+            if call.when == "call":
+                report.sections = call.sections
+                self.reports[index] = report
+
 
 def run_round(item: Any, trial: Trial, plan: Plan, nextitem: Any, run: Run | None = None) -> Round:
     """Run a test once, with its own fixtures, without reporting it.

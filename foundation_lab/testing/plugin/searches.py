@@ -149,5 +149,4 @@ def _add_section(done: Round, title: str, lines: list[str]) -> None:
 
 
 def _fail(item: Any, done: Round, message: str) -> None:
-    failed = failure_of(item, AssertionError(message))
-    done.reports[:] = [failed if report.when == "call" else report for report in done.reports]
+    done.replace_call(failure_of(item, AssertionError(message)))

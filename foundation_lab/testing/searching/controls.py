@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.testing.searching.points import Point
+from foundation_lab.testing.searching.points import SKIP, Point, Site
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -101,7 +101,8 @@ class Controls:
         if kinds <= PAUSES:
             return [SLOW_MACHINE.format(kinds=sorted(kinds | {"stall", "nap"}))]
         if not failure.is_hang:
-            if (line := _repeated_limit(outcome)) is not None:
+            line = _repeated_limit(outcome)
+            if line is not None and self._needs_the_work(outcome.taken[0], len(outcome.points)):
                 often = f"expired {len(outcome.points)} times for one task, perhaps at each attempt"
                 return [ASSUMED_LIMIT.format(line=line, how=often)]
             for taken in outcome.taken:
@@ -116,12 +117,14 @@ class Controls:
     def _reliance(self, failure: Failure, expiry: Taken) -> str | None:
         """Return the evidence that the test relies on when a limit expires, if there is any.
 
-        Such a test also fails if the limit expires at once, and either at most other moments, too,
-        or in a function that waits for the limited work.
+        Such a test also fails without the limited work and if the limit expires at once, and either
+        at most other moments, too, or in a function that waits for that work.
         """
         line = expiry.subject[1]
         if line in self._plain.ran_out:
             return "also runs out in the plain run, only later"
+        if not self._needs_the_work(expiry, times=1):
+            return None
         same_limit = expiry.subject, expiry.actor
         sampled = self._sample([point for point, whose in self._offered() if whose == same_limit])
         controls = [control for control in sampled if control.has_cut_work_short]
@@ -131,6 +134,15 @@ class Controls:
         if failure.function in self._plain.callers.get(line, ()) or 2 * failed > len(controls):
             return f"failed the test at {failed} of {len(controls)} arbitrary moments"
         return None
+
+    def _needs_the_work(self, expiry: Taken, times: int) -> bool:
+        """Return whether the test fails if the work under a limit does not even begin, some times.
+
+        If it passes, the harm of an expiry comes from the code that was cancelled.
+        """
+        site = Site(SKIP, expiry.subject[1:], expiry.actor)
+        skipped = self._outcome_with(tuple(Point(site.name, nth + 1) for nth in range(times)))
+        return skipped.failure is not None or not skipped.taken
 
     def _needs_only_a_late_thread(self, failure: Failure) -> bool:
         """Return whether the test also fails if a thread is held before its first line."""

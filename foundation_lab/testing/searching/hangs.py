@@ -113,6 +113,9 @@ class HangWatch:
     def after_callback(self, loop: VirtualLoop, handle: Any) -> None:
         """Do nothing."""
 
+    def exception_logged(self, context: dict[str, Any]) -> None:
+        """Do nothing."""
+
     def thread_added(self) -> None:
         """Note that the test has threads."""
         self.has_threads = True

@@ -21,6 +21,7 @@ from foundation_lab.simulation.asyncio_loop.places import place_of, waiting_fram
 from foundation_lab.simulation.asyncio_loop.tasks import OURS, _frames, is_user_code
 from foundation_lab.simulation.kernel.events import GONE
 from foundation_lab.testing.searching.hangs import Wait, is_limit
+from foundation_lab.testing.searching.points import SKIP
 from foundation_lab.testing.searching.tracing import is_under_test
 
 if TYPE_CHECKING:
@@ -105,6 +106,7 @@ class LoopDisturbances:
         frame = None if task is None else _setter(sys._getframe(1))
         if frame is not None:
             line = _line_of_limit(frame)
+            self._skip_if_planned(handle, line, task)
             self._limits.append(Limit(handle, task, frame, line))
             if not self._run.points:  # only the plain run is asked for them
                 callers = self.callers.setdefault(line, set())
@@ -136,6 +138,8 @@ class LoopDisturbances:
             is_of_the_program = began and not loop.is_remote  # and not one of asyncio's own
             if self._run.story is not None and is_of_the_program:
                 self._tell_step(task)
+            if task.done() and not loop.is_remote:
+                self._run.deaths.add_task(task)
         self._offer_expiries(loop, last_step)
         if loop._here:  # a loop in a thread is held up like any other thread
             self._offer_stall(loop, last_step)
@@ -151,12 +155,18 @@ class LoopDisturbances:
             self._run.tell(wait.actor, f"waits in {wait.calls}", source=wait.source)
         elif task.cancelled():
             self._run.tell(task.get_name(), "ends, cancelled")
-        elif task._exception is not None:  # `exception` would mark it as retrieved
-            self._run.tell(task.get_name(), f"ends with {type(task._exception).__name__}")
-        else:
+        elif task._exception is None:  # `Deaths` tells the rest
             self._run.tell(task.get_name(), "ends")
 
     # -- limits --------------------------------------------------------------------------------
+
+    def _skip_if_planned(self, handle: TimerHandle, line: str, task: Any) -> None:
+        """Raise `TimeoutError` in the code that sets a limit, if a control run asks for that."""
+        run = self._run
+        is_control = any(point.kind == SKIP for point in run.points)
+        if is_control and run.offer(run.site(SKIP, (line,), self._actor(task))):
+            handle.cancel()
+            raise TimeoutError
 
     def _note_if_limit(self, handle: TimerHandle) -> None:
         for limit in self._limits:

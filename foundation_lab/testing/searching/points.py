@@ -11,6 +11,9 @@ from foundation_lab.simulation.disturbances import KINDS
 
 _SPELT: Final = re.compile(rf"(?P<site>({'|'.join(KINDS)})\.[0-9a-f]{{8}})\.(?P<nth>[1-9]\d*)")
 
+SKIP: Final = "skip"
+"""A kind only for control runs: a time limit expires before its work has begun."""
+
 
 class Point(NamedTuple):
     """The n-th offer of a `Site`.

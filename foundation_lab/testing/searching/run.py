@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from foundation_lab.errors import LivelockError
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.testing.searching.deaths import Deaths
 from foundation_lab.testing.searching.failures import (
     CONNECTION_FAULTS,
     Failure,
@@ -21,7 +22,7 @@ from foundation_lab.testing.searching.hangs import HangWatch, Wait, waits_at
 from foundation_lab.testing.searching.loops import LoopDisturbances
 from foundation_lab.testing.searching.orders import Overtaking
 from foundation_lab.testing.searching.points import Point, Site
-from foundation_lab.testing.searching.story import Step
+from foundation_lab.testing.searching.story import Step, ThreadLine
 from foundation_lab.testing.searching.threads import ThreadDisturbances
 
 if TYPE_CHECKING:
@@ -34,6 +35,9 @@ if TYPE_CHECKING:
 
 CALLBACK_STEPS: Final = 5
 """The steps that a callback counts as, since it costs about as much as five lines of a thread."""
+
+UNSEEN: Final = ", which no code handles; asyncio only logs it"
+"""Continues the step of a story in which a task or a callback dies."""
 
 
 class Taken(NamedTuple):
@@ -106,7 +110,8 @@ class Conditions(NamedTuple):
     Attributes:
         has_threads: Whether it has threads; a test without them pays nothing for tracing.
         takes_time: Whether time passes in it, or nearly so; else a nap equals a hold.
-        threads_may_fail: Whether an exception that ends a thread is normal for it.
+        usual_deaths: The classes of the exceptions that end its threads, tasks or callbacks also
+            without disturbances, by name; ``None`` until that is known.
         serves_in_memory: Whether it passes with servers on localhost in memory, where connections
             can break.
         most_steps: The steps after which a run counts as endless.
@@ -114,7 +119,7 @@ class Conditions(NamedTuple):
 
     has_threads: bool
     takes_time: bool = True
-    threads_may_fail: bool = True
+    usual_deaths: frozenset[str] | None = None
     serves_in_memory: bool = True
     most_steps: float = math.inf
 
@@ -134,7 +139,7 @@ class Run(HangWatch):
         steps: The work so far, in lines of threads; see `CALLBACK_STEPS`.
         story: The steps in words, if they are kept.
         error: The first exception of the test's setup, call or teardown.
-        thread_error: The first exception that ended a thread.
+        deaths: The exceptions that have ended tasks and callbacks.
         elapsed: The virtual seconds that the test function took.
         is_endless: Whether the run has taken too many steps.
         waits: Where tasks and threads waited when the test failed, if the story is kept.
@@ -156,7 +161,7 @@ class Run(HangWatch):
         self.steps = 0
         self.story: list[Step] | None = [] if tells else None
         self.error: BaseException | None = None
-        self.thread_error: BaseException | None = None
+        self.deaths = Deaths(self.tell)
         self.waits: list[Wait] = []
         self.elapsed = self.began = 0.0
         self.is_endless = False
@@ -169,6 +174,7 @@ class Run(HangWatch):
         self._planned_sites = {point.site for point in self.points}
         self._step_limit = conditions.most_steps
         self._excuses: list[Callable[[BaseException], bool]] = []
+        self._thread_errors: list[Exception] = []
         self._has_overlap = False
         self._sim: Simulation | None = None
 
@@ -193,8 +199,8 @@ class Run(HangWatch):
         tracer, excepthook = self._tracer, threading.excepthook
 
         def note_thread_error(arguments: Any) -> None:
-            if self.thread_error is None and isinstance(arguments.exc_value, Exception):
-                self.thread_error = arguments.exc_value
+            if isinstance(arguments.exc_value, Exception):
+                self._thread_errors.append(arguments.exc_value)
             excepthook(arguments)
 
         threading.excepthook = note_thread_error
@@ -206,8 +212,38 @@ class Run(HangWatch):
         finally:
             threading.excepthook = excepthook
             self._sim, self.elapsed = None, sim.now - self.began
-        if self.thread_error is not None and not self._conditions.threads_may_fail:
-            raise self.thread_error
+            self.deaths.keep_tasks()
+        for error in filter(self._is_unusual, self._thread_errors):
+            raise error
+
+    def fail_with_a_death(self) -> Exception | None:
+        """Fail a run that has passed if a task or callback has died of a bug; return the exception.
+
+        Only after the teardown is it certain that no code retrieves an exception. An injected error
+        is no bug, and neither is that of a connection whose other end has given up.
+        """
+        for death in self.deaths.unhandled() if self.error is None else ():
+            is_lost_connection = any(map(reports_broken_connection, chain_of(death.error)))
+            is_expected = is_lost_connection or self._is_excused(death.error)
+            if self._is_unusual(death.error) and not is_expected:
+                self.error = death.error
+                if self.story is not None:
+                    step = self.story[death.step]
+                    self.story[death.step] = step._replace(words=step.words + UNSEEN, mark="!")
+                return death.error
+        return None
+
+    def classes_of_deaths(self) -> frozenset[str]:
+        """Return the names of the exceptions that have ended threads, tasks and callbacks."""
+        errors = [*self._thread_errors, *(death.error for death in self.deaths.unhandled())]
+        return frozenset(type(error).__name__ for error in errors)
+
+    def _is_unusual(self, error: Exception) -> bool:
+        usual = self._conditions.usual_deaths
+        return usual is not None and type(error).__name__ not in usual
+
+    def _is_excused(self, error: BaseException) -> bool:
+        return any(excuse(link) for link in chain_of(error) for excuse in self._excuses)
 
     def fail(self, error: BaseException) -> None:
         """Note an exception of the test, and where its tasks and threads waited."""
@@ -221,14 +257,11 @@ class Run(HangWatch):
         """Return the result of the run."""
         error = self.error
         failure = None if error is None else Failure.of(error, self.hang)
-        is_excused = error is not None and any(
-            excuse(link) for link in chain_of(error) for excuse in self._excuses
-        )
         return Outcome(
             taken=tuple(self.taken),
             failure=failure,
             message="" if error is None else "".join(format_exception_only(error)),
-            is_excused=is_excused,
+            is_excused=error is not None and self._is_excused(error),
             has_cut_work_short=self.loop_points.has_cut_work_short,
             beyond_the_gil=tuple(self.thread_points.beyond_the_gil),
         )
@@ -297,11 +330,18 @@ class Run(HangWatch):
         raise LivelockError(message)
 
     def tell(
-        self, actor: str, words: str, *, source: str = "", mark: str = " ", about: object = None
-    ) -> None:
-        """Add a step to the story, if it is kept; see `Step`."""
+        self,
+        actor: str,
+        words: str,
+        *,
+        source: str = "",
+        mark: str = " ",
+        line: ThreadLine | None = None,
+    ) -> int:
+        """Add a step to the story, if it is kept, and return its position; see `Step`."""
         if self.story is not None and self._sim is not None:
-            self.story.append(Step(self._sim.now - self.began, actor, words, source, mark, about))
+            self.story.append(Step(self._sim.now - self.began, actor, words, source, mark, line))
+        return len(self.story or ()) - 1
 
     # -- what the simulation reports; see `Disturber` --------------------------------------------
 
@@ -346,6 +386,12 @@ class Run(HangWatch):
         if self._sim is not None:
             self.count_steps(CALLBACK_STEPS)
             self.loop_points.after_callback(loop, handle)
+
+    def exception_logged(self, context: dict[str, Any]) -> None:
+        """Note the death of a callback, or that no code has retrieved that of a task."""
+        if self._sim is not None:
+            self.deaths.add_callback(context)
+        self.deaths.mark_as_logged(context.get("exception"))
 
     def thread_added(self) -> None:
         """Trace the code that has started a thread."""

@@ -2,10 +2,16 @@
 
 from __future__ import annotations
 
+import builtins
+import dis
+from collections import deque
+from functools import lru_cache
+from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from types import CodeType
 
     from foundation_lab.testing.searching.hangs import Wait
 
@@ -15,11 +21,44 @@ BEFORE: Final = 3
 AFTER: Final = 8
 """Steps shown after a marked one."""
 
+OF_OTHERS: Final = 12
+"""Lines shown of the threads that ran while one was held."""
+
 MOST_WAITS: Final = 12
 """Places shown at which tasks or threads wait."""
 
 WIDTH: Final = 130
 """Length above which a line continues with its source on the next one."""
+
+
+_CHANGING_METHODS: Final = frozenset(
+    {"add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popitem"}
+    | {"popleft", "remove", "setdefault", "update"}
+)
+_NOT_THINGS: Final = frozenset(
+    name for place in (builtins, dict, list, set, str, deque) for name in dir(place)
+) - {"count", "index", "items", "keys", "values"}
+"""Names of Python's own functions and methods, except those that programs often give to data."""
+
+
+class ThreadLine(NamedTuple):
+    """A line that a thread runs.
+
+    Attributes:
+        code: Its function.
+        number: Its number.
+        owner: Stands for the object whose method that is, or else for the function.
+        caller: The same for the calling function, if it is under test.
+    """
+
+    code: CodeType
+    number: int
+    owner: object
+    caller: object
+
+    def is_within(self, held: ThreadLine) -> bool:
+        """Return whether it works on the object of a held line, or on that of its caller."""
+        return self.owner is held.owner or self.owner is held.caller
 
 
 class Step(NamedTuple):
@@ -30,8 +69,8 @@ class Step(NamedTuple):
         actor: The task, thread or host.
         words: What it does.
         source: The line of code that it runs or waits at.
-        mark: ``>`` for a disturbance, ``<`` for its end, ``!`` for a fault of Python, else a space.
-        about: The object that a thread's line works on.
+        mark: ``>`` for a disturbance, ``<`` for its end, ``!`` for an error, else a space.
+        line: The line, if the actor is a thread.
     """
 
     time: float
@@ -39,26 +78,86 @@ class Step(NamedTuple):
     words: str
     source: str = ""
     mark: str = " "
-    about: object = None
+    line: ThreadLine | None = None
 
 
 def short_story(steps: list[Step]) -> list[str]:
-    """Return the steps around the marked ones; of threads, only those on the same objects."""
-    objects = {id(None), *(id(step.about) for step in steps if step.mark != " ")}
-    related = [step for step in steps if id(step.about) in objects]
-    marks = [number for number, step in enumerate(related) if step.mark != " "]
-    near = {number for mark in marks for number in range(mark - BEFORE, mark + AFTER + 1)}
-    shown = [(number, step) for number, step in enumerate(related) if number in near]
-    width = max((len(step.actor) for _, step in shown), default=0)
+    """Return the steps around the marked ones, and both sides of each hold of a thread."""
+    of_loops = [index for index, step in enumerate(steps) if step.line is None or step.mark != " "]
+    shown: set[int] = set()
+    for position, index in enumerate(of_loops):
+        if steps[index].mark != " ":
+            shown.update(of_loops[max(position - BEFORE, 0) : position + AFTER + 1])
+        if steps[index].mark == ">" and steps[index].line is not None:
+            shown.update(_both_sides(steps, index))
+    width = max((len(steps[index].actor) for index in shown), default=0)
     lines: list[str] = []
-    last = -1
-    for number, step in shown:
-        if lines and number > last + 1:
+    for previous, index in pairwise([-1, *sorted(shown)]):
+        step = steps[index]
+        if lines and any(_is_missed(one, step) for one in steps[previous + 1 : index]):
             lines.append("  ...")
         head = f"{step.mark} {step.time:7.3f}  {step.actor:{width}}  {step.words}"
         lines.append(_with_source(head, step.source))
-        last = number
     return lines
+
+
+def _is_missed(hidden: Step, following: Step) -> bool:
+    """Return whether a hidden step leaves a gap; a thread's lines on other objects leave none."""
+    if hidden.line is None:
+        return True
+    return following.line is not None and hidden.line.owner is following.line.owner
+
+
+def _both_sides(steps: list[Step], hold: int) -> list[int]:
+    """Return the held thread's steps around a hold, and those of others on the same things."""
+    lines = {index: step.line for index, step in enumerate(steps) if step.line is not None}
+    held = lines[hold]
+    own = [index for index in lines if steps[index].actor == steps[hold].actor]
+    end = next((index for index in own if index > hold), len(steps))
+    on_the_object = [index for index in own if lines[index].is_within(held)]
+    before = [index for index in on_the_object if index < hold][-BEFORE:]
+    after = [index for index in on_the_object if index >= end][:AFTER]
+    around = [*before, hold, *after]
+    things = {name for index in around for name in _access(*lines[index][:2]).names}
+    firsts: dict[object, int] = {}
+    for index, line in lines.items():
+        if hold < index < end:
+            firsts.setdefault((steps[index].actor, line.code, line.number), index)
+    weights = {index: _weight(lines[index], held, things) for index in firsts.values()}
+    weightiest = sorted(filter(weights.get, weights), key=weights.__getitem__, reverse=True)
+    return [*around, *weightiest[:OF_OTHERS]]
+
+
+def _weight(line: ThreadLine, held: ThreadLine, things: set[str]) -> int:
+    """Return how much another thread's line has to do with a held one; 0 for nothing."""
+    access = _access(line.code, line.number)
+    is_on_the_object = line.is_within(held)
+    is_nearby = is_on_the_object or line.code.co_filename == held.code.co_filename
+    uses_a_thing = not access.names.isdisjoint(things)
+    changes_a_thing = uses_a_thing and access.is_change
+    signs = is_on_the_object, line.code is held.code, uses_a_thing and is_nearby, changes_a_thing
+    return sum(signs) + (changes_a_thing and is_nearby)
+
+
+class _Access(NamedTuple):
+    """The attributes and non-local variables that a line names, and whether it changes any."""
+
+    names: frozenset[str]
+    is_change: bool
+
+
+@lru_cache(maxsize=2**12)
+def _access(code: CodeType, number: int) -> _Access:
+    names, is_change = set(), False
+    for instruction in dis.get_instructions(code):
+        if instruction.positions is None or instruction.positions.lineno != number:
+            continue
+        verb, _, kind = instruction.opname.partition("_")
+        if kind in {"ATTR", "METHOD", "GLOBAL", "DEREF"}:
+            names.add(instruction.argval)
+        is_change |= verb in {"STORE", "DELETE"} and not kind.startswith("FAST")
+    is_change |= not names.isdisjoint(_CHANGING_METHODS)
+    return _Access(frozenset(names - _NOT_THINGS - {"self"}), is_change)
 
 
 def wait_lines(waits: list[Wait]) -> Iterator[str]:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import dis
 import weakref
 from dataclasses import dataclass, field
+from itertools import islice
+from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.simulation.asyncio_loop.places import file_name
@@ -12,7 +14,8 @@ from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.disturbances import TURN
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.testing.searching.hangs import source_of
-from foundation_lab.testing.searching.tracing import outside_tracing
+from foundation_lab.testing.searching.story import ThreadLine
+from foundation_lab.testing.searching.tracing import is_under_test, outside_tracing
 from foundation_lab.virtual_runtime.originals import running_thread
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
@@ -214,8 +217,11 @@ class ThreadDisturbances:
         if self._run.story is not None:
             body = scheduler.running_body
             name = "MainThread" if body is None else scheduler.names[body.ident]
-            about = self._owners_of_frames.get(id(frame), frame.f_code)
-            self._run.tell(name, words, source=source_of(frame), mark=mark, about=about)
+            owners = self._owners_of_frames
+            stack = (one for one, _ in walk_stack(frame) if is_under_test(one.f_code.co_filename))
+            owner, *callers = (owners.get(id(one), one.f_code) for one in islice(stack, 2))
+            line = ThreadLine(frame.f_code, frame.f_lineno, owner, next(iter(callers), None))
+            self._run.tell(name, words, source=source_of(frame), mark=mark, line=line)
 
 
 def _gil_switches_in(line: _Line) -> bool:

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from foundation_lab.testing.plugin import searches
+from foundation_lab.testing.plugin.search_rounds import rounds
 from tests.testing.searching.programs import POOL, RUN_POOL, place_of, replay_of, run, story_of
 
 pytest_plugins = ["pytester"]
@@ -200,7 +200,7 @@ def test_it():
 
 
 def test_a_run_that_polls_forever_is_a_hang(pytester, monkeypatch):
-    monkeypatch.setattr(searches, "ENDLESS_STEPS", 0)
+    monkeypatch.setattr(rounds, "ENDLESS_STEPS", 0)
     polling = """
 async def clients(pool):
     await asyncio.gather(client(pool), client(pool))

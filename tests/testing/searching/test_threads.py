@@ -187,3 +187,29 @@ def test_it():
 
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(["not fully searched: *waited in C code*--lab-replay=0+hold.*"])
+
+
+def test_the_story_shows_where_another_thread_has_changed_the_same_thing(pytester):
+    tests = """
+ORDERS = []
+
+def ship():
+    if len(ORDERS):
+        ORDERS.pop()
+
+def cancel_all():
+    for _ in range(3):
+        think(); think()
+    ORDERS.clear()
+
+def think():
+    return 1
+
+def test_it():
+    ORDERS[:] = [1]
+    in_threads(ship, cancel_all)
+"""
+    result = run(pytester, STOCK, tests, options=["--lab-search", "-W", "default"])
+
+    sources = [line.rpartition(":  ")[2] for line in story_of(result)]
+    assert sources == ["if len(ORDERS):", "ORDERS.pop()", "ORDERS.clear()", "ORDERS.pop()"]

@@ -7,13 +7,14 @@ import logging
 import sys
 import warnings
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import pytest
 
 from foundation_lab.testing.plugin.hanging import restart_timeout
-from foundation_lab.testing.plugin.repetitions import BENCH, command_of, run_round
+from foundation_lab.testing.plugin.repetitions import BENCH, command_of, report_of, run_round
 from foundation_lab.testing.searching.run import Conditions, Run
 from foundation_lab.testing.searching.story import short_story, wait_lines
 from foundation_lab.testing.searching.tracing import new_tracer
@@ -69,7 +70,7 @@ class Rounds:
             plain = self.execute(())
         self._conditions = self._conditions._replace(
             takes_time=plain.takes_time,
-            threads_may_fail=plain.thread_error is not None,
+            usual_deaths=plain.classes_of_deaths(),
             most_steps=ENDLESS_STEPS + ENDLESS_FACTOR * plain.steps,
         )
         return plain
@@ -106,7 +107,11 @@ class Rounds:
         restart_timeout(self.item)
         run = Run(points, self.tracer, self._conditions, tells=tells)
         with warnings.catch_warnings(record=True):  # the first round has shown the usual ones
-            return run_round(self.item, self.plan.trials[0], self.plan, self.item.parent, run), run
+            done = run_round(self.item, self.plan.trials[0], self.plan, self.item.parent, run)
+        death = run.fail_with_a_death()
+        if death is not None and tells:
+            done.replace_call(report_of(self.item, partial(_raise, death)))
+        return done, run
 
 
 @contextmanager
@@ -129,6 +134,11 @@ def repeated(item: Any, plan: Plan, first: Round) -> Iterator[Rounds]:
         sys.unraisablehook = lambda _: None
         gc.disable()
         yield rounds
+
+
+def _raise(error: Exception) -> None:
+    __tracebackhide__ = True
+    raise error
 
 
 def _story(run: Run) -> list[str]:
