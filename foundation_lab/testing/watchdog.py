@@ -57,6 +57,12 @@ IDLE: Final = 0.05
 A program that computes has more even on a busy machine, so it is not mistaken for one that waits.
 """
 
+LAST_CHANCE: Final = 1.0
+"""Real seconds for a part that begins after a deadline, such as the teardown of an ended test."""
+
+OVER: Final = "its time is over"
+"""The verdict on a part that a deadline ends."""
+
 STANDS_STILL: Final = "nothing has happened"
 """The words in the error of a test that made no progress."""
 
@@ -120,6 +126,7 @@ class Watchdog:
         self._strict = strict
         self._error = error
         self._part: _Part | None = None
+        self._deadline = math.inf
         self._main = running_thread()
         self._over = new_lock()
         self._watching = new_lock()
@@ -171,6 +178,22 @@ class Watchdog:
         if part.words:  # the test caught the exception
             raise self._error(part.words)
 
+    @contextmanager
+    def ending_after(self, seconds: float) -> Iterator[None]:
+        """End the parts in the block that still run after some real seconds."""
+        self._deadline = _now() + seconds
+        try:
+            yield
+        finally:
+            self._deadline = math.inf
+
+    def end_now(self, frame: FrameType | None) -> None:
+        """Make the deadline of the block now; a signal handler calls this with its frame."""
+        self._deadline, part = _now(), self._part
+        if part is not None and part.may_end:
+            part.verdict = OVER
+            self._interrupt(part, frame)
+
     @property
     def _instant(self) -> float:
         return 0.0 if self.sim is None else self.sim.now
@@ -217,6 +240,8 @@ class Watchdog:
             most = LONG * self._limit
         if not part.verdict and now - part.began >= most + REPORT * self._strict:
             part.verdict = f"it has taken {most:g} s of real time"
+        if not part.verdict and now >= max(self._deadline, part.began + LAST_CHANCE):
+            part.verdict = OVER
 
     def _blocked_thread(self) -> str | None:
         """Return which virtual thread blocks the others, or is blocked itself, in words."""

@@ -39,8 +39,14 @@ def wall_limit(config: pytest.Config) -> float | None:
 
 def watch(config: pytest.Config, sim: Simulation) -> Watchdog:
     """Set the simulation of the running test; return the watchdog."""
+    watchdog = watchdog_of(config)
+    watchdog.sim = sim
+    return watchdog
+
+
+def watchdog_of(config: pytest.Config) -> Watchdog:
+    """Return the watchdog of a run of pytest."""
     guard: Any = config.pluginmanager.get_plugin(Guard.NAME)
-    guard.watchdog.sim = sim
     return guard.watchdog  # type: ignore[no-any-return]
 
 

@@ -25,6 +25,7 @@ MARKERS: Final = {
 
 SETTINGS: Final = {
     "lab_wall_limit": ("default of --lab-wall-limit", ""),
+    "lab_search_budget": ("default of --lab-search-budget", ""),
     "lab_leaks": (
         (
             "the leaks that fail a test of the fixture 'sim': lost (what can no longer be "

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import math
 import re
+import sys
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
+
+import pytest
 
 from foundation_lab.testing.plugin.own_names import is_declared_by_others, setting, uses_our_fixture
 
 if TYPE_CHECKING:
+    import argparse
     from collections.abc import Iterator
-
-    import pytest
 
     from foundation_lab.testing.searching.points import Point
     from foundation_lab.testing.trial import Trial
@@ -24,6 +27,9 @@ LAB = ("sim", "virtual_time")
 
 RUNS = 500
 """Default number of runs of a search. Most races of small tests show in the first 100."""
+
+DEFAULT_RUNS = "default"
+"""The value of ``--lab-search`` without a number: `RUNS`, or as many as fit in a budget."""
 
 BEFORE_A_POINT = re.compile(r"\+(?=[a-z])")
 """Separates the trial and the disturbances in the argument of ``--lab-replay``."""
@@ -137,7 +143,7 @@ def plan_of(item: Any) -> Plan:
     seeds = said.get("seeds", config.getoption("--lab-seeds"))
     plain = Trial(first, said.get("schedule", "fifo"), 0, said.get("jitter", 0.0)).checked()
     trials = [plain._replace(seed=seed) for seed in range(first, first + seeds)]
-    search = _runs(said.get("search"), config.getoption("--lab-search"))
+    search = _runs(said.get("search"), config)
     return Plan(trials, leaks, failures, search, _kinds(said.get("without", ())))
 
 
@@ -154,11 +160,37 @@ def replayed(text: str) -> tuple[Trial, tuple[Point, ...]]:
     return Trial.parse(trial), tuple(map(Point.parse, points))
 
 
-def _runs(of_marker: int | None, of_option: str | None) -> int:
+def _runs(of_marker: int | None, config: pytest.Config) -> int:
     """Return the number of runs of a search: the larger one, unless the marker forbids a search."""
     if of_marker == 0:
         return 0
-    return max(RUNS if of_marker is True else of_marker or 0, int(of_option or 0))
+    of_option = config.getoption("--lab-search")
+    if of_option in {None, DEFAULT_RUNS} and budget_of(config, config.option):
+        return sys.maxsize
+    runs = RUNS if of_option == DEFAULT_RUNS else int(of_option or 0)
+    return max(RUNS if of_marker is True else of_marker or 0, runs)
+
+
+def budget_of(config: pytest.Config, options: argparse.Namespace) -> float:
+    """Return the seconds of the budget of a search, or 0 if there is none.
+
+    The setting gives way to the options that run tests in another way.
+
+    Raises:
+        pytest.UsageError: The option or the setting is not a length of time.
+    """
+    where, given = "--lab-search-budget", options.lab_search_budget
+    others = options.lab_replay, options.lab_flaky, options.lab_check_determinism, options.lab_keep
+    if given is None and not any(others):
+        where, given = "lab_search_budget", setting(config, "lab_search_budget")
+    if given in {None, ""}:
+        return 0.0
+    from foundation_lab.quantities import HOW_TO_WRITE_SECONDS, as_seconds  # noqa: PLC0415  (as everywhere)
+
+    seconds = as_seconds(given)
+    if seconds is None or not 0 <= seconds < math.inf:
+        raise pytest.UsageError(f"{where}={given}: {HOW_TO_WRITE_SECONDS}; 0 for no budget")
+    return seconds
 
 
 def _kinds(without: Any) -> tuple[str, ...]:

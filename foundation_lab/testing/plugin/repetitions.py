@@ -86,6 +86,22 @@ def run_round(item: Any, trial: Trial, plan: Plan, nextitem: Any, run: Run | Non
     return _run_on(bench, item, nextitem)
 
 
+def set_up_again(item: Any, plan: Plan) -> Round | None:
+    """Repeat the first round if other tests have since ended a fixture of a wider scope.
+
+    Such a fixture must begin on the shared clock, and without disturbances.
+    """
+    parameters = getattr(getattr(item, "callspec", None), "params", ())
+    if not any(
+        definition.scope != "function" and (definition.cached_result is None or name in parameters)
+        for name, (*_, definition) in item._fixtureinfo.name2fixturedefs.items()
+    ):
+        return None
+    done = _run_on(Bench(plan.trials[0], plan, is_a_round=True), item, item.parent)
+    item.stash[_FIRST] = done.bench.watch
+    return done
+
+
 def _run_on(bench: Bench, item: Any, nextitem: Any) -> Round:
     from foundation_lab.testing.expecting.pending import gathering  # noqa: PLC0415  (as the others)
     from foundation_lab.virtual_runtime.clocks.readings import same_start  # noqa: PLC0415  (heavy)

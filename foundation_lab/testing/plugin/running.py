@@ -12,6 +12,7 @@ from foundation_lab.testing.plugin.long_tracebacks import put_reason_first
 from foundation_lab.testing.plugin.own_names import uses_our_fixture
 from foundation_lab.testing.plugin.plan import (
     asks_for_real_time,
+    budget_of,
     is_virtual,
     plan_of,
     refuse_seeds,
@@ -129,7 +130,9 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     """Print the results of ``--lab-search`` and ``--lab-flaky``."""
     config = terminalreporter.config
     reports = list(chain.from_iterable(terminalreporter.stats.values()))
-    lines = list(summary_lines(reports, names_all=config.get_verbosity() > 0))
+    has_budget = bool(budget_of(config, config.option))
+    names_all = config.get_verbosity() > 0
+    lines = list(summary_lines(reports, names_all=names_all, has_budget=has_budget))
     if lines:
         terminalreporter.section("search for races")
     for line in lines:

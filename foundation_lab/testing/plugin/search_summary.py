@@ -16,28 +16,35 @@ PROPERTY: Final = "lab_search"
 MOST_NAMED: Final = 10
 """Number of tests whose problem is shown without ``-v``."""
 
+MOST_LISTED: Final = 40
+"""Number of tests whose runs are shown without ``-v``: about one screen."""
+
 
 class Verdict(NamedTuple):
     """The result of the search of one test.
 
     Attributes:
         runs: The number of disturbed runs.
-        findings: The number of different failures.
+        findings: The number of different failures, without those that are only a warning.
         is_exhausted: Whether all combinations of disturbances were tried.
         problem: Why the test was not searched, or not conclusively.
+        is_cut: Whether the budget or an interrupt has ended the search.
+        warning: The command that repeats a finding that is only a warning.
     """
 
     runs: int = 0
     findings: int = 0
     is_exhausted: bool = False
     problem: str = ""
+    is_cut: bool = False
+    warning: str = ""
 
     def properties(self) -> list[tuple[str, object]]:
         """Return the verdict as properties of a report."""
         return [(f"{PROPERTY}_{name}", value) for name, value in self._asdict().items()]
 
 
-def summary_lines(reports: Iterable[Any], *, names_all: bool) -> Iterator[str]:
+def summary_lines(reports: Iterable[Any], *, names_all: bool, has_budget: bool) -> Iterator[str]:
     """Yield the summary of the searched tests among some reports, if there are any."""
     verdicts = {}
     for report in reports:
@@ -47,30 +54,56 @@ def summary_lines(reports: Iterable[Any], *, names_all: bool) -> Iterator[str]:
             verdicts[report.nodeid] = Verdict(*values)
     if not verdicts:
         return
-    searched = [verdict for verdict in verdicts.values() if verdict.runs]
-    runs = sum(verdict.runs for verdict in searched)
-    failed = sum(bool(verdict.findings) for verdict in searched)
-    exhausted = sum(verdict.is_exhausted for verdict in searched)
-    yield (
-        f"{_count(len(searched), 'test')} searched in {_count(runs, 'run')}: "
-        f"{failed} with a finding"
-        + (f", {exhausted} with no combination of disturbances left" if exhausted else "")
-    )
-    idle = sum(not (verdict.runs or verdict.problem) for verdict in verdicts.values())
+    verdicts = dict(sorted(verdicts.items()))
+    searched = {test: verdict for test, verdict in verdicts.items() if verdict.runs}
+    yield _totals(list(searched.values()))
+    most = None if names_all else MOST_NAMED
+    if has_budget or any(verdict.is_cut for verdict in verdicts.values()):
+        lines = [_runs_of(test, verdict) for test, verdict in searched.items()]
+        yield from _first(lines, None if names_all else MOST_LISTED)
+    idle = sum(not (one.runs or one.problem or one.is_cut) for one in verdicts.values())
     if idle:
         yield (
-            f"{_count(idle, 'test')} with nothing to disturb: no concurrent threads, time limit, "
+            f"{counted(idle, 'test')} with nothing to disturb: no concurrent threads, time limit, "
             "short timer or connection"
         )
     if find_spec("greenlet") is None:
         yield f"threads were not searched: they need {missing('greenlet', 'threads')}"
-    problems = sorted((test, one.problem) for test, one in verdicts.items() if one.problem)
-    shown = problems if names_all else problems[:MOST_NAMED]
-    for test, problem in shown:
-        yield f"not fully searched: {test}: {problem}"
-    if len(shown) < len(problems):
-        yield f"... and {len(problems) - len(shown)} more; -v names all"
+    late = [test for test, one in verdicts.items() if one.is_cut and not (one.runs or one.problem)]
+    if late:
+        yield f"{counted(len(late), 'test')} passed, but no time was left for a disturbed run:"
+        yield from _first([f"  {test}" for test in late], most)
+    problems = [(test, one.problem) for test, one in verdicts.items() if one.problem]
+    yield from _first([f"not fully searched: {test}: {why}" for test, why in problems], most)
+    for verdict in verdicts.values():
+        if verdict.warning:
+            yield f"warning, fails only on a slow machine: {verdict.warning}"
 
 
-def _count(number: int, noun: str) -> str:
+def counted(number: int, noun: str) -> str:
+    """Return a number with its noun, such as ``1 run`` or ``2,000 runs``."""
     return f"{number:,} {noun}{'' if number == 1 else 's'}"
+
+
+def _totals(searched: list[Verdict]) -> str:
+    runs = sum(verdict.runs for verdict in searched)
+    failed = sum(bool(verdict.findings) for verdict in searched)
+    warned = sum(bool(verdict.warning) for verdict in searched)
+    exhausted = sum(verdict.is_exhausted for verdict in searched)
+    return (
+        f"{counted(len(searched), 'test')} searched in {counted(runs, 'run')}: "
+        f"{failed} with a finding"
+        + (f", {warned} with a warning" if warned else "")
+        + (f", {exhausted} with no combination of disturbances left" if exhausted else "")
+    )
+
+
+def _runs_of(test: str, verdict: Verdict) -> str:
+    ending = " (a finding)" if verdict.findings else " (complete)" if verdict.is_exhausted else ""
+    return f"{counted(verdict.runs, 'run'):>13}  {test}{ending}"
+
+
+def _first(lines: list[str], most: int | None) -> Iterator[str]:
+    yield from lines[:most]
+    if most is not None and len(lines) > most:
+        yield f"... and {len(lines) - most} more; -v names all"

@@ -2,12 +2,25 @@
 
 from __future__ import annotations
 
+import warnings
 from contextlib import suppress
+from functools import partial
 from itertools import starmap
-from typing import TYPE_CHECKING, Any, Final
+from math import inf
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+import pytest
 
 from foundation_lab.simulation.streams import Streams
-from foundation_lab.testing.plugin.repetitions import failure_of, run_round
+from foundation_lab.testing.plugin.pacing.budget import BUDGET
+from foundation_lab.testing.plugin.pacing.pace import OutOfTime, pace_of
+from foundation_lab.testing.plugin.plan import uses_simulation
+from foundation_lab.testing.plugin.repetitions import (
+    failure_of,
+    log_reports,
+    run_round,
+    set_up_again,
+)
 from foundation_lab.testing.plugin.search_rounds.rounds import (
     MOST_STEPS,
     Rounds,
@@ -15,15 +28,28 @@ from foundation_lab.testing.plugin.search_rounds.rounds import (
     repeated,
 )
 from foundation_lab.testing.plugin.search_summary import Verdict
-from foundation_lab.testing.plugin.sweeps import finish, sweep
+from foundation_lab.testing.plugin.sweeps import finish, swept, tear_down
 from foundation_lab.testing.searching.guidance import Guidance
 from foundation_lab.testing.searching.search import Search, run_in_turns
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from foundation_lab.testing.plugin.plan import Plan
     from foundation_lab.testing.plugin.repetitions import Round
     from foundation_lab.testing.searching.failures import Failure
+    from foundation_lab.testing.searching.points import Point
+    from foundation_lab.testing.searching.run import Survey
     from foundation_lab.testing.searching.search import Finding, Result
+
+T = TypeVar("T")
+
+SLOW_RUN: Final = 20
+"""A run may last beyond its test's turn until it has taken this many times the average run."""
+
+ONLY_A_WARNING: Final = "This is only a warning; with --lab-search-strict, it fails the test."
+
+NOT_TOLD: Final = "The search has found a failure, but ended before it could show what happened: {}"
 
 NOT_REACHED: Final = (
     "The run has not reached {points}, so it is not the one that failed. Points are named after "
@@ -39,16 +65,20 @@ def search(item: Any, plan: Plan, nextitem: Any) -> None:
     if first.broken or first.skipped:
         finish(item, first, nextitem)
         return
-    with repeated(item, plan, first) as rounds:
-        try:
-            found, verdict = _searched(rounds, first)
-        except StuckInC as stuck:
-            problem = f"a run waited in C code, where no other virtual thread can run: {stuck}"
-            found, verdict = None, Verdict(problem=problem)
-    if found is None and len(plan.trials) > 1:
-        sweep(item, plan, nextitem, properties=verdict.properties())
+    plain = first if len(plan.trials) == 1 else swept(item, plan, item.parent)
+    if plain.broken or plain.skipped:
+        finish(item, plain, nextitem)
+        return
+    searched = ItemSearch(item, plan, first, plain)
+    budget = item.config.pluginmanager.get_plugin(BUDGET)
+    if budget is None:
+        searched.take_turn(inf, nextitem)
+        return
+    tear_down(item, plain, nextitem)
+    if searched.may_have_runs:
+        budget.postpone(searched)
     else:
-        finish(item, found or first, nextitem, properties=verdict.properties())
+        searched.report()
 
 
 def replay(item: Any, plan: Plan, nextitem: Any) -> None:
@@ -58,7 +88,8 @@ def replay(item: Any, plan: Plan, nextitem: Any) -> None:
     """
     done = run_round(item, plan.trials[0], plan, item.parent)
     if not (done.broken or done.skipped):
-        with repeated(item, plan, done) as rounds:
+        rounds = Rounds(item, plan, done)
+        with repeated(rounds):
             with suppress(StuckInC):  # the replay shows it again
                 rounds.run_plainly()
             done, story, taken = rounds.tell(plan.points)
@@ -69,53 +100,219 @@ def replay(item: Any, plan: Plan, nextitem: Any) -> None:
     finish(item, done, nextitem)
 
 
-def _searched(rounds: Rounds, first: Round) -> tuple[Round | None, Verdict]:
-    """Return the round to report if there is a finding, and the line for the summary."""
-    item, plan = rounds.item, rounds.plan
+class ItemSearch:
+    """The search of one test, which can pause between two runs while other tests run.
+
+    Args:
+        item: The test.
+        plan: Its plan.
+        first: Its first round, which has passed.
+        plain: The round to report if nothing is found.
+
+    Attributes:
+        may_have_runs: False if the first round has shown that there is nothing to search.
+        seconds_per_run: The average real time of a run.
+        is_reported: Whether the search is over, and pytest has its result.
+    """
+
+    def __init__(self, item: Any, plan: Plan, first: Round, plain: Round) -> None:
+        self.item = item
+        self.seconds_per_run = sum(one.duration for one in first.reports if one.when == "call")
+        self.is_reported = False
+        self._problem = _obstacle(item, first)
+        may_have_points = uses_simulation(item) or first.bench.watch.may_have_points
+        self.may_have_runs = may_have_points and not self._problem
+        self._plan = plan
+        self._pace = pace_of(item.config)
+        self._rounds = Rounds(item, plan, first)
+        self._searches: dict[Rounds, Search] = {}
+        self._reported = plain
+        self._is_told = self._is_over = False
+        self._until = inf
+        self._timed_runs = self._steps_of_turn = 0
+        self._step: list[tuple[Rounds, tuple[Point, ...]]] = []  # a new run, and its examination
+        # An expected failure stays one, even if it needs only a slow machine.
+        is_expected = plain.failed or any(hasattr(one, "wasxfail") for one in plain.reports)
+        self._is_strict = is_expected or item.config.getoption("--lab-search-strict")
+
+    def take_turn(self, until: float, nextitem: Any) -> None:
+        """Search until a real time, and report the test if its search is over then."""
+        self._until, self._steps_of_turn = until, 0
+        try:
+            if self._has_time(self._pace.end):
+                with self._pace.interruptible(), repeated(self._rounds):
+                    self._is_over = self._search_in_time()
+                    if self._is_over:
+                        self._tell()
+        except KeyboardInterrupt:
+            self.report()
+            raise
+        tear_down(self.item, self._reported, nextitem)
+        if self._is_over:
+            self.report()
+
+    def report(self) -> None:
+        """Report the most serious finding so far, or else the plain run. No test runs for this."""
+        self.is_reported = True
+        failures, slow = self._found()
+        if failures and not self._is_told:
+            _fail(self.item, self._reported, NOT_TOLD.format(failures[0][1].failure))
+            _add_descriptions(self._reported, failures, [[] for _ in failures], self._runs)
+        for rounds, finding in slow:
+            _warn(self.item, [*_description(rounds, finding, [], self._runs), ONLY_A_WARNING])
+        results = self._results()
+        verdict = Verdict(
+            runs=self._runs,
+            findings=len(failures),
+            is_exhausted=bool(results) and all(one.is_exhausted for one in results.values()),
+            problem="; ".join(filter(None, [self._problem, *starmap(_gap, results.items())])),
+            is_cut=self.may_have_runs and not self._is_over,
+            warning=slow[0][0].command(slow[0][1].points) if slow else "",
+        )
+        self._reported.reports[-1].user_properties.extend(verdict.properties())
+        self._pace.progress.failed += bool(failures)
+        self._pace.progress.clear(self._pace.now())
+        log_reports(self.item, self._reported.reports)
+        self._searches.clear()
+
+    def _search_in_time(self) -> bool:
+        """Search for the time of the turn; return whether the search is over."""
+        try:
+            return bool(self._problem) or self._search()
+        except StuckInC as stuck:
+            self._problem = (
+                f"a run waited in C code, where no other virtual thread can run: {stuck}"
+            )
+        except OutOfTime:
+            commands = [rounds.command(points) for rounds, points in self._step]
+            if len(commands) > 1:
+                self._problem = f"time ran out before a failed run was confirmed: {commands[0]}"
+            elif commands:
+                self._problem = f"a run took too long for the budget: {commands[0]}"
+            else:
+                self._problem = "a run without disturbances took too long for the budget"
+        return True
+
+    def _search(self) -> bool:
+        if self._until < inf:  # other tests have run since
+            with self._pace.one_run(self.item.nodeid, inf), warnings.catch_warnings(record=True):
+                again = set_up_again(self.item, self._plan)
+            if again is not None and again.broken:
+                self._problem = "it fails when it is repeated after the other tests"
+                return True
+        if not self._searches:
+            self._begin()
+        keeps_going = self.item.config.getoption("--lab-keep-going")
+        return run_in_turns(self._searches.values(), self._may_continue, keeps_going=keeps_going)
+
+    def _begin(self) -> None:
+        """Make the searches, unless a plain run shows a problem."""
+        rounds, plan = self._rounds, self._plan
+        plain = self._timed(rounds.run_plainly)
+        if plain.is_endless:
+            self._problem = f"it is too long: more than {MOST_STEPS:,} steps"
+        elif plain.error is not None:
+            self._problem = f"it fails when it is repeated: {plain.outcome().failure}"
+        else:
+            guidance = Guidance(Streams(plan.trials[0].seed).new("search"), plan.without)
+            survey = partial(self._survey, rounds)
+            self._searches[rounds] = Search(survey, plain.survey(), guidance, plan.search)
+
+    def _may_continue(self) -> bool:
+        """Return whether another run fits in the turn; the first need only fit in the budget."""
+        self._step.clear()
+        self._steps_of_turn += 1
+        return self._has_time(self._pace.end if self._steps_of_turn == 1 else self._until)
+
+    def _has_time(self, until: float) -> bool:
+        return self._pace.now() + self.seconds_per_run < until
+
+    def _survey(self, rounds: Rounds, points: tuple[Point, ...]) -> Survey:
+        self._pace.progress.runs += not self._step
+        self._step.append((rounds, points))
+        return self._timed(partial(rounds.survey, points))
+
+    def _timed(self, run: Callable[[], T]) -> T:
+        """Run the test once at the pace, and update the average."""
+        began = self._pace.now()
+        until = max(self._until, began + SLOW_RUN * self.seconds_per_run)
+        with self._pace.one_run(self.item.nodeid, until):
+            result = run()
+        self._timed_runs += 1
+        excess = self._pace.now() - began - self.seconds_per_run
+        self.seconds_per_run += excess / self._timed_runs
+        return result
+
+    def _tell(self) -> None:
+        """Make the round of the first failure the one to report, with the stories of all."""
+        failures, _ = self._found()
+        told = []
+        with suppress(OutOfTime):
+            for rounds, finding in failures:
+                told.append(self._timed(partial(rounds.tell, finding.points)))
+        if not told:
+            return
+        self._reported, self._is_told = told[0].done, True
+        if not (self._reported.broken or self._reported.failed_as_expected):
+            _fail(self.item, self._reported, NOT_REPEATED.format(failures[0][1].failure))
+        stories = [one.story for one in told] + [[] for _ in failures[len(told) :]]
+        _add_descriptions(self._reported, failures, stories, self._runs)
+
+    def _found(self) -> tuple[list[tuple[Rounds, Finding]], list[tuple[Rounds, Finding]]]:
+        """Return the findings that fail the test, and those that are only a warning."""
+        found = _findings(self._results())
+        slow = [pair for pair in found if pair[1].needs_only_slowness and not self._is_strict]
+        return [pair for pair in found if pair not in slow], slow
+
+    def _results(self) -> dict[Rounds, Result]:
+        return {rounds: search.result for rounds, search in self._searches.items()}
+
+    @property
+    def _runs(self) -> int:
+        return sum(search.result.runs for search in self._searches.values())
+
+
+def _obstacle(item: Any, first: Round) -> str:
+    """Return why a test cannot be repeated, if its first round shows that."""
     if getattr(getattr(item, "function", None), "is_hypothesis_test", False):
-        return None, Verdict(problem="Hypothesis runs other examples each time")
+        return "Hypothesis runs other examples each time"
     if first.bench.report_count > len(first.reports):
-        return None, Verdict(problem="its subtests would be reported in each run")
-    plain = rounds.run_plainly()
-    if plain.is_endless:
-        return None, Verdict(problem=f"it is too long: more than {MOST_STEPS:,} steps")
-    if plain.error is not None:
-        return None, Verdict(problem=f"it fails when it is repeated: {plain.outcome().failure}")
-    guidance = Guidance(Streams(plan.trials[0].seed).new("search"), plan.without)
-    searches = {rounds: Search(rounds.survey, plain.survey(), guidance, plan.search)}
-    run_in_turns(searches.values(), keeps_going=item.config.getoption("--lab-keep-going"))
-    results = {source: search.result for source, search in searches.items()}
-    found = _findings(results)
-    verdict = Verdict(
-        runs=sum(result.runs for result in results.values()),
-        findings=len(found),
-        is_exhausted=all(result.is_exhausted for result in results.values()),
-        problem="; ".join(filter(None, starmap(_gap, results.items()))),
-    )
-    return _report(item, found, verdict.runs) if found else None, verdict
+        return "its subtests would be reported in each run"
+    return ""
 
 
 def _findings(results: dict[Rounds, Result]) -> list[tuple[Rounds, Finding]]:
-    """Return one finding for each failure with its rounds, those without notes first."""
+    """Return one finding for each failure with its rounds, the most serious first."""
     found = [
         (rounds, one) for rounds, result in results.items() for one in result.findings.values()
     ]
     best: dict[Failure, tuple[Rounds, Finding]] = {}
-    for rounds, finding in sorted(found, key=lambda pair: bool(pair[1].notes)):
+    for rounds, finding in sorted(found, key=lambda pair: pair[1].doubt):
         best.setdefault(finding.failure, (rounds, finding))
     return list(best.values())
 
 
-def _report(item: Any, found: list[tuple[Rounds, Finding]], runs: int) -> Round:
-    """Return the round of the first finding, with the stories of all."""
-    told = [rounds.tell(finding.points) for rounds, finding in found]
-    reported = told[0].done
-    if not (reported.broken or reported.failed_as_expected):
-        _fail(item, reported, NOT_REPEATED.format(found[0][1].failure))
-    for number, ((rounds, finding), one) in enumerate(zip(found, told, strict=True), 1):
-        title = "what happened" if number == 1 else f"failure {number} of {len(told)}"
-        _add_section(reported, title, _description(rounds, finding, one.story, runs))
-    return reported
+def _add_descriptions(
+    done: Round, found: list[tuple[Rounds, Finding]], stories: list[list[str]], runs: int
+) -> None:
+    for number, ((rounds, finding), story) in enumerate(zip(found, stories, strict=True), 1):
+        title = "what happened" if number == 1 else f"failure {number} of {len(found)}"
+        _add_section(done, title, _description(rounds, finding, story, runs))
+
+
+def _warn(item: Any, lines: list[str]) -> None:
+    """Add a warning to pytest's summary. It passes no filter, so none can make it an error."""
+    path, line, _ = item.location
+    warning = pytest.PytestWarning("\n".join(lines))
+    message = warnings.WarningMessage(warning, type(warning), path, (line or 0) + 1, line="")
+    item.ihook.pytest_warning_recorded.call_historic(
+        kwargs={
+            "warning_message": message,
+            "when": "runtest",
+            "nodeid": item.nodeid,
+            "location": None,
+        }
+    )
 
 
 def _gap(rounds: Rounds, result: Result) -> str:

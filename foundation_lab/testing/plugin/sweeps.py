@@ -13,16 +13,17 @@ from foundation_lab.testing.plugin.repetitions import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from foundation_lab.testing.plugin.plan import Plan
     from foundation_lab.testing.seeds import SweepVerdicts
 
 
-def sweep(
-    item: Any, plan: Plan, nextitem: Any, properties: Iterable[tuple[str, object]] = ()
-) -> None:
-    """Run a test in all trials of its plan, and report it, with `properties` at its teardown."""
+def sweep(item: Any, plan: Plan, nextitem: Any) -> None:
+    """Run a test in all trials of its plan, and report it."""
+    finish(item, swept(item, plan, nextitem), nextitem)
+
+
+def swept(item: Any, plan: Plan, nextitem: Any) -> Round:
+    """Run a test in all trials of its plan, and return the round to report."""
     from foundation_lab.testing.seeds import SweepVerdicts  # noqa: PLC0415  (as the others)
 
     gathered, reported = SweepVerdicts(item.nodeid), None
@@ -34,8 +35,7 @@ def sweep(
         done = run_round(item, trial, plan, after)
         if done.broken or done.failed_as_expected:
             _add_command(item, plan, done, number - len(skipped))
-            finish(item, done, nextitem, properties)
-            return
+            return done
         time += sum(report.duration for report in done.reports if report.when == "call")
         if done.skipped:
             skipped.append(trial.seed)
@@ -52,8 +52,7 @@ def sweep(
             report.user_properties.append(("lab_seeds", len(plan.trials)))
             if skipped:
                 report.sections.append(("sweep", f"skipped: seeds {', '.join(map(str, skipped))}"))
-    reported.reports[-1].user_properties.extend(properties)
-    log_reports(item, reported.reports)
+    return reported
 
 
 def run_and_keep(item: Any, plan: Plan, nextitem: Any, folder: str) -> None:
@@ -66,16 +65,18 @@ def run_and_keep(item: Any, plan: Plan, nextitem: Any, folder: str) -> None:
     log_reports(item, done.reports)
 
 
-def finish(
-    item: Any, done: Round, nextitem: Any, properties: Iterable[tuple[str, object]] = ()
-) -> None:
-    """Report a round that ended a sweep early, and tear down fixtures that are no longer needed."""
+def finish(item: Any, done: Round, nextitem: Any) -> None:
+    """Tear down the fixtures that the next test does not need, and report a round."""
+    tear_down(item, done, nextitem)
+    log_reports(item, done.reports)
+
+
+def tear_down(item: Any, done: Round, nextitem: Any) -> None:
+    """Tear down the fixtures that the next test does not need; their error becomes the round's."""
     state = item.session._setupstate
     down = report_of(item, lambda: state.teardown_exact(nextitem), "teardown")
     if down.failed:
         done.reports[-1:] = [down]
-    done.reports[-1].user_properties.extend(properties)
-    log_reports(item, done.reports)
 
 
 def _judge(item: Any, gathered: SweepVerdicts, done: Round) -> None:

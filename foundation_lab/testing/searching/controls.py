@@ -6,12 +6,12 @@ rather assumes that it never happens: that work ends in time, or that connection
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.testing.searching.points import SKIP, Point, Site
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Collection
 
     from foundation_lab.testing.searching.failures import Failure
     from foundation_lab.testing.searching.run import Outcome, Survey, Taken
@@ -25,9 +25,20 @@ BREAKS: Final = frozenset({"reset", "refuse"})
 CONTROLS: Final = 5
 """The most control runs for one question."""
 
+STUCK: Final = frozenset({"DeadlockError", "LivelockError"})
+"""The errors of a test that would never end."""
+
+LONGEST_DELAY: Final = 1.0
+"""Seconds by which pauses can delay a timeout: three times what the pauses of a run can add."""
+
 SLOW_MACHINE: Final = (
     "This failure depends on the machine's speed: it needs only a pause. If the test asserts times "
     "on purpose, mark it @pytest.mark.lab(without={kinds})"
+)
+
+BUSY_MACHINE: Final = (
+    "This failure needs a pause, as on a busy machine, but more goes wrong than a missed time. If "
+    "the test must never be paused, mark it @pytest.mark.lab(without={kinds})"
 )
 
 LATE_THREAD: Final = (
@@ -45,6 +56,18 @@ FREE_THREADING: Final = (
     "This switch of threads may need free-threaded Python: with the GIL, threads switch only at "
     "calls and in loops, and there is none just before {lines}"
 )
+
+
+class Doubt(NamedTuple):
+    """Why a failure may be no bug.
+
+    Attributes:
+        note: The reason, and the remedy.
+        is_only_slowness: Whether the test merely assumes a fast machine, which is only a warning.
+    """
+
+    note: str
+    is_only_slowness: bool = False
 
 
 class Controls:
@@ -95,24 +118,64 @@ class Controls:
         outage = self._outcome_with(tuple(refusal._replace(nth=nth) for nth in attempts))
         return failure.is_like(outage.failure) and outage.message == outcome.message
 
-    def notes(self, failure: Failure, outcome: Outcome) -> list[str]:
-        """Return what a failure needs, if that is only a slow machine or free threading."""
+    def doubt(self, failure: Failure, outcome: Outcome) -> Doubt | None:
+        """Return what a failure needs, if that may be only a slow machine or free threading."""
         kinds = {point.kind for point in outcome.points}
         if kinds <= PAUSES:
-            return [SLOW_MACHINE.format(kinds=sorted(kinds | {"stall", "nap"}))]
+            is_slowness = self._is_only_late(failure, outcome)
+            note = SLOW_MACHINE if is_slowness else BUSY_MACHINE
+            return Doubt(note.format(kinds=sorted(kinds | {"stall", "nap"})), is_slowness)
         if not failure.is_hang:
-            line = _repeated_limit(outcome)
-            if line is not None and self._needs_the_work(outcome.taken[0], len(outcome.points)):
+            if (line := _repeated_limit(outcome)) is not None:
                 often = f"expired {len(outcome.points)} times for one task, perhaps at each attempt"
-                return [ASSUMED_LIMIT.format(line=line, how=often)]
+                return Doubt(ASSUMED_LIMIT.format(line=line, how=often), _is_a_complaint(failure))
             for taken in outcome.taken:
                 if taken.point.kind == "expire" and (reliance := self._reliance(failure, taken)):
-                    return [ASSUMED_LIMIT.format(line=taken.subject[1], how=reliance)]
-            if kinds <= PAUSES | {"hold"} and self._needs_only_a_late_thread(failure):
-                return [LATE_THREAD]
+                    note = ASSUMED_LIMIT.format(line=taken.subject[1], how=reliance)
+                    return Doubt(note, self._is_only_the_limit(failure, taken))
+            if kinds <= PAUSES | {"hold"} and self._needs_only_a_late_thread(failure, "hold"):
+                return Doubt(LATE_THREAD, _is_a_complaint(failure))
         if outcome.beyond_the_gil:
-            return [FREE_THREADING.format(lines=" and ".join(outcome.beyond_the_gil))]
-        return []
+            return Doubt(FREE_THREADING.format(lines=" and ".join(outcome.beyond_the_gil)))
+        return None
+
+    def _is_only_late(self, failure: Failure, outcome: Outcome) -> bool:
+        """Return whether pauses have only made the test miss a time that it expects.
+
+        That is not so if the code crashes, if it is stuck for longer than the pauses explain, or if
+        a thread must nap at the right line. A timer that is due at the right step looks the same as
+        one that the test has not waited for, unless the code crashes or is stuck.
+        """
+        if failure.error in STUCK or not (failure.is_hang or _is_a_complaint(failure)):
+            return False
+        delay = outcome.elapsed - self._plain.outcome.elapsed
+        if failure.is_hang and delay > LONGEST_DELAY:
+            return False
+        naps = [taken for taken in outcome.taken if taken.point.kind == "nap"]
+        return all(self._may_nap_anywhere(failure, nap) for nap in naps)
+
+    def _may_nap_anywhere(self, failure: Failure, nap: Taken) -> bool:
+        """Return whether a nap is between the test's own lines, or need not be where it is."""
+        file = str(nap.subject[1]).rpartition(":")[0]
+        if nap.actor == "main" and failure.line.startswith(f"{file}:"):
+            return True
+        if self._needs_only_a_late_thread(failure, "nap"):
+            return True
+        offered = self._offered(("nap",))
+        controls = self._sample([point for point, (_, actor) in offered if actor == nap.actor])
+        return 2 * sum(failure.is_like(control.finding) for control in controls) > len(controls)
+
+    def _is_only_the_limit(self, failure: Failure, expiry: Taken) -> bool:
+        """Return whether a test that relies on a limit fails of its expiry, and of no bug.
+
+        An assertion after a limit that should not expire may also show what a cancellation has
+        left behind, so it stays a failure.
+        """
+        line = expiry.subject[1]
+        if line in self._plain.ran_out:
+            return _is_a_complaint(failure)
+        gives_up = failure.is_deliberate or failure.error == "Failed"
+        return gives_up and failure.function in self._plain.callers.get(line, ())
 
     def _reliance(self, failure: Failure, expiry: Taken) -> str | None:
         """Return the evidence that the test relies on when a limit expires, if there is any.
@@ -144,18 +207,26 @@ class Controls:
         skipped = self._outcome_with(tuple(Point(site.name, nth + 1) for nth in range(times)))
         return skipped.failure is not None or not skipped.taken
 
-    def _needs_only_a_late_thread(self, failure: Failure) -> bool:
-        """Return whether the test also fails if a thread is held before its first line."""
+    def _needs_only_a_late_thread(self, failure: Failure, kind: str) -> bool:
+        """Return whether the test also fails with a hold or a nap before a thread's first line."""
         first_lines = self._plain.first_lines
-        controls = self._sample([Point(site.name, 1) for site in first_lines if site.offers])
+        controls = self._sample(
+            [
+                Point(site.name, 1).of_kind(kind)
+                for site in first_lines
+                if site.offers or kind == "nap"
+            ]
+        )
         return any(failure.is_like(control.finding) for control in controls)
 
-    def _offered(self) -> list[tuple[Point, tuple[object, str]]]:
+    def _offered(
+        self, kinds: Collection[str] = ("expire", *BREAKS)
+    ) -> list[tuple[Point, tuple[object, str]]]:
         """Return the points of the plain run, roughly in order, with subject and actor."""
         return [
             (Point(site.name, nth), (site.subject, actor))
             for (_, _, actor), site in self._plain.sites.items()
-            if site.kind in {"expire", *BREAKS}
+            if site.kind in kinds
             for nth in range(1, site.offers + 1)
         ]
 
@@ -163,6 +234,13 @@ class Controls:
         """Return the outcomes with the first of some points, and with others at even distances."""
         distance = (len(points) - 1) // CONTROLS + 1
         return [self._outcome_with((point,)) for point in points[:: max(distance, 1)]]
+
+
+def _is_a_complaint(failure: Failure) -> bool:
+    """Return whether the test has not got what it expects, as opposed to a crash of the code."""
+    is_of_the_test = failure.function.rpartition(".")[2].startswith("test")
+    is_timeout = "timeout" in failure.error.lower()
+    return is_of_the_test or is_timeout or failure.error in {"AssertionError", "Failed", "Empty"}
 
 
 def _repeated_limit(outcome: Outcome) -> object | None:

@@ -77,6 +77,12 @@ class HangWatch:
         self.has_threads = False
         self._latest_loop = 0  # its id
         self._noted = 0
+        self._has_offers = False
+
+    @property
+    def may_have_points(self) -> bool:
+        """Whether a thread, an event loop or the network has been active."""
+        return self.has_threads or self._latest_loop != 0 or self._has_offers
 
     @property
     def has_disturbed(self) -> bool:
@@ -91,6 +97,7 @@ class HangWatch:
         story: str | Callable[[], str],  # noqa: ARG002  (Disturber's)
     ) -> bool:
         """Return false."""
+        self._has_offers = True
         return False
 
     def excuse(self, error: BaseException | Callable[[BaseException], bool]) -> None:

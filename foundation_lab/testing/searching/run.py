@@ -58,6 +58,7 @@ class Outcome(NamedTuple):
         is_excused: Whether it failed only with an error that a disturbance injected.
         has_cut_work_short: Whether an early expiry has had an effect.
         beyond_the_gil: The lines of holds at which Python with the GIL does not switch threads.
+        elapsed: The virtual seconds that the test function took.
     """
 
     taken: tuple[Taken, ...]
@@ -66,6 +67,7 @@ class Outcome(NamedTuple):
     is_excused: bool
     has_cut_work_short: bool
     beyond_the_gil: tuple[str, ...]
+    elapsed: float
 
     @property
     def points(self) -> tuple[Point, ...]:
@@ -264,6 +266,7 @@ class Run(HangWatch):
             is_excused=error is not None and self._is_excused(error),
             has_cut_work_short=self.loop_points.has_cut_work_short,
             beyond_the_gil=tuple(self.thread_points.beyond_the_gil),
+            elapsed=self.elapsed,
         )
 
     def survey(self) -> Survey:

@@ -26,6 +26,7 @@ class Finding:
         notes: What the failure needs, if that makes it less serious.
         first_run: The number of the run that showed it.
         runs: The number of runs in the group.
+        needs_only_slowness: Whether the test merely assumes a fast machine.
     """
 
     failure: Failure
@@ -33,6 +34,12 @@ class Finding:
     notes: list[str]
     first_run: int
     runs: int = 1
+    needs_only_slowness: bool = False
+
+    @property
+    def doubt(self) -> int:
+        """0 for a finding without notes, 2 for one that needs only slowness, else 1."""
+        return bool(self.notes) + self.needs_only_slowness
 
 
 @dataclass
@@ -54,16 +61,25 @@ class Result:
     spoiled_by: tuple[Point, ...] | None = None
 
 
-def run_in_turns(searches: Collection[Search], *, keeps_going: bool = False) -> None:
+def run_in_turns(
+    searches: Collection[Search], may_continue: Callable[[], bool], *, keeps_going: bool = False
+) -> bool:
     """Run the searches of one test, so that each has always used the same share of its runs.
 
-    They stop at the first finding without a note, unless `keeps_going`.
+    They stop at the first finding without a note, unless `keeps_going`. They pause if
+    `may_continue` denies the next run; another call then continues with that run.
+
+    Returns:
+        Whether they are over.
     """
     while unfinished := [search for search in searches if not search.is_over]:
+        if not may_continue():
+            return False
         search = min(unfinished, key=lambda one: one.result.runs / one.most_runs)
         search.try_next()
         if not keeps_going and any(not one.notes for one in search.result.findings.values()):
-            return
+            break
+    return True
 
 
 class Search:
@@ -143,12 +159,15 @@ class Search:
             known.runs += 1
             if not known.notes:
                 return
-        notes = self._controls.notes(failure, outcome)
-        if (known is None or not notes) and self._is_confirmed(failure, outcome):
-            runs = 1 if known is None else known.runs
-            self._findings[failure] = Finding(
-                failure, outcome.points, notes, self.result.runs, runs
-            )
+        doubt = self._controls.doubt(failure, outcome)
+        notes, is_slowness = (
+            ([], False) if doubt is None else ([doubt.note], doubt.is_only_slowness)
+        )
+        runs = 1 if known is None else known.runs
+        found = Finding(failure, outcome.points, notes, self.result.runs, runs, is_slowness)
+        is_stronger = known is None or found.doubt < known.doubt
+        if is_stronger and self._is_confirmed(failure, outcome):
+            self._findings[failure] = found
 
     def _shrink(self, failure: Failure, outcome: Outcome) -> Outcome:
         """Remove one disturbance at a time, as long as the test fails in the same way.

@@ -57,7 +57,7 @@ class Rounds:
     def __init__(self, item: Any, plan: Plan, first: Round) -> None:
         self.item = item
         self.plan = plan
-        self.tracer = new_tracer()
+        self.tracer: Any = None  # see `repeated`
         self.count = 0
         most_steps = MOST_STEPS if plan.search else inf
         self._conditions = Conditions(first.bench.watch.has_threads, most_steps=most_steps)
@@ -115,16 +115,16 @@ class Rounds:
 
 
 @contextmanager
-def repeated(item: Any, plan: Plan, first: Round) -> Iterator[Rounds]:
-    """Yield the rounds of a test, with the garbage collector off.
+def repeated(rounds: Rounds) -> Iterator[None]:
+    """Let the block run the rounds of a test, with a tracer, and with the garbage collector off.
 
     Finalizers would run at other lines in each round. What an interrupted round leaves behind, such
     as an open socket, is collected between rounds, where it fails no other round or test.
     """
-    manager = item.config.pluginmanager
+    manager = rounds.item.config.pluginmanager
     if not manager.has_plugin(RoundHooks.NAME):
         manager.register(RoundHooks(), RoundHooks.NAME)
-    rounds = Rounds(item, plan, first)
+    rounds.tracer = new_tracer()
     with ExitStack() as block:
         block.callback(rounds.tracer.close)
         block.callback(setattr, sys, "unraisablehook", sys.unraisablehook)
@@ -133,7 +133,7 @@ def repeated(item: Any, plan: Plan, first: Round) -> Iterator[Rounds]:
         block.callback(lambda: _collect_garbage(is_full=rounds.count > 1))
         sys.unraisablehook = lambda _: None
         gc.disable()
-        yield rounds
+        yield
 
 
 def _raise(error: Exception) -> None:
