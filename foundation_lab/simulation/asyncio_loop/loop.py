@@ -1044,17 +1044,16 @@ class VirtualLoop(_Loop):
 
     async def _start(self, end: Any, protocol_factory: Any, options: dict[str, Any]) -> Any:
         """Start the client's protocol of a connection in memory; return transport and protocol."""
-        protocol = protocol_factory()
         if not options.get("ssl"):
-            end.start(protocol)
-            return end, protocol
+            return end, end.start(protocol_factory)
         if (end.other.host, end.get_extra_info("peername")[1]) in self.sim.hosts:
             end.abort()
             raise NotImplementedError(NO_TLS)
         handshake = self.create_future()
-        tls = self._encrypted(protocol, handshake, options, server_side=False)
-        transport = tls._app_transport
-        end.start(tls)
+        tls = end.start(
+            lambda: self._encrypted(protocol_factory(), handshake, options, server_side=False)
+        )
+        transport, protocol = tls._app_transport, tls._app_protocol
         try:
             await handshake
         except BaseException:

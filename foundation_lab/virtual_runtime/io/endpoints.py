@@ -116,6 +116,8 @@ class Endpoint(asyncio.Protocol):
         has_received_end: Whether the other end has closed its direction.
     """
 
+    is_a_socket = True
+
     def __init__(self, endpoints: Endpoints, address: Address = ("", 0)) -> None:
         self.address = address
         self.peer: Address | None = None
@@ -298,7 +300,7 @@ class Endpoint(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         """Pass data to the socket."""
         if self._is_shut_down or self._far.fileno() < 0:
-            self._transport._force_close(ConnectionResetError())
+            self._transport.reset(ConnectionResetError())
         else:
             self._undelivered += data
             self.exchange()
@@ -358,7 +360,7 @@ class Endpoint(asyncio.Protocol):
             return
         self._close_far_end()
         if self._transport is not None:
-            self._transport._force_close(None) if resets else self._transport.close()
+            self._transport.reset() if resets else self._transport.close()
         elif self._handshake is not None:
             self._handshake.cancel()
         elif self.server is not None:

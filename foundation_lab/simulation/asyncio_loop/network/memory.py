@@ -20,7 +20,11 @@ from foundation_lab.simulation.asyncio_loop.network.fault_check import Fault, Fa
 from foundation_lab.simulation.asyncio_loop.network.names import ANY, LOCAL, Names, canonical
 from foundation_lab.simulation.asyncio_loop.network.pipe import Link
 from foundation_lab.simulation.asyncio_loop.network.server import SERVED_NAME, MemoryServer
-from foundation_lab.simulation.asyncio_loop.network.transport import Address, MemoryTransport
+from foundation_lab.simulation.asyncio_loop.network.transport import (
+    Address,
+    MemoryTransport,
+    reset_error,
+)
 from foundation_lab.simulation.asyncio_loop.peers import is_loopback
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.telemetry.context import DEFAULT_NODE
@@ -203,7 +207,7 @@ class MemoryNetwork:
         pair = _pair(fault.a, fault.b)
         ends = [end for end in self._ends if _pair(end.host, end.other.host) == pair]
         for end in ends:
-            end.break_off(_reset())
+            end.break_off(reset_error())
         return len(ends) // 2
 
     # -- tests that share a simulation ---------------------------------------------------------
@@ -267,7 +271,7 @@ class MemoryNetwork:
         for end in ends:
             self._forget(end)
             end.out.is_cut = loses_data and not end._closed
-            end._force_close(None)
+            end.reset()
         return [*servers, *ends]
 
     # -- connections ---------------------------------------------------------------------------
@@ -290,9 +294,7 @@ class MemoryNetwork:
             TimeoutError: The host cannot be reached.
         """
         end = await self.open(loop, host, port, local)
-        protocol = protocol_factory()
-        end.start(protocol)
-        return end, protocol
+        return end, end.start(protocol_factory)
 
     async def open(
         self, loop: VirtualLoop, host: str, port: int, local: Address | None = None
@@ -319,7 +321,7 @@ class MemoryNetwork:
         try:
             await self._trip(there, here, began)
         except BaseException:
-            end._force_close(None)
+            end.reset()
             raise
         return end
 
@@ -454,8 +456,8 @@ class MemoryNetwork:
 
     def break_off(self, source: MemoryTransport, target: MemoryTransport) -> None:
         """Reset a connection at both ends at once."""
-        source.break_off(_reset())
-        target.break_off(_reset())
+        source.break_off(reset_error())
+        target.break_off(reset_error())
 
     def reset_end(self, end: MemoryTransport) -> None:
         """Reset an end after a latency, because the other one is closed."""
@@ -463,7 +465,7 @@ class MemoryNetwork:
             self._held_resets.append(end)
         else:
             arrival = self.sim.now + self.latency(end.other.host, end.host)
-            end.call_at(arrival, end.break_off, _reset())
+            end.call_at(arrival, end.receive_reset)
 
     def accepted(self, end: MemoryTransport, on_close: Callable[[MemoryTransport], None]) -> None:
         """Register a server's end of a connection."""
@@ -573,7 +575,3 @@ def _pair(a: str, b: str) -> tuple[str, str]:
 
 def _changed(link: Link, changes: dict[str, Any]) -> Link:
     return Link(**{**msgspec.structs.asdict(link), **changes})
-
-
-def _reset() -> ConnectionResetError:
-    return ConnectionResetError(errno.ECONNRESET, "Connection reset by peer")

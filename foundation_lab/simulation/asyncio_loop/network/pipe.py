@@ -93,11 +93,18 @@ class Pipe:
         self._free_at = 0.0  # when the next piece can be sent
         self._arrived_at = 0.0  # when the last piece sent arrives
         self._under_way = 0
+        self._has_ended = False
         self.size = 0
         self.is_cut = False
 
     def put(self, data: bytes) -> None:
-        """Send data, or `END`."""
+        """Send data; it goes before the end, if that still waits to be sent."""
+        if self._waiting and self._waiting[-1] == END:
+            self._waiting.pop()
+            self._has_ended = False
+            self.put(data)
+            self.end()
+            return
         if self._is_disturbed("delay", data):
             self._hold_back(DELAY)
         elif len(data) > 1 and self._is_disturbed("split", data):
@@ -107,10 +114,22 @@ class Pipe:
             data = data[half:]
         self._put(data)
 
+    def end(self) -> None:
+        """Send the end of the data, unless that is done."""
+        if not self._has_ended:
+            self._has_ended = True
+            self._waiting.append(END)
+            self.pump()
+
     def clear(self) -> None:
-        """Discard data that has not been sent."""
+        """Discard the data, and its end, as far as they have not been sent."""
+        self._has_ended &= END not in self._waiting
         self._waiting.clear()
         self.size = 0
+
+    def is_backed_up(self) -> bool:
+        """Return whether data waits for the link or for the reader."""
+        return any(self._waiting)
 
     def pump(self) -> None:
         """Send the pieces that can be sent now."""
@@ -145,8 +164,6 @@ class Pipe:
             self._source.call_at(self._free_at, self.pump)
 
     def _put(self, data: bytes) -> None:
-        if data == END:
-            self._waiting.append(END)
         for start in range(0, len(data), PIECE):
             self._waiting.append(data[start : start + PIECE])
         self.size += len(data)
@@ -162,7 +179,7 @@ class Pipe:
         self._arrived_at = max(self._arrived_at, network.sim.now + latency) + seconds
 
     def _sent(self, size: int) -> None:
-        self.size -= size
+        self.size = max(0, self.size - size)  # it may have been cleared
         self._source.has_sent()
         self.pump()
 

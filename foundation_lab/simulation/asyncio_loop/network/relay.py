@@ -64,6 +64,8 @@ class Relay(asyncio.Protocol):
         is_used: Whether this side has received anything.
     """
 
+    is_a_socket = True
+
     def __init__(self) -> None:
         self.transport: Any = None
         self.is_used = False

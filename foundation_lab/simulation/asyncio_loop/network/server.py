@@ -124,7 +124,12 @@ class MemoryServer(asyncio.AbstractServer):
                 await self._gone
 
     def _start(self, end: MemoryTransport) -> None:
-        end.start(self._factory())
+        try:
+            end.start(self._factory)
+        except Exception as error:  # noqa: BLE001  (the user's factory must not end the server)
+            if self._loop.get_debug():  # as asyncio does
+                message = "Error on transport creation for incoming connection"
+                self._loop.call_exception_handler({"message": message, "exception": error})
 
     def _lost(self, end: MemoryTransport) -> None:
         self._ends.pop(end, None)

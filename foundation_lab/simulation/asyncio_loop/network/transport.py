@@ -3,26 +3,34 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 import socket
-from asyncio.constants import _SendfileMode
+from asyncio.constants import LOG_THRESHOLD_FOR_CONNLOST_WRITES, _SendfileMode
+from asyncio.log import logger
 from asyncio.transports import _FlowControlMixin
-from collections import deque
-from contextlib import contextmanager
 from contextvars import copy_context
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
-from foundation_lab.simulation.asyncio_loop.network.pipe import END, Pipe
+from foundation_lab.simulation.asyncio_loop.network.pipe import Pipe
 from foundation_lab.simulation.kernel.timer import Timer
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable
 
     from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
     from foundation_lab.simulation.asyncio_loop.network.memory import MemoryNetwork
 
 Address = tuple[str, int]
+
+READ_SIZE: Final = 256 * 1024
+"""Most bytes that one call passes to a protocol, as in asyncio."""
+
+
+def reset_error() -> ConnectionResetError:
+    """Return the error of a connection that the other end has reset."""
+    return ConnectionResetError(errno.ECONNRESET, "Connection reset by peer")
 
 
 class MemoryTransport(_FlowControlMixin):
@@ -30,6 +38,17 @@ class MemoryTransport(_FlowControlMixin):
 
     Its protocol runs with the context variables of the code that opened this end. `host` and
     `address` belong to this end; `peer` is the address of the other one.
+
+    It behaves like asyncio's transport of a socket on Linux. In particular:
+
+    - An exception of a callback that reads closes the connection, and is passed to
+      ``connection_lost``. Unless it is an `OSError`, the loop's exception handler gets it, too.
+    - However this end is closed, the other one reads the end of the data. It is reset instead if
+      this end has left data unread.
+    - An end that is paused, or has read the end of the data, notices a reset only when it next
+      reads or writes. A protocol whose ``is_a_socket`` is true notices it at once.
+
+    Unlike a socket it has no buffer for sending, so data counts as buffered until the loop runs.
 
     Attributes:
         writer: The process or task that wrote last; ``None`` if it was neither.
@@ -54,14 +73,17 @@ class MemoryTransport(_FlowControlMixin):
         self.writer: Any = None
         self._network = network
         self._protocol: Any = None
-        self._unread: deque[bytes] = deque()
+        self._unread = bytearray()
         self._paused = False
-        self._end_sent = False
+        self._end_sent = False  # by `write_eof`
         self._end_received = False
+        self._end_read = False
+        self._is_reset = False  # but the protocol may not know yet
         self._closing = False
         self._closed = False
         self._has_left = False
-        self._unreported: list[OSError | None] = []  # the end, if it precedes the protocol
+        self._lost_writes = 0
+        self._unreported: list[BaseException | None] = []  # the end, if it precedes the protocol
         extra = {"peername": peer, "sockname": address, "socket": MemorySocket(self, address, peer)}
         super().__init__(extra, loop)
 
@@ -70,14 +92,25 @@ class MemoryTransport(_FlowControlMixin):
         self.other, other.other = other, self
         self.out, other.out = Pipe(self._network, self, other), Pipe(self._network, other, self)
 
-    def start(self, protocol: Any) -> None:
-        """Notify the protocol of the connection, and pass it data that has already arrived."""
-        self._protocol = protocol
-        protocol.connection_made(self)
+    def start(self, make_protocol: Callable[[], Any]) -> Any:
+        """Create and return the protocol, notify it, and pass it data that has already arrived."""
+        try:
+            protocol = self._protocol = make_protocol()
+        except BaseException:
+            self.abort()
+            raise
+        try:
+            protocol.connection_made(self)
+        except (SystemExit, KeyboardInterrupt):
+            raise
+        except BaseException as error:  # noqa: BLE001  (passed to the exception handler)
+            handle = asyncio.Handle(protocol.connection_made, (self,), self.loop)
+            self.loop._callback_failed(handle, error)
         if self._unreported:
             self.loop.call_soon(protocol.connection_lost, *self._unreported, context=self.variables)
-        elif self._unread or self._end_received:
+        elif self._unread or self._end_received or self._is_reset:
             self.loop.call_soon(self._read_on, context=self.variables)
+        return protocol
 
     def call_at(self, time: float, callback: Callable[..., object], *args: object) -> None:
         """Call a function at a time of the simulation: on this end's loop, while it has one."""
@@ -94,16 +127,28 @@ class MemoryTransport(_FlowControlMixin):
         if self._closed:  # no protocol reads it: reset the sender
             self._network.reset_end(self.other)
             return
-        if self._paused or self._unread or self._protocol is None:
-            self._unread.append(piece)
-            return
-        self._read(piece)
+        is_next = not self._unread
+        self._unread += piece
+        if is_next:
+            self._read_on()
 
     def receive_end(self) -> None:
         """Receive the end of the data."""
         self._end_received = True
-        if not self._unread and not self._paused and self._protocol is not None:
-            self._read_end()
+        if not self._unread:
+            self._read_on()
+
+    def receive_reset(self) -> None:
+        """Receive the news that the other end is gone."""
+        self._is_reset = True
+        if self.out.is_backed_up() or getattr(self._protocol, "is_a_socket", False):
+            self.break_off(self._error_of_the_reset())
+        else:
+            self._read_on()
+
+    def has_news(self) -> bool:
+        """Return whether a read of a real socket would return or fail at once."""
+        return bool(self._unread) or self._end_received or self._is_reset or self._closing
 
     def is_reading(self) -> bool:
         """Return whether the protocol receives data as it arrives."""
@@ -117,7 +162,7 @@ class MemoryTransport(_FlowControlMixin):
     def resume_reading(self) -> None:
         """Pass buffered data to the protocol, and then data as it arrives."""
         if self._paused and not self._closing:
-            self._paused = False
+            self._paused = self._end_read = False
             self.loop.call_soon(self._read_on, context=self.variables)
 
     # -- what goes out -------------------------------------------------------------------------
@@ -132,12 +177,18 @@ class MemoryTransport(_FlowControlMixin):
         if not isinstance(data, bytes | bytearray | memoryview):
             message = f"data argument must be a bytes-like object, not {type(data).__name__!r}"
             raise TypeError(message)
-        if self._closing:
-            return
         if self._end_sent:
             message = "Cannot call write() after write_eof()"
             raise RuntimeError(message)
-        if data:
+        if not data:
+            return
+        if self._closed or (self._closing and not self.out.is_backed_up()):
+            self._lost_writes += 1
+            if self._lost_writes >= LOG_THRESHOLD_FOR_CONNLOST_WRITES:
+                logger.warning("socket.send() raised exception.")
+        elif self._is_reset:
+            self.break_off(self._error_of_the_reset())
+        else:
             self.writer = self.loop.sim._active_proc
             self.writer_variables = copy_context()
             self.out.put(bytes(data))
@@ -151,7 +202,7 @@ class MemoryTransport(_FlowControlMixin):
         """Close the outgoing direction; incoming data is still read."""
         if not self._end_sent and not self._closing:
             self._end_sent = True
-            self.out.put(END)
+            self.out.end()
 
     def get_write_buffer_size(self) -> int:
         """Return the number of bytes that have not been sent."""
@@ -174,23 +225,28 @@ class MemoryTransport(_FlowControlMixin):
         """Send the remaining data and its end, then close."""
         if self._closing:
             return
-        self.write_eof()
         self._closing = True
+        if not self._unread:
+            self.out.end()
         if not self.out.size:
             self._finish(None)
 
     def abort(self) -> None:
-        """Close immediately; the other end is reset if data is lost, else it reads the end."""
-        if self._unread or self.out.size:
-            self._force_close(None)
-        else:
-            self.close()
-            self._finish(None)
+        """Close immediately, without the data that has not been sent."""
+        self._force_close(None)
+
+    def reset(self, error: OSError | None = None) -> None:
+        """Close immediately, and reset the other end."""
+        if not self._closed:
+            self.break_off(error)
+            self._network.reset_end(self.other)
 
     def leave(self) -> None:
         """Close because the loop ends; the other end still receives all data, and then its end."""
         self._has_left = True
-        self.close()
+        self._closing = True
+        self._unread.clear()
+        self.out.end()
         self._finish(None)
         self.out.resume_without_loop()
 
@@ -203,7 +259,7 @@ class MemoryTransport(_FlowControlMixin):
             self._finish(error)
 
     def get_protocol(self) -> Any:
-        """Return the protocol."""
+        """Return the protocol; ``None`` after the connection was lost."""
         return self._protocol
 
     def set_protocol(self, protocol: Any) -> None:
@@ -212,60 +268,97 @@ class MemoryTransport(_FlowControlMixin):
 
     # -- private -------------------------------------------------------------------------------
 
-    def _force_close(self, error: OSError | None) -> None:
-        """Close immediately, and reset the other end; asyncio's TLS calls this, too."""
-        if not self._closed:
-            self.break_off(error)
-            self._network.reset_end(self.other)
+    def _force_close(self, error: BaseException | None) -> None:
+        """Close immediately; asyncio's TLS calls this, too."""
+        if self._closed:
+            return
+        self._closing = True
+        self.out.clear()
+        if not self._unread:
+            self.out.end()
+        self._finish(error)
 
     def _read_on(self) -> None:
-        while self._unread and not self._paused and not self._closed:
-            self._read(self._unread.popleft())
-        if self._end_received and not self._unread and not self._paused:
+        """Pass data, its end or a reset to the protocol, as long as it reads."""
+        while self.is_reading() and self._protocol is not None and not self._end_read:
+            if not (self._unread or self._end_received or self._is_reset):
+                return
+            if isinstance(self._protocol, asyncio.BufferedProtocol):
+                self._read_into_buffer()
+            elif self._unread:
+                piece = self._take(READ_SIZE)
+                self._call("data_received", piece)
+                self.other.out.taken(len(piece))
+            else:
+                self._read_end()
+
+    def _read_into_buffer(self) -> None:
+        buffer = self._call("get_buffer", -1)
+        if self._closed:
+            return
+        if buffer is None or not len(buffer):
+            self._fail("get_buffer", RuntimeError("get_buffer() returned an empty buffer"))
+        elif self._unread:
+            with memoryview(buffer) as view, view.cast("B") as room:
+                piece = self._take(len(room))
+                room[: len(piece)] = piece
+            self._call("buffer_updated", len(piece))
+            self.other.out.taken(len(piece))
+        else:
             self._read_end()
 
-    def _read(self, piece: bytes) -> None:
-        protocol = self._protocol
-        if isinstance(protocol, asyncio.BufferedProtocol):
-            with self._failing_in("buffer_updated"):
-                asyncio.protocols._feed_data_to_buffered_proto(protocol, piece)  # type: ignore[attr-defined]
-        else:
-            with self._failing_in("data_received"):
-                protocol.data_received(piece)
-        self.other.out.taken(len(piece))
+    def _take(self, most: int) -> bytes:
+        piece = bytes(self._unread[:most])
+        del self._unread[:most]
+        return piece
 
     def _read_end(self) -> None:
-        with self._failing_in("eof_received"):
-            if not self._closing and not self._protocol.eof_received():
-                self.close()
+        if not self._end_received:
+            self.break_off(reset_error())
+            return
+        self._end_read = True
+        if not self._call("eof_received"):
+            self.close()
 
-    @contextmanager
-    def _failing_in(self, callback: str) -> Iterator[None]:
-        """Lose the connection if the protocol raises an exception in the block."""
+    def _call(self, callback: str, *args: object) -> Any:
+        """Return the result of a callback that reads; ``None`` if it fails."""
         try:
-            yield
+            return getattr(self._protocol, callback)(*args)
         except (SystemExit, KeyboardInterrupt):
             raise
-        except (Exception, asyncio.CancelledError) as error:
-            if not isinstance(error, OSError):
-                message = f"Fatal error: protocol.{callback}() call failed."
-                place = {"transport": self, "protocol": self._protocol}
-                self.loop.call_exception_handler({"message": message, "exception": error, **place})
-            self._force_close(error)  # type: ignore[arg-type]
+        except BaseException as error:  # noqa: BLE001  (passed to the protocol and the handler)
+            self._fail(callback, error)
+        return None
 
-    def _finish(self, error: OSError | None) -> None:
-        if not self._closed:
-            self._closed = True
-            if not self.loop.is_closed():  # the caller may be another thread
-                self.loop.call_soon_threadsafe(self._report_end, error, context=self.variables)
+    def _fail(self, callback: str, error: BaseException) -> None:
+        if not isinstance(error, OSError):
+            message = f"Fatal error: protocol.{callback}() call failed."
+            place = {"transport": self, "protocol": self._protocol}
+            self.loop.call_exception_handler({"message": message, "exception": error, **place})
+        self._force_close(error)
 
-    def _report_end(self, error: OSError | None) -> None:
-        if self._protocol is None:
-            self._unreported = [error]
-        else:
-            self._protocol.connection_lost(error)
-        if self.on_close is not None:
-            self.on_close(self)
+    def _error_of_the_reset(self) -> OSError:
+        return BrokenPipeError(errno.EPIPE, "Broken pipe") if self._end_received else reset_error()
+
+    def _finish(self, error: BaseException | None) -> None:
+        if self._closed:
+            return
+        self._closed = True
+        if self._unread:
+            self._network.reset_end(self.other)
+        if not self.loop.is_closed():  # the caller may be another thread
+            self.loop.call_soon_threadsafe(self._report_end, error, context=self.variables)
+
+    def _report_end(self, error: BaseException | None) -> None:
+        try:
+            if self._protocol is None:
+                self._unreported = [error]
+            else:
+                self._protocol.connection_lost(error)
+        finally:
+            self._protocol = None
+            if self.on_close is not None:
+                self.on_close(self)
 
 
 class MemorySocket:
@@ -293,7 +386,7 @@ class MemorySocket:
     def fileno(self) -> int:
         """Return a file that is never readable, for code that polls; -1 if there is data."""
         end = self._end
-        quiet = end is not None and not (end._unread or end._end_received or end._closing)
+        quiet = end is not None and not end.has_news()
         return _quiet_file() if quiet else -1
 
     def setsockopt(self, *_option: Any) -> None:

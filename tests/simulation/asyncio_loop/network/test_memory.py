@@ -98,7 +98,7 @@ def test_pieces_are_sent_one_after_another_at_the_bandwidth() -> None:
 
 def test_writer_waits_for_a_slow_link() -> None:
     async def main(sim: Simulation, network: MemoryNetwork) -> None:
-        await asyncio.start_server(_wait, "shop", 80)
+        await asyncio.start_server(lambda reader, _: reader.read(), "shop", 80)
         _, writer = await asyncio.open_connection("shop", 80)
         writer.write(b"x" * 100_000)
         await writer.drain()  # a buffer that was full must shrink to 16384 bytes
@@ -194,24 +194,21 @@ def test_protocol_without_half_close_closes_with_the_other_end() -> None:
     assert log == ["one", "end", "lost: None"]
 
 
-def test_abort_with_unsent_data_resets_the_other_end_after_a_latency() -> None:
+def test_close_with_unread_data_resets_the_other_end_after_a_latency() -> None:
     async def main(sim: Simulation, network: MemoryNetwork) -> None:
-        seen: list[tuple[float, str]] = []
-
         async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            try:
-                await reader.read()
-            except ConnectionResetError as error:
-                seen.append((sim.now, str(error.strerror)))
-            with pytest.raises(ConnectionResetError):
-                await close(writer)
+            writer.transport.pause_reading()
+            await asyncio.sleep(1)
+            writer.close()
 
         await asyncio.start_server(serve, "shop", 80)
-        _, writer = await asyncio.open_connection("shop", 80)
-        writer.write(b"not sent yet")
-        writer.transport.abort()
-        await asyncio.sleep(1)
-        assert seen == [(0.75, "Connection reset by peer")]
+        reader, writer = await asyncio.open_connection("shop", 80)
+        writer.write(b"never read")
+        with pytest.raises(ConnectionResetError, match="Connection reset by peer"):
+            await reader.read()
+        assert sim.now == 1.5
+        with pytest.raises(ConnectionResetError):
+            await close(writer)
 
     run(main, latency=0.25)
 
@@ -226,9 +223,10 @@ def test_writing_to_a_closed_end_resets_the_connection() -> None:
         assert await reader.read() == b""
         writer.write(b"too late")
         await asyncio.sleep(1)
-        with pytest.raises(ConnectionResetError):
+        writer.write(b"notices the reset")
+        with pytest.raises(ConnectionError):
             await writer.drain()
-        with pytest.raises(ConnectionResetError):
+        with pytest.raises(BrokenPipeError):
             await close(writer)
 
     run(main, latency=0.25)
