@@ -138,7 +138,7 @@ def command(test: str, trial: Trial | None = None, points: Iterable[object] = ()
 
 def command_for(test: str, sim: Simulation) -> str:
     """Return the command that repeats the run of a test with a simulation of the plugin."""
-    return command(test, trial_of(sim), getattr(sim.disturber, "points", ()))
+    return command(test, trial_of(sim), getattr(sim.disturber, "replay_words", ()))
 
 
 def trial_of(sim: Simulation) -> Trial:

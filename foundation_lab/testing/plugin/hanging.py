@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from contextlib import nullcontext
+from contextlib import contextmanager, nullcontext
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
@@ -13,7 +13,7 @@ from foundation_lab.testing.plugin.own_names import setting
 from foundation_lab.testing.plugin.plan import uses_simulation
 
 if TYPE_CHECKING:
-    from collections.abc import Generator
+    from collections.abc import Generator, Iterator
     from contextlib import AbstractContextManager
 
     from foundation_lab.simulation.engine import Simulation
@@ -56,6 +56,17 @@ def restart_timeout(item: pytest.Item) -> None:
     if settings is not None and not settings.func_only:
         item.config.hook.pytest_timeout_cancel_timer(item=item)
         item.config.hook.pytest_timeout_set_timer(item=item, settings=settings)
+
+
+@contextmanager
+def timeout_paused(item: pytest.Item) -> Iterator[None]:
+    """Keep pytest-timeout from interrupting the block; then the test has its whole limit again."""
+    if _TIMEOUT in item.stash:
+        item.config.hook.pytest_timeout_cancel_timer(item=item)
+    try:
+        yield
+    finally:
+        restart_timeout(item)
 
 
 _TIMEOUT = pytest.StashKey[Any]()

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     import argparse
     from collections.abc import Iterator
 
-    from foundation_lab.testing.searching.points import Point
+    from foundation_lab.testing.searching.points import FirstUseMark, Point
     from foundation_lab.testing.trial import Trial
 
 KEYS = ("seed", "seeds", "schedule", "jitter", "leaks", "failures", "search", "without")
@@ -46,6 +46,7 @@ class Plan:
         search: The number of runs of a search of the first trial; 0 for no search.
         without: The kinds of disturbance that the search leaves out.
         points: The disturbances to replay.
+        mark: Says that they are those of the first run of the test.
     """
 
     trials: list[Trial]
@@ -54,6 +55,7 @@ class Plan:
     search: int = 0
     without: tuple[str, ...] = ()
     points: tuple[Point, ...] = ()
+    mark: FirstUseMark | None = None
 
 
 def uses_simulation(item: pytest.Item) -> bool:
@@ -63,10 +65,14 @@ def uses_simulation(item: pytest.Item) -> bool:
 
 def runs_unchanged(item: pytest.Item) -> bool:
     """Return whether a test runs in virtual time without a fixture of the plugin."""
-    is_wanted = item.config.getoption("--lab-virtual") or any(
-        marker.kwargs.get("search") for marker in item.iter_markers("lab") if _is_ours(item, marker)
-    )
+    is_wanted = item.config.getoption("--lab-virtual") or is_marked_for_search(item)
     return bool(is_wanted) and not (uses_simulation(item) or asks_for_real_time(item))
+
+
+def is_marked_for_search(item: pytest.Item) -> bool:
+    """Return whether a marker asks for a search of a test."""
+    markers = item.iter_markers("lab")
+    return any(marker.kwargs.get("search") for marker in markers if _is_ours(item, marker))
 
 
 def is_virtual(item: pytest.Item) -> bool:
@@ -137,8 +143,8 @@ def plan_of(item: Any) -> Plan:
     failures = said.get("failures", ())
     replay = config.getoption("--lab-replay")
     if replay is not None:
-        trial, points = replayed(replay)
-        return Plan([trial], leaks, failures, points=points)
+        trial, mark, points = replayed(replay)
+        return Plan([trial], leaks, failures, points=points, mark=mark)
     first = said.get("seed", config.getoption("--lab-seed"))
     seeds = said.get("seeds", config.getoption("--lab-seeds"))
     plain = Trial(first, said.get("schedule", "fifo"), 0, said.get("jitter", 0.0)).checked()
@@ -147,17 +153,18 @@ def plan_of(item: Any) -> Plan:
     return Plan(trials, leaks, failures, search, _kinds(said.get("without", ())))
 
 
-def replayed(text: str) -> tuple[Trial, tuple[Point, ...]]:
-    """Return the trial and the disturbances in the argument of ``--lab-replay``.
+def replayed(text: str) -> tuple[Trial, FirstUseMark | None, tuple[Point, ...]]:
+    """Return the trial, the mark and the disturbances in the argument of ``--lab-replay``.
 
     Raises:
         ValueError: The text has another format.
     """
-    from foundation_lab.testing.searching.points import Point  # noqa: PLC0415  (as everywhere)
+    from foundation_lab.testing.searching.points import FirstUseMark, Point  # noqa: PLC0415
     from foundation_lab.testing.trial import Trial  # noqa: PLC0415  (as everywhere)
 
     trial, *points = BEFORE_A_POINT.split(text.strip())
-    return Trial.parse(trial), tuple(map(Point.parse, points))
+    mark = FirstUseMark.parse(points[0]) if len(points) > 1 else None
+    return Trial.parse(trial), mark, tuple(map(Point.parse, points[mark is not None :]))
 
 
 def _runs(of_marker: int | None, config: pytest.Config) -> int:

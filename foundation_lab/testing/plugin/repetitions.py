@@ -74,16 +74,21 @@ class Round:
                 self.reports[index] = report
 
 
-def run_round(item: Any, trial: Trial, plan: Plan, nextitem: Any, run: Run | None = None) -> Round:
+def run_round(
+    item: Any, trial: Trial, plan: Plan, nextitem: Any, watch: HangWatch | None = None
+) -> Round:
     """Run a test once, with its own fixtures, without reporting it.
 
     If the same test follows, `nextitem` is its parent, which keeps the fixtures of modules and
-    classes. A search passes the `run` that disturbs the round.
+    classes. A search passes the `watch` of its first round.
     """
-    bench = Bench(trial, plan, is_a_round=True, run=run)
-    if runs_unchanged(item):
-        bench.has_own_clock = _can_have_own_clock(item, trial, plan)
-    return _run_on(bench, item, nextitem)
+    bench = Bench(trial, plan, is_a_round=True)
+    if watch is not None:
+        bench.watch = watch
+    bench.has_own_clock = can_have_own_clock(item, trial, plan)
+    done = run_on(bench, item, nextitem)
+    item.stash.setdefault(_FIRST, bench.watch)
+    return done
 
 
 def set_up_again(item: Any, plan: Plan) -> Round | None:
@@ -97,12 +102,13 @@ def set_up_again(item: Any, plan: Plan) -> Round | None:
         for name, (*_, definition) in item._fixtureinfo.name2fixturedefs.items()
     ):
         return None
-    done = _run_on(Bench(plan.trials[0], plan, is_a_round=True), item, item.parent)
+    done = run_on(Bench(plan.trials[0], plan, is_a_round=True), item, item.parent)
     item.stash[_FIRST] = done.bench.watch
     return done
 
 
-def _run_on(bench: Bench, item: Any, nextitem: Any) -> Round:
+def run_on(bench: Bench, item: Any, nextitem: Any) -> Round:
+    """Run a test once on a bench, without reporting it."""
     from foundation_lab.testing.expecting.pending import gathering  # noqa: PLC0415  (as the others)
     from foundation_lab.virtual_runtime.clocks.readings import same_start  # noqa: PLC0415  (heavy)
 
@@ -112,28 +118,29 @@ def _run_on(bench: Bench, item: Any, nextitem: Any) -> Round:
         block.enter_context(gathering(bench.verdicts))
         if not runs_unchanged(item):  # whose modules may have stored a time; its clocks continue
             item.stash[_BEGAN] = block.enter_context(same_start(item.stash.get(_BEGAN, None)))
-        done = Round(bench, runtestprotocol(item, log=False, nextitem=nextitem))
-    item.stash.setdefault(_FIRST, bench.watch)
-    return done
+        return Round(bench, runtestprotocol(item, log=False, nextitem=nextitem))
 
 
-def _can_have_own_clock(item: Any, trial: Trial, plan: Plan) -> bool:
+def can_have_own_clock(item: Any, trial: Trial, plan: Plan) -> bool:
     """Return whether a round of an unchanged test can have a new simulation, as makes rounds alike.
 
     The first round runs on the clock that all tests share, and sets up the fixtures of wider scopes
     there. Later rounds stay on it if they need a loop or a thread that lives on it.
     """
+    if not runs_unchanged(item):
+        return False
     if _FIRST not in item.stash:
         if not trial.explores:
             return False
-        _run_on(Bench(trial, plan, is_a_round=True), item, item.parent)
+        first = run_on(Bench(trial, plan, is_a_round=True), item, item.parent)
+        item.stash[_FIRST] = first.bench.watch
     if _OWN_CLOCK not in item.stash:
         session = item.config.pluginmanager.get_plugin(SESSION)
         has_lasting_loop = any(not loop.is_closed() for loop in item.stash[_FIRST].loops)
         is_free = not (has_lasting_loop or session.has_lasting_threads)
         if is_free and session.has_idle_threads:  # only a round shows whether the test needs them
             bench = Bench(plan.trials[0], plan, is_a_round=True, has_own_clock=True)
-            is_free = not _run_on(bench, item, item.parent).broken
+            is_free = not run_on(bench, item, item.parent).broken
         item.stash[_OWN_CLOCK] = is_free
     return item.stash[_OWN_CLOCK]  # type: ignore[no-any-return]
 

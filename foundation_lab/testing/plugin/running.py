@@ -13,6 +13,7 @@ from foundation_lab.testing.plugin.own_names import uses_our_fixture
 from foundation_lab.testing.plugin.plan import (
     asks_for_real_time,
     budget_of,
+    is_marked_for_search,
     is_virtual,
     plan_of,
     refuse_seeds,
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from foundation_lab.testing.plugin.repetitions import Bench
 
 _ATTEMPT = pytest.StashKey[Attempt]()
+_HAS_BEGUN = pytest.StashKey[bool]()
 
 _RAN_ONCE = "lab_ran_once"
 """The property of a test that was not repeated, although an option asks for that."""
@@ -43,6 +45,7 @@ LAST_EVENTS = 20
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
     """Run a test in virtual time as its plan says; leave others to pytest."""
+    _before_the_first_test(item.session)
     if not is_virtual(item):
         asks_for_many = item.config.getoption("--lab-flaky") or item.config.option.lab_seeds > 1
         if asks_for_many and not item.config.getoption("--lab-virtual"):
@@ -81,6 +84,18 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
     else:
         return None
     return True
+
+
+def _before_the_first_test(session: pytest.Session) -> None:
+    """Keep the state that no test has used yet, if a search will need it."""
+    if _HAS_BEGUN in session.stash:
+        return
+    session.stash[_HAS_BEGUN] = True
+    searches_all = session.config.getoption("--lab-search") or budget_of(session.config)
+    if searches_all or any(map(is_marked_for_search, session.items)):
+        from foundation_lab.testing.plugin.search_rounds.beginnings import beginnings_of  # noqa: PLC0415
+
+        beginnings_of(session)
 
 
 def _needs_a_round(item: pytest.Item, plan: Plan) -> bool:

@@ -30,6 +30,7 @@ class Verdict(NamedTuple):
         problem: Why the test was not searched, or not conclusively.
         is_cut: Whether the budget or an interrupt has ended the search.
         warning: The command that repeats a finding that is only a warning.
+        may_be_used_up: Whether earlier tests may have hidden its races at first use.
     """
 
     runs: int = 0
@@ -38,6 +39,7 @@ class Verdict(NamedTuple):
     problem: str = ""
     is_cut: bool = False
     warning: str = ""
+    may_be_used_up: bool = False
 
     def properties(self) -> list[tuple[str, object]]:
         """Return the verdict as properties of a report."""
@@ -73,11 +75,22 @@ def summary_lines(reports: Iterable[Any], *, names_all: bool, has_budget: bool) 
     if late:
         yield f"{counted(len(late), 'test')} passed, but no time was left for a disturbed run:"
         yield from _first([f"  {test}" for test in late], most)
-    problems = [(test, one.problem) for test, one in verdicts.items() if one.problem]
-    yield from _first([f"not fully searched: {test}: {why}" for test, why in problems], most)
+    yield from _gaps(verdicts, most)
     for verdict in verdicts.values():
         if verdict.warning:
             yield f"warning, fails only on a slow machine: {verdict.warning}"
+
+
+def _gaps(verdicts: dict[str, Verdict], most: int | None) -> Iterator[str]:
+    used = [test for test, verdict in verdicts.items() if verdict.may_be_used_up]
+    if used:
+        yield (
+            f"{counted(len(used), 'test')} not fully searched for races at first use, because "
+            "earlier tests may have made that use; search each alone:"
+        )
+        yield from _first([f"  {test}" for test in used], most)
+    problems = [(test, one.problem) for test, one in verdicts.items() if one.problem]
+    yield from _first([f"not fully searched: {test}: {why}" for test, why in problems], most)
 
 
 def counted(number: int, noun: str) -> str:

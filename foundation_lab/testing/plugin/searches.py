@@ -7,7 +7,7 @@ from contextlib import suppress
 from functools import partial
 from itertools import starmap
 from math import inf
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
 
 import pytest
 
@@ -21,10 +21,12 @@ from foundation_lab.testing.plugin.repetitions import (
     run_round,
     set_up_again,
 )
+from foundation_lab.testing.plugin.search_rounds.first_use import FirstUse, tell_first_use
 from foundation_lab.testing.plugin.search_rounds.rounds import (
     MOST_STEPS,
     Rounds,
     StuckInC,
+    Told,
     repeated,
 )
 from foundation_lab.testing.plugin.search_summary import Verdict
@@ -44,6 +46,9 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
+Source: TypeAlias = Rounds | FirstUse
+"""What runs a test for a search."""
+
 SLOW_RUN: Final = 20
 """A run may last beyond its test's turn until it has taken this many times the average run."""
 
@@ -61,7 +66,8 @@ NOT_REPEATED: Final = "The test failed twice with these disturbances, but not a 
 
 def search(item: Any, plan: Plan, nextitem: Any) -> None:
     """Search a test, and report its most serious finding, or else its plain run."""
-    first = run_round(item, plan.trials[0], plan, item.parent)
+    first_use = FirstUse(item, plan)
+    first = first_use.first
     if first.broken or first.skipped:
         finish(item, first, nextitem)
         return
@@ -69,7 +75,7 @@ def search(item: Any, plan: Plan, nextitem: Any) -> None:
     if plain.broken or plain.skipped:
         finish(item, plain, nextitem)
         return
-    searched = ItemSearch(item, plan, first, plain)
+    searched = ItemSearch(item, plan, first_use, plain)
     budget = item.config.pluginmanager.get_plugin(BUDGET)
     if budget is None:
         searched.take_turn(inf, nextitem)
@@ -82,22 +88,30 @@ def search(item: Any, plan: Plan, nextitem: Any) -> None:
 
 
 def replay(item: Any, plan: Plan, nextitem: Any) -> None:
-    """Run a test with the disturbances of its plan, after the plain runs that a search begins with.
+    """Run a test with the disturbances of its plan."""
+    told = (
+        _tell_repeated(item, plan) if plan.mark is None else tell_first_use(item, plan, plan.mark)
+    )
+    missed = [str(point) for point in plan.points if point not in told.taken]
+    if missed and not (told.done.broken or (told.done.skipped and not told.taken)):
+        _fail(item, told.done, NOT_REACHED.format(points=" and ".join(missed)))
+    _add_section(told.done, "what happened", told.story)
+    finish(item, told.done, nextitem)
+
+
+def _tell_repeated(item: Any, plan: Plan) -> Told:
+    """Replay a run after the plain runs that a search begins with, unless the first one fails.
 
     These fill caches and import modules, so that the same lines run as in the search.
     """
-    done = run_round(item, plan.trials[0], plan, item.parent)
-    if not (done.broken or done.skipped):
-        rounds = Rounds(item, plan, done)
-        with repeated(rounds):
-            with suppress(StuckInC):  # the replay shows it again
-                rounds.run_plainly()
-            done, story, taken = rounds.tell(plan.points)
-        missed = [str(point) for point in plan.points if point not in taken]
-        if missed and not done.broken:
-            _fail(item, done, NOT_REACHED.format(points=" and ".join(missed)))
-        _add_section(done, "what happened", story)
-    finish(item, done, nextitem)
+    first = run_round(item, plan.trials[0], plan, item.parent)
+    if first.broken or first.skipped:
+        return Told(first, [], ())
+    rounds = Rounds.after(first, item, plan)
+    with repeated(rounds):
+        with suppress(StuckInC):  # the replay shows it again
+            rounds.run_plainly()
+        return rounds.tell(plan.points)
 
 
 class ItemSearch:
@@ -106,7 +120,7 @@ class ItemSearch:
     Args:
         item: The test.
         plan: Its plan.
-        first: Its first round, which has passed.
+        first_use: Has run its first round, which has passed.
         plain: The round to report if nothing is found.
 
     Attributes:
@@ -115,7 +129,8 @@ class ItemSearch:
         is_reported: Whether the search is over, and pytest has its result.
     """
 
-    def __init__(self, item: Any, plan: Plan, first: Round, plain: Round) -> None:
+    def __init__(self, item: Any, plan: Plan, first_use: FirstUse, plain: Round) -> None:
+        first = first_use.first
         self.item = item
         self.seconds_per_run = sum(one.duration for one in first.reports if one.when == "call")
         self.is_reported = False
@@ -124,13 +139,14 @@ class ItemSearch:
         self.may_have_runs = may_have_points and not self._problem
         self._plan = plan
         self._pace = pace_of(item.config)
-        self._rounds = Rounds(item, plan, first)
-        self._searches: dict[Rounds, Search] = {}
+        self._rounds = Rounds.after(first, item, plan)
+        self._first_use = first_use
+        self._searches: dict[Source, Search] = {}
         self._reported = plain
         self._is_told = self._is_over = False
         self._until = inf
         self._timed_runs = self._steps_of_turn = 0
-        self._step: list[tuple[Rounds, tuple[Point, ...]]] = []  # a new run, and its examination
+        self._step: list[tuple[Source, tuple[Point, ...]]] = []  # a new run, and its examination
         # An expected failure stays one, even if it needs only a slow machine.
         is_expected = plain.failed or any(hasattr(one, "wasxfail") for one in plain.reports)
         self._is_strict = is_expected or item.config.getoption("--lab-search-strict")
@@ -160,12 +176,17 @@ class ItemSearch:
             _add_descriptions(self._reported, failures, [[] for _ in failures], self._runs)
         for rounds, finding in slow:
             _warn(self.item, [*_description(rounds, finding, [], self._runs), ONLY_A_WARNING])
-        results = self._results()
+        results, first_use = self._results(), self._first_use
+        gaps = [self._problem, *starmap(_gap, results.items())]
+        if results and self._is_over and not failures:
+            gaps.append(first_use.gap(self._rounds.lines))
+        is_exhausted = bool(results) and all(one.is_exhausted for one in results.values())
         verdict = Verdict(
             runs=self._runs,
             findings=len(failures),
-            is_exhausted=bool(results) and all(one.is_exhausted for one in results.values()),
-            problem="; ".join(filter(None, [self._problem, *starmap(_gap, results.items())])),
+            is_exhausted=is_exhausted and not (any(gaps) or first_use.may_be_used_up),
+            problem="; ".join(filter(None, gaps)),
+            may_be_used_up=first_use.may_be_used_up and not failures,
             is_cut=self.may_have_runs and not self._is_over,
             warning=slow[0][0].command(slow[0][1].points) if slow else "",
         )
@@ -174,6 +195,7 @@ class ItemSearch:
         self._pace.progress.clear(self._pace.now())
         log_reports(self.item, self._reported.reports)
         self._searches.clear()
+        first_use.release()
 
     def _search_in_time(self) -> bool:
         """Search for the time of the turn; return whether the search is over."""
@@ -215,8 +237,15 @@ class ItemSearch:
             self._problem = f"it fails when it is repeated: {plain.outcome().failure}"
         else:
             guidance = Guidance(Streams(plan.trials[0].seed).new("search"), plan.without)
-            survey = partial(self._survey, rounds)
-            self._searches[rounds] = Search(survey, plain.survey(), guidance, plan.search)
+            survey, first_use = plain.survey(), self._first_use
+            rounds.lines |= survey.lines
+            execute = partial(self._survey, rounds)
+            self._searches[rounds] = Search(execute, survey, guidance, plan.search)
+            execute = partial(self._survey, first_use)
+            with self._pace.one_run(self.item.nodeid, inf):
+                of_first_use = first_use.new_search(survey, rounds.conditions, execute)
+            if of_first_use is not None:
+                self._searches[first_use] = of_first_use
 
     def _may_continue(self) -> bool:
         """Return whether another run fits in the turn; the first need only fit in the budget."""
@@ -227,7 +256,7 @@ class ItemSearch:
     def _has_time(self, until: float) -> bool:
         return self._pace.now() + self.seconds_per_run < until
 
-    def _survey(self, rounds: Rounds, points: tuple[Point, ...]) -> Survey:
+    def _survey(self, rounds: Source, points: tuple[Point, ...]) -> Survey:
         self._pace.progress.runs += not self._step
         self._step.append((rounds, points))
         return self._timed(partial(rounds.survey, points))
@@ -258,13 +287,13 @@ class ItemSearch:
         stories = [one.story for one in told] + [[] for _ in failures[len(told) :]]
         _add_descriptions(self._reported, failures, stories, self._runs)
 
-    def _found(self) -> tuple[list[tuple[Rounds, Finding]], list[tuple[Rounds, Finding]]]:
+    def _found(self) -> tuple[list[tuple[Source, Finding]], list[tuple[Source, Finding]]]:
         """Return the findings that fail the test, and those that are only a warning."""
         found = _findings(self._results())
         slow = [pair for pair in found if pair[1].needs_only_slowness and not self._is_strict]
         return [pair for pair in found if pair not in slow], slow
 
-    def _results(self) -> dict[Rounds, Result]:
+    def _results(self) -> dict[Source, Result]:
         return {rounds: search.result for rounds, search in self._searches.items()}
 
     @property
@@ -281,19 +310,19 @@ def _obstacle(item: Any, first: Round) -> str:
     return ""
 
 
-def _findings(results: dict[Rounds, Result]) -> list[tuple[Rounds, Finding]]:
+def _findings(results: dict[Source, Result]) -> list[tuple[Source, Finding]]:
     """Return one finding for each failure with its rounds, the most serious first."""
     found = [
         (rounds, one) for rounds, result in results.items() for one in result.findings.values()
     ]
-    best: dict[Failure, tuple[Rounds, Finding]] = {}
+    best: dict[Failure, tuple[Source, Finding]] = {}
     for rounds, finding in sorted(found, key=lambda pair: pair[1].doubt):
         best.setdefault(finding.failure, (rounds, finding))
     return list(best.values())
 
 
 def _add_descriptions(
-    done: Round, found: list[tuple[Rounds, Finding]], stories: list[list[str]], runs: int
+    done: Round, found: list[tuple[Source, Finding]], stories: list[list[str]], runs: int
 ) -> None:
     for number, ((rounds, finding), story) in enumerate(zip(found, stories, strict=True), 1):
         title = "what happened" if number == 1 else f"failure {number} of {len(found)}"
@@ -315,7 +344,7 @@ def _warn(item: Any, lines: list[str]) -> None:
     )
 
 
-def _gap(rounds: Rounds, result: Result) -> str:
+def _gap(rounds: Source, result: Result) -> str:
     """Return why a search is not conclusive, if it is not."""
     if result.spoiled_by is not None:
         again = rounds.command(result.spoiled_by)
@@ -326,13 +355,14 @@ def _gap(rounds: Rounds, result: Result) -> str:
     if result.unrepeated:
         failures = ", ".join(map(str, result.unrepeated))
         return f"it depends on more than its seed; these failures did not repeat: {failures}"
-    return ""
+    return result.lost_run
 
 
-def _description(rounds: Rounds, finding: Finding, story: list[str], runs: int) -> list[str]:
+def _description(rounds: Source, finding: Finding, story: list[str], runs: int) -> list[str]:
     count = f"; {finding.runs} of {runs} runs failed in this way" if finding.runs > 1 else ""
+    search = "the search of first use" if isinstance(rounds, FirstUse) else "the search"
     return [
-        f"Run {finding.first_run} of the search ended with {finding.failure}{count}.",
+        f"Run {finding.first_run} of {search} ended with {finding.failure}{count}.",
         *story,
         *finding.notes,
         f"again: {rounds.command(finding.points)}",

@@ -126,7 +126,8 @@ class Controls:
             note = SLOW_MACHINE if is_slowness else BUSY_MACHINE
             return Doubt(note.format(kinds=sorted(kinds | {"stall", "nap"})), is_slowness)
         if not failure.is_hang:
-            if (line := _repeated_limit(outcome)) is not None:
+            line = _repeated_limit(outcome)
+            if line is not None and self._needs_the_work(outcome.taken[0], len(outcome.points)):
                 often = f"expired {len(outcome.points)} times for one task, perhaps at each attempt"
                 return Doubt(ASSUMED_LIMIT.format(line=line, how=often), _is_a_complaint(failure))
             for taken in outcome.taken:

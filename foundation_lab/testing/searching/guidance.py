@@ -63,13 +63,17 @@ class Guidance:
     Args:
         stream: The source of random numbers.
         without: The kinds of disturbance to leave out.
+        ordinary: Kinds with places that another search tries. This one only adds them to others.
 
     Attributes:
-        is_complete: Whether no option has been forgotten.
+        is_complete: Whether no option has been forgotten or left out.
     """
 
-    def __init__(self, stream: random.Random, without: Collection[str]) -> None:
-        self.is_complete = True
+    def __init__(
+        self, stream: random.Random, without: Collection[str], ordinary: Collection[object] = ()
+    ) -> None:
+        self.is_complete = not ordinary
+        self._ordinary = ordinary
         self._stream = stream
         self._without = frozenset(without)
         self._situations: dict[tuple[object, ...], _Situation] = {}
@@ -106,7 +110,9 @@ class Guidance:
         self._overlaps += is_new_overlap
         skipped = self._without if run.takes_time else self._without | {"nap"}
         for site in run.sites.values():
-            if site.offers == site.open_after or site.kind in skipped:
+            is_ordinary = (site.kind, site.place) in self._ordinary
+            is_left_out = site.kind in skipped or (is_ordinary and not earlier)
+            if site.offers == site.open_after or is_left_out:
                 continue
             first = site.open_after + 1
             weight = (1.0 if site.is_shared else PRIVATE) * (NAP if site.kind == "nap" else 1.0)

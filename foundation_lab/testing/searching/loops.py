@@ -80,11 +80,13 @@ class LoopDisturbances:
     Attributes:
         ran_out: The lines of the limits that ran out in full.
         callers: For each line that has set a limit, the functions that were running then.
+        waiting_lines: The lines at which tasks have waited.
     """
 
     def __init__(self, run: Run) -> None:
         self.ran_out: set[str] = set()
         self.callers: dict[object, set[str]] = {}
+        self.waiting_lines: set[str] = set()
         self._run = run
         self._limits: list[Limit] = []
         self._expired: list[Limit] = []
@@ -102,10 +104,9 @@ class LoopDisturbances:
         A library's own limits are left alone. Its errors often lose the link to the `TimeoutError`,
         so they could not be excused.
         """
-        task = asyncio.current_task(loop) if is_limit(handle) else None
-        frame = None if task is None else _setter(sys._getframe(1))
+        frame = setter_of_limit(loop, handle)
         if frame is not None:
-            line = _line_of_limit(frame)
+            task, line = asyncio.current_task(loop), _line_of_limit(frame)
             self._skip_if_planned(handle, line, task)
             self._limits.append(Limit(handle, task, frame, line))
             if not self._run.points:  # only the plain run is asked for them
@@ -125,7 +126,9 @@ class LoopDisturbances:
             self._actor(task)
             if self._run.story is not None and _drops_a_notification(task):
                 self._run.tell(task.get_name(), DROPPED_NOTIFICATION, mark="!")
-        self._steps[loop] = task, () if task is None else waiting_place(task)
+        began = () if task is None else waiting_place(task)
+        self._steps[loop] = task, began
+        self.waiting_lines.update(began)
 
     def after_callback(self, loop: VirtualLoop, handle: Any) -> None:
         """Offer expiries and a stall."""
@@ -252,13 +255,15 @@ def _drops_a_notification(task: Any) -> bool:
     return False
 
 
-def _setter(frame: FrameType) -> FrameType | None:
-    """Return the frame of the running task that sets a limit, unless it is a library's.
+def setter_of_limit(loop: VirtualLoop, handle: TimerHandle) -> FrameType | None:
+    """Return the frame of the running task that sets a timer, if that is a limit of the user's.
 
     If the task is just a call of `asyncio.wait_for`, that is the frame.
     """
+    if not is_limit(handle) or asyncio.current_task(loop) is None:
+        return None
     outermost = None
-    for caller in _of_the_task(frame):
+    for caller in _of_the_task(sys._getframe(1)):
         if _may_set_limits(caller):
             return caller if is_user_code(caller.f_code.co_filename) else None
         if not caller.f_code.co_filename.startswith(OURS):

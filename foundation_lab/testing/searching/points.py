@@ -51,6 +51,30 @@ class Point(NamedTuple):
         return f"{self.site}.{self.nth}"
 
 
+class FirstUseMark(NamedTuple):
+    """Marks the replay of a first run, and has what no earlier run can show; see `Conditions`.
+
+    Its text is ``first``, followed by ``.sockets`` unless servers are in memory, and by the name of
+    each usual exception.
+    """
+
+    serves_in_memory: bool = True
+    usual_deaths: frozenset[str] | None = frozenset()
+
+    @classmethod
+    def parse(cls, text: str) -> FirstUseMark | None:
+        """Return the mark that a text spells, if it is one."""
+        name, *words = text.split(".")
+        if name != "first":
+            return None
+        return cls("sockets" not in words, frozenset(words) - {"sockets"})
+
+    def __str__(self) -> str:
+        """Return the text that `parse` reads."""
+        sockets = [] if self.serves_in_memory else ["sockets"]
+        return ".".join(["first", *sockets, *sorted(self.usual_deaths or ())])
+
+
 class Site:
     """The offers of one kind of disturbance at one place to one actor, in one run.
 

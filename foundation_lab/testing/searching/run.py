@@ -21,7 +21,7 @@ from foundation_lab.testing.searching.failures import (
 from foundation_lab.testing.searching.hangs import HangWatch, Wait, waits_at
 from foundation_lab.testing.searching.loops import LoopDisturbances
 from foundation_lab.testing.searching.orders import Overtaking
-from foundation_lab.testing.searching.points import Point, Site
+from foundation_lab.testing.searching.points import FirstUseMark, Point, Site
 from foundation_lab.testing.searching.story import Step, ThreadLine
 from foundation_lab.testing.searching.threads import ThreadDisturbances
 
@@ -93,6 +93,8 @@ class Survey(NamedTuple):
         first_lines: The site of each thread's first hold, in the order of their start.
         ran_out: The lines of the limits that ran out in full.
         callers: For each line that has set a limit, the functions that were running then.
+        lines: The lines that threads have run, and those at which tasks have waited.
+        classes_of_deaths: See `Run.classes_of_deaths`.
     """
 
     outcome: Outcome
@@ -104,6 +106,8 @@ class Survey(NamedTuple):
     first_lines: list[Site]
     ran_out: set[str]
     callers: dict[object, set[str]]
+    lines: set[str]
+    classes_of_deaths: frozenset[str]
 
 
 class Conditions(NamedTuple):
@@ -117,6 +121,7 @@ class Conditions(NamedTuple):
         serves_in_memory: Whether it passes with servers on localhost in memory, where connections
             can break.
         most_steps: The steps after which a run counts as endless.
+        mark: Is set if each run is the first one of the test.
     """
 
     has_threads: bool
@@ -124,6 +129,7 @@ class Conditions(NamedTuple):
     usual_deaths: frozenset[str] | None = None
     serves_in_memory: bool = True
     most_steps: float = math.inf
+    mark: FirstUseMark | None = None
 
 
 class Run(HangWatch):
@@ -179,6 +185,12 @@ class Run(HangWatch):
         self._thread_errors: list[Exception] = []
         self._has_overlap = False
         self._sim: Simulation | None = None
+
+    @property
+    def replay_words(self) -> tuple[object, ...]:
+        """What follows the trial in the argument of ``--lab-replay``."""
+        mark = self._conditions.mark
+        return self.points if mark is None else (mark, *self.points)
 
     @property
     def takes_time(self) -> bool:
@@ -284,6 +296,8 @@ class Run(HangWatch):
             first_lines=threads.first_lines,
             ran_out=self.loop_points.ran_out,
             callers=self.loop_points.callers,
+            lines=self.loop_points.waiting_lines | threads.lines(),
+            classes_of_deaths=self.classes_of_deaths(),
         )
 
     # -- points --------------------------------------------------------------------------------

@@ -52,6 +52,7 @@ class Result:
         is_exhausted: Whether all combinations of disturbances were tried.
         unrepeated: Failures that did not occur again with the same disturbances.
         spoiled_by: The disturbances of a run after which the test failed without any.
+        lost_run: Why a run has given no result, if one has not.
     """
 
     findings: dict[Failure, Finding] = field(default_factory=dict)
@@ -59,6 +60,11 @@ class Result:
     is_exhausted: bool = False
     unrepeated: list[Failure] = field(default_factory=list)
     spoiled_by: tuple[Point, ...] | None = None
+    lost_run: str = ""
+
+
+class LostRun(Exception):
+    """A run has given no result, which ends its search; the message says why."""
 
 
 def run_in_turns(
@@ -127,9 +133,12 @@ class Search:
             self.result.is_exhausted = self._guidance.is_complete
             return
         self.result.runs += 1
-        outcome = self._try(points)
-        if outcome.finding is not None:
-            self._examine(outcome.finding, outcome)
+        try:
+            outcome = self._try(points)
+            if outcome.finding is not None:
+                self._examine(outcome.finding, outcome)
+        except LostRun as lost:
+            self._has_points, self.result.lost_run = False, str(lost)
 
     def _try(self, points: tuple[Point, ...]) -> Outcome:
         run = self._execute(points)

@@ -15,8 +15,7 @@ from foundation_lab.simulation.disturbances import TURN
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.testing.searching.hangs import source_of
 from foundation_lab.testing.searching.story import ThreadLine
-from foundation_lab.testing.searching.tracing import is_under_test, outside_tracing
-from foundation_lab.virtual_runtime.originals import running_thread
+from foundation_lab.testing.searching.tracing import is_importing, is_under_test, outside_tracing
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
 
@@ -24,6 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from types import CodeType, FrameType
 
+    from foundation_lab.simulation.engine import Simulation
     from foundation_lab.testing.searching.points import Site
     from foundation_lab.testing.searching.run import Run
     from foundation_lab.testing.searching.tracing import Monitoring, TraceFunction
@@ -75,7 +75,6 @@ class ThreadDisturbances:
         self._run = run
         self._tracer = tracer
         self._offers_naps = offers_naps
-        self._home = running_thread()
         self._actors: dict[object, str] = {None: "main"}
         self._lines: dict[tuple[int, int, object], _Line] = {}
         self._owners: dict[int, _Owner] = {}
@@ -109,8 +108,8 @@ class ThreadDisturbances:
 
     def on_line(self, frame: FrameType, number: int) -> None:
         """Offer to hold the running thread before a line, if another could run meanwhile."""
-        scheduler = VirtualLock.scheduler if running_thread() == self._home else None
-        if scheduler is None or not scheduler.shares_memory(scheduler.running_body):
+        scheduler = scheduler_of_a_race(frame)
+        if scheduler is None:
             return
         key = id(frame.f_code), number, scheduler.running_body
         line = self._lines.get(key) or self._new_line(key, frame.f_code)
@@ -120,11 +119,11 @@ class ThreadDisturbances:
         run.count_steps(1)
         self._turn += 1
         due_in = sim._later[0][0] - sim._now if sim._later else NAP * 2
-        can_switch = sim._ready or sim._urgent or due_in <= 0 or poller_of(sim)._watches
+        has_rivals = can_switch(sim)
         self.has_short_waits |= 0 < due_in <= NAP
-        if can_switch and run.offer(line.hold):
+        if has_rivals and run.offer(line.hold):
             self._hold(scheduler, frame, line, previous)
-        elif line.nap is not None and (can_switch or due_in <= NAP) and run.offer(line.nap):
+        elif line.nap is not None and (has_rivals or due_in <= NAP) and run.offer(line.nap):
             self._hold(scheduler, frame, line, previous, NAP)
         elif self._turn > LONGEST_TURN and (self._held or run.is_endless):
             self._pause(scheduler, NAP)
@@ -139,6 +138,10 @@ class ThreadDisturbances:
             line.hold.is_shared = id(line.code) in shared
             if line.nap is not None:
                 line.nap.is_shared = line.hold.is_shared
+
+    def lines(self) -> set[str]:
+        """Return the lines that have run, as ``file.py:12``."""
+        return {str(line.hold.place[0]) for line in self._lines.values()}
 
     def repeated_lines(self) -> tuple[set[object], set[object]]:
         """Return the lines that have run more than once, and those run by more than one thread."""
@@ -222,6 +225,20 @@ class ThreadDisturbances:
             owner, *callers = (owners.get(id(one), one.f_code) for one in islice(stack, 2))
             line = ThreadLine(frame.f_code, frame.f_lineno, owner, next(iter(callers), None))
             self._run.tell(name, words, source=source_of(frame), mark=mark, line=line)
+
+
+def scheduler_of_a_race(frame: FrameType) -> ThreadScheduler | None:
+    """Return the scheduler if a frame runs beside other virtual threads, and not in an import."""
+    scheduler = VirtualLock.scheduler
+    if scheduler is None or not scheduler.is_here() or is_importing(frame):
+        return None
+    return scheduler if scheduler.shares_memory(scheduler.running_body) else None
+
+
+def can_switch(sim: Simulation) -> bool:
+    """Return whether anything could run at this instant if the running thread were held."""
+    is_due = sim._later and sim._later[0][0] <= sim._now
+    return bool(sim._ready or sim._urgent or is_due or poller_of(sim)._watches)
 
 
 def _gil_switches_in(line: _Line) -> bool:

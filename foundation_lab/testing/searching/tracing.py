@@ -11,6 +11,7 @@ import sysconfig
 from contextlib import contextmanager
 from functools import cache
 from pathlib import Path, PurePath
+from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 if TYPE_CHECKING:
@@ -29,6 +30,9 @@ _NOT_TRACED: Final = frozenset({"<module>", "__del__"})
 
 _FREE_TOOL_IDS: Final = (3, 4)
 """The identifiers of `sys.monitoring` that Python does not reserve for a kind of tool."""
+
+_IMPORTER: Final = vars(sys.modules["_frozen_importlib"])
+_LOCKS_OF_IMPORTS: Final = _IMPORTER["_module_locks"]
 
 _monitoring: Final[Any] = getattr(sys, "monitoring", None)
 
@@ -52,6 +56,13 @@ def is_under_test(file: str) -> bool:
     if {"site-packages", "dist-packages"}.isdisjoint(path.parts):
         return not path.is_relative_to(sysconfig.get_paths()["stdlib"])
     return _TOOLS.isdisjoint(path.parts)
+
+
+def is_importing(frame: FrameType) -> bool:
+    """Return whether a frame runs during an import, for whose end other threads would wait."""
+    if not _LOCKS_OF_IMPORTS:
+        return False
+    return any(caller.f_globals is _IMPORTER for caller, _ in walk_stack(frame))
 
 
 def new_tracer() -> TraceFunction | Monitoring:
@@ -129,12 +140,7 @@ class Monitoring:
 
     @contextmanager
     def reporting_to(self, listener: Listener) -> Iterator[None]:
-        """Report to a listener in the block."""
-        if not self._is_on:
-            self._is_on = True
-            for event, callback in self._callbacks.items():
-                _monitoring.register_callback(self._tool, event, callback)
-            _monitoring.set_events(self._tool, sum(self._callbacks))
+        """Report to a listener in the block, from the first call of `follow` on."""
         self._listener = listener
         try:
             yield
@@ -142,7 +148,12 @@ class Monitoring:
             self._listener = None
 
     def follow(self) -> None:
-        """Do nothing: all greenlets are traced."""
+        """Trace all greenlets, unless that is done already."""
+        if self._listener is not None and not self._is_on:
+            self._is_on = True
+            for event, callback in self._callbacks.items():
+                _monitoring.register_callback(self._tool, event, callback)
+            _monitoring.set_events(self._tool, sum(self._callbacks))
 
     def close(self) -> None:
         """Release the tool identifier."""

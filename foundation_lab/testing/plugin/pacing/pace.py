@@ -57,6 +57,7 @@ class Pace:
         self.progress = Progress(config, now())
         self._config = config
         self._grace = 0.0
+        self._deadline = inf
         self._is_interrupted = False
 
     def now(self) -> float:
@@ -78,7 +79,7 @@ class Pace:
             OutOfTime: That moment has passed, so the run means nothing.
             KeyboardInterrupt: The user has pressed Ctrl-C, even if the test has caught that.
         """
-        deadline = min(until, self.end) + self._grace
+        deadline = self._deadline = min(until, self.end) + self._grace
         self._check(deadline)
         self.progress.show(now(), test)
         self._take_sigint()  # a test may have restored Python's handler
@@ -100,6 +101,10 @@ class Pace:
             if signal.getsignal(signal.SIGINT) == self._on_sigint:
                 signal.signal(signal.SIGINT, signal.default_int_handler)
         self._check(inf)
+
+    def check_run(self) -> None:
+        """Raise the exceptions of `one_run` in its block, for a run in another process."""
+        self._check(self._deadline)
 
     def _check(self, deadline: float) -> None:
         if self._is_interrupted:

@@ -14,7 +14,15 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import pytest
 
 from foundation_lab.testing.plugin.hanging import restart_timeout
-from foundation_lab.testing.plugin.repetitions import BENCH, command_of, report_of, run_round
+from foundation_lab.testing.plugin.repetitions import (
+    BENCH,
+    Bench,
+    can_have_own_clock,
+    command_of,
+    report_of,
+    run_on,
+)
+from foundation_lab.testing.searching.first_run import FirstRun
 from foundation_lab.testing.searching.run import Conditions, Run
 from foundation_lab.testing.searching.story import short_story, wait_lines
 from foundation_lab.testing.searching.tracing import new_tracer
@@ -52,23 +60,43 @@ class Told(NamedTuple):
 
 
 class Rounds:
-    """Runs a test with disturbances, after its first round has passed."""
+    """Runs a test with disturbances.
 
-    def __init__(self, item: Any, plan: Plan, first: Round) -> None:
+    Args:
+        item: The test.
+        plan: Its plan.
+        conditions: What is known of it so far.
+        has_own_clock: Whether each round of an unchanged test gets a new simulation; by default
+            its first round decides that.
+
+    Attributes:
+        lines: The lines that its surveyed runs have reached; see `Survey`.
+    """
+
+    def __init__(
+        self, item: Any, plan: Plan, conditions: Conditions, *, has_own_clock: bool | None = None
+    ) -> None:
         self.item = item
         self.plan = plan
+        self.conditions = conditions
         self.tracer: Any = None  # see `repeated`
         self.count = 0
+        self.lines: set[str] = set()
+        self._has_own_clock = has_own_clock
+
+    @classmethod
+    def after(cls, first: Round, item: Any, plan: Plan) -> Rounds:
+        """Return the rounds of a test whose first round has passed."""
         most_steps = MOST_STEPS if plan.search else inf
-        self._conditions = Conditions(first.bench.watch.has_threads, most_steps=most_steps)
+        return cls(item, plan, Conditions(first.bench.watch.has_threads, most_steps=most_steps))
 
     def run_plainly(self) -> Run:
         """Run the test without disturbances, which shows what is normal for it."""
         plain = self.execute(())
         if plain.error is not None and not plain.is_endless:  # it may need real sockets
-            self._conditions = self._conditions._replace(serves_in_memory=False)
+            self.conditions = self.conditions._replace(serves_in_memory=False)
             plain = self.execute(())
-        self._conditions = self._conditions._replace(
+        self.conditions = self.conditions._replace(
             takes_time=plain.takes_time,
             usual_deaths=plain.classes_of_deaths(),
             most_steps=ENDLESS_STEPS + ENDLESS_FACTOR * plain.steps,
@@ -85,12 +113,14 @@ class Rounds:
         if isinstance(run.error, pytest.fail.Exception) and STANDS_STILL in str(run.error):
             raise StuckInC(self.command(points))
         if run.takes_time:
-            self._conditions = self._conditions._replace(takes_time=True)
+            self.conditions = self.conditions._replace(takes_time=True)
         return run
 
     def survey(self, points: tuple[Point, ...]) -> Survey:
         """Return what a search learns from a run; see `execute`."""
-        return self.execute(points).survey()
+        survey = self.execute(points).survey()
+        self.lines |= survey.lines
+        return survey
 
     def tell(self, points: tuple[Point, ...]) -> Told:
         """Run the test with pytest's usual reports, and keep the story."""
@@ -105,9 +135,14 @@ class Rounds:
         self.count += 1
         _collect_garbage(is_full=self.count % FULL_COLLECTION == 0)
         restart_timeout(self.item)
-        run = Run(points, self.tracer, self._conditions, tells=tells)
+        run = Run(points, self.tracer, self.conditions, tells=tells)
+        bench = Bench(self.plan.trials[0], self.plan, is_a_round=True, run=run)
         with warnings.catch_warnings(record=True):  # the first round has shown the usual ones
-            done = run_round(self.item, self.plan.trials[0], self.plan, self.item.parent, run)
+            if self._has_own_clock is None:
+                bench.has_own_clock = can_have_own_clock(self.item, bench.trial, self.plan)
+            else:
+                bench.has_own_clock = self._has_own_clock
+            done = run_on(bench, self.item, self.item.parent)
         death = run.fail_with_a_death()
         if death is not None and tells:
             done.replace_call(report_of(self.item, partial(_raise, death)))
@@ -121,9 +156,7 @@ def repeated(rounds: Rounds) -> Iterator[None]:
     Finalizers would run at other lines in each round. What an interrupted round leaves behind, such
     as an open socket, is collected between rounds, where it fails no other round or test.
     """
-    manager = rounds.item.config.pluginmanager
-    if not manager.has_plugin(RoundHooks.NAME):
-        manager.register(RoundHooks(), RoundHooks.NAME)
+    register_hooks(rounds.item.config)
     rounds.tracer = new_tracer()
     with ExitStack() as block:
         block.callback(rounds.tracer.close)
@@ -159,6 +192,12 @@ def _collect_garbage(*, is_full: bool) -> None:
         logging.disable(level)
 
 
+def register_hooks(config: pytest.Config) -> None:
+    """Register `RoundHooks`, unless that is done."""
+    if not config.pluginmanager.has_plugin(RoundHooks.NAME):
+        config.pluginmanager.register(RoundHooks(), RoundHooks.NAME)
+
+
 class RoundHooks:
     """Connects the `Run` of a round to the phases of its test."""
 
@@ -169,10 +208,12 @@ class RoundHooks:
         """Disturb the test function. An exception that ends one of its threads fails it."""
         __tracebackhide__ = True
         bench = item.stash.get(BENCH, None)
-        if bench is None or bench.clock is None or bench.run is None:
-            yield
-            return
-        with bench.run.disturbing(bench.clock):
+        with ExitStack() as block:
+            if bench is not None and bench.clock is not None:
+                if bench.run is not None:
+                    block.enter_context(bench.run.disturbing(bench.clock))
+                elif isinstance(bench.watch, FirstRun):
+                    block.enter_context(bench.watch.watching())
             yield
 
     @pytest.hookimpl

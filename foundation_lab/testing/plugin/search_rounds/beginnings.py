@@ -1,0 +1,156 @@
+"""The earliest state from which a test can run: before all tests, or after its wider fixtures.
+
+A *wider* fixture is one of a class, a module, a package or the session. A fork must neither set it
+up again nor tear it down: that might drop the database, or stop the container, of all other tests.
+So a snapshot is taken when the fixture exists, and it then has what earlier tests have initialised.
+The wider fixtures of pytest and of its plugins for asyncio are harmless, and do not count.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from importlib import import_module
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from weakref import WeakSet
+
+import pytest
+
+from foundation_lab.testing.plugin.repetitions import Bench, run_on
+from foundation_lab.testing.plugin.search_rounds.snapshots import Snapshot, SnapshotError
+from foundation_lab.virtual_runtime.patches import replaced
+
+if TYPE_CHECKING:
+    from collections.abc import Generator
+
+    from foundation_lab.testing.plugin.plan import Plan
+    from foundation_lab.testing.plugin.repetitions import Round
+
+MOST_SNAPSHOTS: Final = 16
+"""Snapshots that exist at a time; each may come to need as much memory as pytest."""
+
+_HARMLESS: Final = frozenset({"_pytest", "pytest_asyncio", "anyio", "xdist"})
+"""Packages whose wider fixtures a fork sets up itself."""
+
+_OF_THE_USER: Final = ("_xunit_", "_unittest_")
+"""Prefixes of pytest's fixtures that call ``setup_module``, ``setUpClass`` and their like."""
+
+
+class Beginning(NamedTuple):
+    """A state from which a test can run.
+
+    Attributes:
+        snapshot: The state, or why there is no snapshot of it.
+        fixtures: The wider fixtures that exist in it, each with the number of its setup.
+        follows_tests: Whether tests have run before.
+    """
+
+    snapshot: Snapshot | SnapshotError
+    fixtures: dict[object, int]
+    follows_tests: bool
+
+
+def beginnings_of(session: pytest.Session) -> Beginnings:
+    """Return the plugin that keeps the beginnings; the first call takes the earliest one."""
+    manager = session.config.pluginmanager
+    if not manager.has_plugin(Beginnings.NAME):
+        manager.register(Beginnings(session), Beginnings.NAME)
+    return manager.get_plugin(Beginnings.NAME)  # type: ignore[return-value]
+
+
+class Beginnings:
+    """Keeps the beginnings whose wider fixtures still exist.
+
+    Attributes:
+        has_run_tests: Whether a test has run in this process.
+    """
+
+    NAME = "foundation_lab_beginnings"
+
+    def __init__(self, session: pytest.Session) -> None:
+        self._session = session
+        self._setups: dict[Any, int] = {}
+        self.has_run_tests = False
+        self._snapshots: WeakSet[Snapshot] = WeakSet()
+        session.config.add_cleanup(self._close)
+        self._beginnings = [self._take()]
+
+    def earliest_for(self, item: Any) -> Beginning:
+        """Return the earliest beginning that has the wider fixtures of a test, which must exist."""
+        present = self._present().items()
+        self._beginnings = [one for one in self._beginnings if one.fixtures.items() <= present]
+        needed = set(wider_fixtures(item).values())
+        for beginning in self._beginnings:
+            if needed <= beginning.fixtures.keys():
+                return beginning
+        self._beginnings.append(self._take())
+        return self._beginnings[-1]
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_fixture_setup(self, fixturedef: Any) -> Generator[None, object, object]:
+        """Count the setups of wider fixtures."""
+        if _is_wider(fixturedef):
+            self._setups[fixturedef] = self._setups.get(fixturedef, 0) + 1
+        return (yield)
+
+    def pytest_runtest_logfinish(self) -> None:
+        """Note that a test has run."""
+        self.has_run_tests = True
+
+    def _present(self) -> dict[object, int]:
+        return {one: count for one, count in self._setups.items() if one.cached_result is not None}
+
+    def _take(self) -> Beginning:
+        snapshot: Snapshot | SnapshotError
+        with suppress(AttributeError, OSError):  # or each fork would create, or empty, that folder
+            self._session.config._tmp_path_factory.getbasetemp()  # type: ignore[attr-defined]
+        if len(self._snapshots) >= MOST_SNAPSHOTS:
+            snapshot = SnapshotError(f"{MOST_SNAPSHOTS} forks already wait for other tests")
+        else:
+            try:
+                self._snapshots.add(snapshot := Snapshot(self._session, _load_the_runtime))
+            except SnapshotError as error:
+                snapshot = error.with_traceback(None)
+        return Beginning(snapshot, self._present(), self.has_run_tests)
+
+    def _close(self) -> None:
+        for snapshot in list(self._snapshots):
+            snapshot.close()
+
+
+def wider_fixtures(item: Any) -> dict[str, Any]:
+    """Return the definitions of a test's wider fixtures by name, in the order of their setup."""
+    definitions = item._fixtureinfo.name2fixturedefs
+    used = {name: definitions[name][-1] for name in item.fixturenames if definitions.get(name)}
+    return {name: one for name, one in used.items() if _is_wider(one)}
+
+
+def set_up_wider_fixtures(item: Any, plan: Plan) -> Round | None:
+    """Run a round that only sets up the wider fixtures of a test, unless they all exist."""
+    fixtures = wider_fixtures(item)
+    parameters = getattr(getattr(item, "callspec", None), "params", {})
+    if all(one.cached_result and name not in parameters for name, one in fixtures.items()):
+        return None
+
+    def set_up() -> None:
+        for name in fixtures:
+            item._request.getfixturevalue(name)
+
+    phases = {"setup": set_up, "runtest": lambda: None, "teardown": lambda: None}
+    with replaced([(item, name, phase) for name, phase in phases.items()]):
+        return run_on(Bench(plan.trials[0], plan, is_a_round=True), item, item.parent)
+
+
+def _is_wider(definition: Any) -> bool:
+    package = str(getattr(definition.func, "__module__", "")).partition(".")[0]
+    is_harmless = package in _HARMLESS and not definition.argname.startswith(_OF_THE_USER)
+    return definition.scope != "function" and not is_harmless
+
+
+def _load_the_runtime() -> None:
+    """Do once in a snapshot what the first round would else do in each of its forks."""
+    from foundation_lab.testing.trial import Trial  # noqa: PLC0415  (heavy)
+    from foundation_lab.virtual_runtime.virtual_time import VirtualRuntime  # noqa: PLC0415  (heavy)
+
+    import_module("foundation_lab.testing.plugin.virtual_session")
+    with VirtualRuntime(Trial(0).simulation(), start=0, read_cost=0).installed():
+        pass

@@ -1,0 +1,263 @@
+"""The search of first use: each run is the first one of its test, in a fork of its beginning.
+
+A fork costs more than a round, and repeats the test's lazy imports. So the first disturbance of
+such a run is always at a point that the repeated test no longer offers.
+"""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from math import ceil
+from typing import TYPE_CHECKING, Any, Final
+
+import pytest
+from _pytest import runner
+
+from foundation_lab.simulation.streams import Streams
+from foundation_lab.testing.plugin.hanging import timeout_paused
+from foundation_lab.testing.plugin.pacing.pace import pace_of
+from foundation_lab.testing.plugin.plan import runs_unchanged
+from foundation_lab.testing.plugin.repetitions import Round, command_of, run_round
+from foundation_lab.testing.plugin.search_rounds.beginnings import (
+    beginnings_of,
+    set_up_wider_fixtures,
+    wider_fixtures,
+)
+from foundation_lab.testing.plugin.search_rounds.rounds import (
+    MOST_STEPS,
+    Rounds,
+    Told,
+    register_hooks,
+    repeated,
+)
+from foundation_lab.testing.plugin.search_rounds.snapshots import SnapshotError
+from foundation_lab.testing.searching.first_run import FirstRun, used_up
+from foundation_lab.testing.searching.guidance import Guidance
+from foundation_lab.testing.searching.points import FirstUseMark
+from foundation_lab.testing.searching.run import Conditions
+from foundation_lab.testing.searching.search import LostRun, Search
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from foundation_lab.testing.plugin.plan import Plan
+    from foundation_lab.testing.searching.points import Point
+    from foundation_lab.testing.searching.run import Survey
+
+SHARE_OF_RUNS: Final = 0.5
+"""The most runs of this search, as a share of those of the repeated test."""
+
+RUNS_PER_SITUATION: Final = 10
+"""The most runs for each situation of first use; they suffice for a second disturbance, too."""
+
+SHORTEST_PATIENCE, PATIENCE_FACTOR = 30.0, 10
+"""A fork is given up after these seconds, plus that multiple of the first round's duration."""
+
+MOST_NAMED: Final = 5
+"""The files named in the summary, and the lines named of each."""
+
+ONLY_IN_THE_FIRST_RUN: Final = (
+    "no later run has reached them, so the first one may have changed something outside the "
+    "process, such as a file; create that in the test or a fixture"
+)
+
+
+class FirstUse:
+    """Runs the first round of a test, and then searches what only a first round does.
+
+    Attributes:
+        first: The first round, which has run in the process of pytest.
+    """
+
+    def __init__(self, item: Any, plan: Plan) -> None:
+        self.item = item
+        self.plan = plan
+        register_hooks(item.config)
+        beginnings = beginnings_of(item.session)
+        setup = set_up_wider_fixtures(item, plan)
+        self._is_late = beginnings.has_run_tests
+        beginning = beginnings.earliest_for(item)
+        self._snapshot, self._follows_tests = beginning.snapshot, beginning.follows_tests
+        self._watch = FirstRun(MOST_STEPS)
+        self.first = run_round(item, plan.trials[0], plan, item.parent, watch=self._watch)
+        beginnings.has_run_tests = True
+        output_of_setup = [] if setup is None else setup.reports[0].sections
+        for report in self.first.reports:
+            report.sections[:0] = output_of_setup
+        self._mark = FirstUseMark()
+        self._obstacle = ""
+        self._cold_lines: set[str] = set()
+        self._has_searched = False
+
+    def new_search(
+        self, plain: Survey, conditions: Conditions, execute: Callable[[tuple[Point, ...]], Survey]
+    ) -> Search | None:
+        """Return the search, unless a first run offers no more than the repeated one, or fails.
+
+        Args:
+            plain: The repeated test without disturbances.
+            conditions: What is known of the repeated test.
+            execute: Calls `survey` for the search.
+        """
+        is_concurrent = self._watch.has_threads or self._watch.has_limits
+        if not (is_concurrent or any(site.kind != "overtake" for site in plain.sites.values())):
+            return None
+        self._mark = FirstUseMark(conditions.serves_in_memory, conditions.usual_deaths)
+        try:
+            cold = self._run((), self._mark._replace(usual_deaths=None))
+        except LostRun as lost:
+            self._obstacle = str(lost)
+            return None
+        if cold.outcome.failure is not None:
+            self._obstacle = (
+                f"it fails with {cold.outcome.failure} in a fork, which has neither the files, "
+                "connections and real threads of pytest, nor what earlier tests have left in it"
+            )
+            return None
+        self._cold_lines, self._has_searched = cold.lines, True
+        usual = cold.classes_of_deaths | (conditions.usual_deaths or set())
+        self._mark = self._mark._replace(usual_deaths=usual)
+        new, ordinary = used_up(cold, plain, self.plan.without)
+        if not new:
+            return None
+        stream = Streams(self.plan.trials[0].seed).new("search of first use")
+        runs = min(ceil(SHARE_OF_RUNS * self.plan.search), RUNS_PER_SITUATION * len(new))
+        return Search(execute, cold, Guidance(stream, self.plan.without, ordinary), runs)
+
+    def gap(self, repeated_lines: set[str]) -> str:
+        """Return which lines of first use were not searched, and why, if there are any.
+
+        Args:
+            repeated_lines: The lines that any run of the repeated test has reached.
+        """
+        lines = self._watch.lines - repeated_lines - self._cold_lines
+        if lines:
+            reason = self._obstacle or ONLY_IN_THE_FIRST_RUN
+            return f"only its first run reached {_listed(lines)}, which were not searched: {reason}"
+        if self._obstacle and not self._watch.is_complete:
+            return f"what only its first run does was not searched: {self._obstacle}"
+        return ""
+
+    @property
+    def may_be_used_up(self) -> bool:
+        """Whether earlier tests may have made first uses that this one would else make."""
+        if self._has_searched:
+            return self._follows_tests
+        return bool(self._obstacle) and self._is_late
+
+    def release(self) -> None:
+        """Let the snapshot end, unless other tests need it."""
+        self._snapshot = SnapshotError("the search is over")
+
+    # -- the same methods as `Rounds` --------------------------------------------------------------
+
+    def survey(self, points: tuple[Point, ...]) -> Survey:
+        """Return what a search learns from a first run.
+
+        Raises:
+            LostRun: The run has not returned.
+        """
+        return self._run(points, self._mark)
+
+    def tell(self, points: tuple[Point, ...]) -> Told:
+        """Return a first run with pytest's usual reports and its story; failing that, `first`."""
+        try:
+            stored, story, taken = self._call(_tell_in_a_fork, points, self._mark)
+        except LostRun:
+            return Told(self.first, [], ())
+        reports = [pytest.TestReport._from_json(report) for report in stored]
+        return Told(Round(self.first.bench, reports), story, taken)
+
+    def command(self, points: tuple[Point, ...]) -> str:
+        """Return the command that repeats a first run."""
+        return command_of(self.item, self.plan.trials[0], (self._mark, *points))
+
+    def _run(self, points: tuple[Point, ...], mark: FirstUseMark) -> Survey:
+        return self._call(_survey_in_a_fork, points, mark)  # type: ignore[no-any-return]
+
+    def _call(self, job: Callable[..., Any], points: tuple[Point, ...], mark: FirstUseMark) -> Any:
+        if isinstance(self._snapshot, SnapshotError):
+            raise LostRun(str(self._snapshot))
+        duration = sum(report.duration for report in self.first.reports)
+        patience = SHORTEST_PATIENCE + PATIENCE_FACTOR * duration
+        pace = pace_of(self.item.config)
+        deadline = pace.now() + patience
+
+        def check() -> None:
+            pace.check_run()
+            if pace.now() > deadline:
+                message = f"a run in a fork has not ended in {patience:.0f} s"
+                raise SnapshotError(message)
+
+        try:
+            with timeout_paused(self.item):
+                return self._snapshot.call(job, id(self.item), self.plan, mark, points, check=check)
+        except SnapshotError as error:
+            raise LostRun(f"{error} ({self.command(points)})" if points else str(error)) from None
+
+
+def tell_first_use(item: Any, plan: Plan, mark: FirstUseMark) -> Told:
+    """Replay a first run in this process, which has not run the test yet."""
+    set_up_wider_fixtures(item, plan)
+    with _first_rounds(item, plan, mark) as rounds:
+        return rounds.tell(plan.points)
+
+
+@contextmanager
+def _first_rounds(item: Any, plan: Plan, mark: FirstUseMark) -> Iterator[Rounds]:
+    """Yield the rounds of a test of which nothing is known but its mark.
+
+    Wider fixtures may have loops and threads on the clock that all tests share.
+    """
+    conditions = Conditions(
+        has_threads=True,
+        usual_deaths=mark.usual_deaths,
+        serves_in_memory=mark.serves_in_memory,
+        most_steps=2 * MOST_STEPS,
+        mark=mark,
+    )
+    has_own_clock = runs_unchanged(item) and not wider_fixtures(item)
+    rounds = Rounds(item, plan, conditions, has_own_clock=has_own_clock)
+    with repeated(rounds):
+        yield rounds
+
+
+def _listed(lines: set[str]) -> str:
+    """Return lines as ``a.py:3, 4; b.py:7``."""
+    numbers: dict[str, list[int]] = {}
+    for line in lines:
+        file, _, number = line.rpartition(":")
+        numbers.setdefault(file, []).append(int(number))
+    shown = {file: sorted(numbers[file])[:MOST_NAMED] for file in sorted(numbers)[:MOST_NAMED]}
+    text = ", ".join(f"{file}:{','.join(map(str, some))}" for file, some in shown.items())
+    more = len(lines) - sum(map(len, shown.values()))
+    return f"{text} and {more:,} more lines" if more else text
+
+
+# -- In a fork -------------------------------------------------------------------------------------
+
+
+def _survey_in_a_fork(
+    session: pytest.Session, test: int, plan: Plan, mark: FirstUseMark, points: tuple[Point, ...]
+) -> Survey:
+    with _first_rounds(_enter(session, test), plan, mark) as rounds:
+        return rounds.survey(points)
+
+
+def _tell_in_a_fork(
+    session: pytest.Session, test: int, plan: Plan, mark: FirstUseMark, points: tuple[Point, ...]
+) -> tuple[list[dict[str, Any]], list[str], tuple[Point, ...]]:
+    with _first_rounds(_enter(session, test), plan, mark) as rounds:
+        done, story, taken = rounds.tell(points)
+    return [report._to_json() for report in done.reports], story, taken
+
+
+def _enter(session: pytest.Session, test: int) -> pytest.Item:
+    """Return a test by its `id`, and leave the module and class of an earlier one as they are."""
+    [item] = (one for one in session.items if id(one) == test)
+    stack = session._setupstate.stack
+    for node in stack.keys() - set(item.listchain()):
+        del stack[node]
+    # A debugger has no terminal here, and pytest's faulthandler would wait for its missing thread.
+    vars(runner)["check_interactive_exception"] = lambda *_: False
+    return item
