@@ -91,7 +91,8 @@ def _before_the_first_test(session: pytest.Session) -> None:
     if _HAS_BEGUN in session.stash:
         return
     session.stash[_HAS_BEGUN] = True
-    searches_all = session.config.getoption("--lab-search") or budget_of(session.config)
+    config = session.config
+    searches_all = config.getoption("--lab-search") or budget_of(config, config.option)
     if searches_all or any(map(is_marked_for_search, session.items)):
         from foundation_lab.testing.plugin.search_rounds.beginnings import beginnings_of  # noqa: PLC0415
 
