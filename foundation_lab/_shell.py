@@ -6,6 +6,7 @@ the log of a CI job. So a word is spelt alike for cmd.exe, PowerShell and POSIX 
 
 from __future__ import annotations
 
+import glob
 import os
 import re
 import shlex
@@ -35,7 +36,7 @@ def command_line(program: str, *arguments: str | PurePath) -> str:
 
 
 def quoted(argument: str | PurePath) -> str:
-    """Return an argument for all shells, or else for the usual shell of this system.
+    """Return an argument for all shells, or else for cmd.exe on Windows and for POSIX elsewhere.
 
     A path gets forward slashes, which Windows accepts too.
     """
@@ -64,6 +65,14 @@ def split_command(text: str) -> list[str]:
 
     words = _WORD_OF_WINDOWS.findall(text)
     return [literal or _QUOTE_OF_WINDOWS.sub(unescape, other) for literal, other in words]
+
+
+def expand_path(path: str) -> list[str]:
+    """Return the files that a path with ``~`` or wildcards names, or else the path itself."""
+    if re.match(r"~([/\\]|$)", path):
+        path = os.path.expanduser(path)  # noqa: PTH111  (keeps the spelling)
+    matches = [] if os.path.lexists(path) else glob.glob(path, recursive=True)  # noqa: PTH207
+    return sorted(matches) or [path]
 
 
 def relative_path(path: str | PurePath, folder: str | PurePath) -> PurePath:

@@ -12,7 +12,7 @@ import ast
 import math
 import re
 from collections.abc import Iterable, Mapping, Sized
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta, tzinfo
 from functools import cache, partial, wraps
 from inspect import get_annotations
 from numbers import Number
@@ -165,6 +165,18 @@ def seconds(value: Any, argument: str | None = None) -> float:
         message = f"{given} is not a length of time; {HOW_TO_WRITE_SECONDS}"
         raise ValueError(message)
     return length
+
+
+def date_of(unix_time: float, zone: tzinfo = UTC) -> datetime:
+    """Return the date and time of seconds since 1970.
+
+    >>> print(date_of(-86400))
+    1969-12-31 00:00:00+00:00
+    """
+    try:
+        return datetime.fromtimestamp(unix_time, zone)
+    except OSError:  # Windows knows only the years from 1970 to 3000
+        return (datetime(1970, 1, 1, tzinfo=UTC) + timedelta(seconds=unix_time)).astimezone(zone)
 
 
 HOW_TO_WRITE_SECONDS: Final = "give seconds, or text such as '200ms', '30s', '5m' or '1h30m'"

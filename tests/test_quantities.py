@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import math
 import warnings
-from datetime import timedelta
+from datetime import datetime, timedelta
 from decimal import Decimal
 from fractions import Fraction
+from zoneinfo import ZoneInfo
 
 import numpy as np
 import pytest
@@ -130,3 +131,14 @@ def test_infinity_is_allowed_where_it_is_the_default_and_exempt_arguments_are_no
     for arguments in ([math.inf], [1, 0]):
         with pytest.raises(ValueError, match="above 0"):
             checked(*arguments)
+
+
+def test_date_before_1970_is_known_where_the_system_refuses_it(monkeypatch):
+    class OfWindows(datetime):
+        @classmethod
+        def fromtimestamp(cls, *_):
+            raise OSError(22, "Invalid argument")
+
+    zone = ZoneInfo("Europe/Warsaw")
+    monkeypatch.setattr(quantities, "datetime", OfWindows)
+    assert quantities.date_of(-86400.5, zone).isoformat() == "1969-12-31T00:59:59.500000+01:00"

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import atexit
+import errno
 import gc
+import io
 import os
 import re
 import signal
@@ -12,12 +14,13 @@ import threading
 from contextlib import contextmanager, nullcontext, suppress
 from copy import copy
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Final, Literal, NoReturn
+from typing import TYPE_CHECKING, Annotated, Any, Final, Literal, NoReturn, get_args, get_type_hints
 
 import typer
 from typer.core import TyperGroup
 
 from foundation_lab import __version__
+from foundation_lab._shell import expand_path
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -34,6 +37,8 @@ GROUPS: Final = {
     "Keep the alert rule and the test": ("alerts", "gate", "audit-sleeps", "reproduce"),
 }
 """The commands by the headings of the help, in the order in which they are used."""
+
+_IS_WINDOWS = sys.platform == "win32"
 
 
 class Commands(TyperGroup):
@@ -58,17 +63,63 @@ class Commands(TyperGroup):
         with _exit_on_interrupt():
             return super().make_context(*arguments, **options)
 
+    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+        """Find a command; on Windows, whose shells do not, expand the wildcards of its paths."""
+        name, command, arguments = super().resolve_command(ctx, args)
+        if _IS_WINDOWS and command is not None:
+            arguments = _with_paths_expanded(command, arguments)
+        return name, command, arguments
+
     def invoke(self, ctx: Any) -> Any:
         """Run a command until it ends or the reader of its output closes the pipe."""
+        with until_pipe_is_closed(), _exit_on_interrupt():
+            return super().invoke(ctx)
+        raise typer.Exit(OK)
+
+
+def _with_paths_expanded(command: Any, arguments: list[str]) -> list[str]:
+    """Return arguments with the files that their paths match; patterns of events stay unchanged."""
+    context = typer.Context(command, resilient_parsing=True)
+    given, _, _ = command.make_parser(context).parse_args(list(arguments))
+    paths: list[object] = []
+    for name, hint in get_type_hints(command.callback).items():
+        if _takes_paths(hint):
+            value = given.get(name)
+            paths += value if isinstance(value, list | tuple) else [value]
+    expanded = (expand_path(each) if each in paths else [each] for each in arguments)
+    return [word for words in expanded for word in words]
+
+
+def _takes_paths(hint: object) -> bool:
+    return hint is Path or any(map(_takes_paths, get_args(hint)))
+
+
+@contextmanager
+def until_pipe_is_closed() -> Iterator[None]:
+    """End the block if the reader of the output closes its pipe, and discard further output."""
+    try:
         try:
-            try:
-                with _exit_on_interrupt():
-                    return super().invoke(ctx)
-            finally:
-                sys.stdout.flush()
-        except BrokenPipeError:
-            discard_output()
-            raise typer.Exit(OK) from None
+            yield
+        finally:
+            sys.stdout.flush()
+    except OSError as error:
+        is_of_windows = _IS_WINDOWS and error.errno == errno.EINVAL and _is_output_closed()
+        if not (isinstance(error, BrokenPipeError) or is_of_windows):
+            raise
+        _discard_output()
+
+
+def _discard_output() -> None:
+    os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+
+
+def _is_output_closed() -> bool:
+    """Return whether writing fails; Windows reports a closed pipe as an "invalid argument"."""
+    try:
+        os.write(sys.stdout.fileno(), b"\n")
+    except OSError as error:
+        return error.errno in {errno.EINVAL, errno.EPIPE}
+    return False
 
 
 @contextmanager
@@ -98,7 +149,8 @@ def clean_exit_on_termination() -> Iterator[None]:
     if threading.current_thread() is not threading.main_thread():  # pragma: no cover
         yield  # only the main thread may handle signals
         return
-    known = [getattr(signal, name) for name in ("SIGTERM", "SIGHUP") if hasattr(signal, name)]
+    names = ("SIGTERM", "SIGHUP", "SIGBREAK")  # the last is Ctrl-Break on Windows
+    known = [getattr(signal, name) for name in names if hasattr(signal, name)]
     deadly = [number for number in known if signal.getsignal(number) == signal.SIG_DFL]
 
     def restore() -> None:
@@ -151,6 +203,7 @@ def examples(*arguments: str) -> str:
 def main() -> NoReturn:
     """Run the command line; report an error as one message and an exit code."""
     _collect_garbage_rarely()
+    _write_any_character()
     # Looking for plugins reads the metadata of every installed package.
     os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "__all__")
     # pyarrow's own allocator reserves 1 GB of addresses at once, which a process may lack.
@@ -161,7 +214,8 @@ def main() -> NoReturn:
         command = sys.argv[1:2]
         reads_files = _READING_FILES.intersection(command)
         with clean_exit_on_termination() if reads_files else nullcontext():
-            _with_only(command)()
+            # typer would expand all arguments, and `Commands` expands only paths.
+            _with_only(command)(windows_expand_args=False)
     except KeyboardInterrupt:  # before a command started
         say("interrupted: nothing was saved")
         sys.exit(INTERRUPTED)
@@ -175,6 +229,15 @@ def main() -> NoReturn:
         say("error: out of memory; use a shorter period or a sample, or a run with --row-limit")
         sys.exit(UNUSABLE)
     sys.exit(OK)
+
+
+def _write_any_character() -> None:
+    """Write the same UTF-8 to pipes and files on all systems; escape what a terminal lacks."""
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, io.TextIOWrapper):
+            if not stream.isatty():
+                stream.reconfigure(encoding="utf-8", newline="\n")
+            stream.reconfigure(errors="backslashreplace")
 
 
 def _with_only(names: list[str]) -> typer.Typer:
@@ -297,6 +360,7 @@ _BY_SIGNAL: Final = 128
 
 _CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
 """Characters that control a terminal or cannot be displayed, except line ends and tabs."""
+_BEYOND_ASCII = re.compile(r"[^\x00-\x7e]")
 
 
 def escaped(text: str) -> str:
@@ -337,15 +401,15 @@ def print_json(data: Any) -> None:
 def escaped_json(json: bytes) -> str:
     r"""Return JSON with the same value and without characters that control a terminal.
 
+    On Windows it is ASCII, because PowerShell decodes a program's output with a code page.
+
     >>> print(escaped_json('"\u202e"'.encode()))
     "\u202e"
     """
-    return _CONTROLS.sub(lambda found: f"\\u{ord(found[0]):04x}", json.decode())
+    from json import dumps
 
-
-def discard_output() -> None:
-    """Send all further output nowhere, after its reader has closed the pipe."""
-    os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+    unwanted = _BEYOND_ASCII if _IS_WINDOWS else _CONTROLS
+    return unwanted.sub(lambda found: dumps(found[0])[1:-1], json.decode())
 
 
 def say(message: str) -> None:

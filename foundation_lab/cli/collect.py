@@ -90,7 +90,8 @@ def collect(
             report_and_answer(recording, folder / REPORT_NAME)
     if exit_code is None:
         exit_code = UNUSABLE if recording is None else OK
-    raise typer.Exit(exit_code)
+    # The codes of Windows have 32 bits, and Python passes on only signed numbers.
+    raise typer.Exit(exit_code - 2**32 if exit_code >= 2**31 else exit_code)
 
 
 def _note(text: str) -> None:

@@ -30,9 +30,10 @@ def new(
     ],
 ) -> None:
     """Start a project: a commented scenario, a notebook and a test."""
-    from foundation_lab.output.reservation import expanded
+    from foundation_lab.output.reservation import expanded, require_valid_name
 
     folder = expanded(folder)
+    require_valid_name(folder)
     name = folder.resolve().name
     if not re.fullmatch(r"[A-Za-z][\w-]{0,79}", name, re.ASCII):
         refuse(f"{name!r} cannot name a scenario; use up to 80 letters, digits, _ and -: my_shop")

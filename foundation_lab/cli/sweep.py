@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import sys
 import warnings
 from collections import Counter
 from contextlib import contextmanager
@@ -23,12 +22,12 @@ from foundation_lab.cli.app import (
     Seed,
     Until,
     app,
-    discard_output,
     examples,
     print_json,
     print_table,
     refuse,
     say,
+    until_pipe_is_closed,
     warnings_said,
 )
 
@@ -320,11 +319,8 @@ def gate(
             file.write_bytes(text_of(verdicts).encode())
 
     # A reader that closes the pipe, such as `head`, must not turn a failure into a success.
-    try:
+    with until_pipe_is_closed():
         print_table(render_tables(verdicts.tables()))
-        sys.stdout.flush()
-    except BrokenPipeError:
-        discard_output()
     if verdicts.results.interrupted:
         raise typer.Exit(INTERRUPTED)
     if not verdicts:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shlex
 import shutil
 import sys
 import time
@@ -15,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 import msgspec
 
 from foundation_lab import formats
+from foundation_lab._shell import split_command
 from foundation_lab.collecting.command import Command
 from foundation_lab.collecting.environment import notes_on_environment
 from foundation_lab.collecting.growing import lasting_until
@@ -96,11 +96,15 @@ def collect(
     to the command, and the collection ends when the command does. A sampler in
     ``OTEL_TRACES_SAMPLER`` is replaced by one that keeps all traces, with a note.
 
+    On Windows, the command includes all processes that it starts. They are killed by a second
+    Ctrl-C, or by the first interrupt of a notebook.
+
     Requests are written to the folder ``OUT.received`` before they are acknowledged. It is removed
     once all of it is in the recording. After a kill it remains, and `formats.read` reads it.
 
     Args:
         command: The program and its arguments; a text is split as a shell would, but not expanded.
+            On Windows, its backslashes are kept.
             Without a command, telemetry is received until Ctrl-C or `until`.
         out: The folder of the recording; by default ``runs/collected``, numbered if that exists.
         rules: Alert rules, as from `read_rules`. They are evaluated as by `backtest` with
@@ -109,7 +113,8 @@ def collect(
             that is kept, so they become less frequent as it grows; give `keep` for hours of
             traffic.
         until: Stop after this time; the command gets ``SIGTERM``, and is killed 10 s later. If the
-            first signal ends it, its exit code counts as 0.
+            first signal ends it, its exit code counts as 0. Windows has no such signal, so it is
+            killed at once there, and telemetry that it has not sent yet is lost.
         port: As for `Receiver`.
         keep: As for `Receiver`.
         keep_received: Keep ``OUT.received``, for an import with other options such as
@@ -122,7 +127,7 @@ def collect(
         InvalidFile: Nothing of what arrived can be read.
         ValueError: `until`, `port` or `keep` is out of range.
     """
-    words = shlex.split(command) if isinstance(command, str) else [str(each) for each in command]
+    words = split_command(command) if isinstance(command, str) else list(map(str, command))
     length = inf if until is None else seconds(until, "until")
     with reserved(unused(_DEFAULT_OUT) if out is None else out, RECORDING, force=force) as output:
         receiver = Receiver(_folder_beside(output.path, note), port=port, keep=keep)

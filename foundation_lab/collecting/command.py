@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
+import sys
 import threading
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Final
@@ -14,12 +15,20 @@ from foundation_lab.output.progress import in_notebook
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-_PASSED_ON: Final = tuple(
-    getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)
-)
+if sys.platform == "win32":
+    from foundation_lab.collecting.windows_job import Job as _Process
+
+    _PASSED_ON: Final = (signal.SIGINT, signal.SIGBREAK)
+else:
+    from subprocess import Popen as _Process
+
+    _PASSED_ON: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 _KILLED: Final = 128
 """As in a shell, the exit code after a signal is this plus the signal's number."""
+
+_CONTROL_C_EXIT: Final = 0xC000013A
+"""The exit code of a program that Ctrl-C has ended on Windows."""
 
 _GRACE: Final = 10
 """The seconds that a command gets for its last telemetry after the signal to stop."""
@@ -32,18 +41,23 @@ class Command:
         self._process: subprocess.Popen[bytes] | None = None
         self._is_stopped = False
         self._is_terminated = False
+        self._must_be_stopped = False
 
     @property
     def has_ended(self) -> bool:
         """Whether there is nothing more to wait for."""
-        return self._is_stopped if self._process is None else self._process.poll() is not None
+        if self._process is None:
+            return self._is_stopped
+        return self._must_be_stopped or self._process.poll() is not None
 
     @property
     def exit_code(self) -> int | None:
         """The exit code as a shell gives it; ``None`` if no command has ended."""
         code = None if self._process is None else self._process.returncode
-        if self._is_terminated and code == -signal.SIGTERM:
-            return 0  # it ended because of the signal to stop
+        if self._must_be_stopped or code == _CONTROL_C_EXIT:
+            return _KILLED + signal.SIGINT
+        if self._is_terminated and (code == -signal.SIGTERM or sys.platform == "win32"):
+            return 0  # it ended because it was told to stop
         return _KILLED - code if code is not None and code < 0 else code
 
     @contextmanager
@@ -56,7 +70,7 @@ class Command:
         with self._signals_passed_on():
             if arguments:
                 try:
-                    self._process = subprocess.Popen(arguments, env=environment)  # noqa: S603  (the user's)
+                    self._process = _Process(arguments, env=environment)  # noqa: S603  (the user's)
                 except OSError as error:
                     raise type(error)(f"{arguments[0]!r} cannot be run: {error.strerror}") from None
             try:
@@ -78,25 +92,31 @@ class Command:
                 signal.signal(number, handler)
 
     def _pass_on(self, number: int, _frame: object) -> None:
-        self._is_stopped = True
+        is_repeated, self._is_stopped = self._is_stopped, True
+        if self._process is None:
+            return
+        if sys.platform == "win32":
+            # The console gives Ctrl-C to the command too. Jupyter does not, and nor can we.
+            self._must_be_stopped = is_repeated or in_notebook()
         # A second Ctrl-C would interrupt the command while it sends its last telemetry.
-        if self._process is not None and not (number == signal.SIGINT and _group_is_interrupted()):
+        elif not (number == signal.SIGINT and _group_is_interrupted()):
             self._process.send_signal(number)
 
     def _stop(self) -> None:
-        if self._process is None or self._process.poll() is not None:
+        if self._process is None:
             return
-        self._is_terminated = True
-        self._process.terminate()
-        with suppress(subprocess.TimeoutExpired):
-            self._process.wait(_GRACE)
+        self._is_terminated = self._process.poll() is None
+        if sys.platform != "win32":  # Windows cannot ask a program to stop
+            self._process.terminate()
+            with suppress(subprocess.TimeoutExpired):
+                self._process.wait(_GRACE)
         self._process.kill()
         self._process.wait()
 
 
 def _group_is_interrupted() -> bool:
     """Return whether an interrupt reaches the command, too: from a terminal, or from Jupyter."""
-    if os.name == "nt" or in_notebook():
+    if sys.platform == "win32" or in_notebook():
         return True
     try:
         with open("/dev/tty", "rb", buffering=0) as terminal:  # noqa: PTH123  (not a file of a folder)

@@ -13,6 +13,7 @@ import time
 from collections import deque
 from contextlib import suppress
 from itertools import count
+from math import inf
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
@@ -94,8 +95,11 @@ class Spool:
     def _begin_period(self, now: float) -> None:
         self._close_files()
         self._period_end = now + self._period
-        while self._keep is not None and self._written and self._written[0][0] < now - self._keep:
-            self._written.popleft()[1].unlink(missing_ok=True)
+        oldest = -inf if self._keep is None else now - self._keep
+        with suppress(PermissionError):  # on Windows, a file that is being read waits for next time
+            while self._written and self._written[0][0] < oldest:
+                self._written[0][1].unlink(missing_ok=True)
+                self._written.popleft()
 
     def _write(self, suffix: str, framed: bytes) -> None:
         if suffix not in self._open:

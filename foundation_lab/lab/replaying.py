@@ -17,7 +17,7 @@ from foundation_lab.alerting import (
 )
 from foundation_lab.alerting.on_series.rules import alert_rules
 from foundation_lab.alerting.promql import PROMETHEUS
-from foundation_lab.recording.difference import Difference, first_difference, version_note
+from foundation_lab.recording.difference import Difference, first_difference, note_on
 from foundation_lab.recording.overview import cells
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.replay import Player
@@ -61,8 +61,8 @@ class Reproduction(msgspec.Struct, frozen=True):
         recording: The new recording.
         difference: The first event that differs between the recordings, or ``None``. Events after
             the end of an interrupted run are not compared.
-        note: If another version made the recording: what was not compared, or that the version may
-            explain the difference.
+        note: That the difference is only rounding, as between operating systems. If another version
+            made the recording: what was not compared, or that it may explain the difference.
     """
 
     recording: Recording
@@ -102,7 +102,7 @@ def reproduce(recording: Recording | str | Path) -> Reproduction:
     difference = first_difference(recording, fresh)
     if recording.facts.status != "complete" and difference is not None and difference.left is None:
         difference = None  # the new run went further
-    return Reproduction(fresh, difference, version_note(recording, fresh, difference))
+    return Reproduction(fresh, difference, note_on(recording, fresh, difference))
 
 
 def feed_events(

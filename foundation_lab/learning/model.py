@@ -313,7 +313,7 @@ class Model:
             text = scenario_text(edited.data, comments | dict.fromkeys(edited.kept, _ENTERED))
 
             file = stack.enter_context(output.written())
-            file.write_text(text + write_record(as_learned, edited.kept), "utf-8")
+            file.write_text(text + write_record(as_learned, edited.kept), "utf-8", newline="\n")
             if self.form == "exact":
                 with reserved(table, TABLE, force=force) as other, other.written() as aside:
                     self._system.add_all_arrivals(self._table).write_parquet(aside)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -11,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
 ROOT = Path("/")
-"""The folder with ``proc`` and ``sys``. Systems other than Linux lack them, and show no limit."""
+"""The folder with ``proc`` and ``sys``. Only Linux has them; macOS shows no limit."""
 
 
 _ADDRESSES_PER_BYTE: Final = 2
@@ -27,6 +28,7 @@ def free_bytes() -> float:
     """Return the memory left by the system, the container and the limits of the process."""
     group = "sys/fs/cgroup/memory"
     of_system = (
+        (_available_on_windows(), 0.0),
         (_bytes("proc/meminfo", "MemAvailable:"), 0.0),
         (_bytes(f"{group}.max"), _bytes(f"{group}.stat", "anon")),
         (_bytes(f"{group}/memory.limit_in_bytes"), _bytes(f"{group}/memory.stat", "total_rss")),
@@ -36,6 +38,17 @@ def free_bytes() -> float:
         (_bytes("proc/self/limits", "Max data size"), _bytes("proc/self/status", "VmData:")),
     )
     return min(_left(of_system), _left(of_addresses) / _ADDRESSES_PER_BYTE)
+
+
+def _available_on_windows() -> float | None:
+    """Return the memory that Windows can give without paging; ``None`` on other systems."""
+    if sys.platform != "win32":
+        return None
+    import ctypes  # noqa: PLC0415  (only Windows needs it)
+
+    # MEMORYSTATUSEX has 64 bytes and begins with that size; the available memory is at byte 16.
+    status = (ctypes.c_uint64 * 8)(64)
+    return float(status[2]) if ctypes.windll.kernel32.GlobalMemoryStatusEx(status) else None
 
 
 def _left(limits_and_uses: Iterable[tuple[float | None, float | None]]) -> float:

@@ -8,10 +8,14 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import signal
+import sys
 import tempfile
 import threading
+import time
 from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -37,6 +41,18 @@ interrupts: Final[list[int]] = []
 
 LONGEST_NAME: Final = 200
 """The maximum length of a name in bytes, with room for the suffixes that are added to it."""
+
+_IS_WINDOWS = sys.platform == "win32"
+
+_PAUSES: Final = (0.01, 0.1, 0.3, 0.6) if _IS_WINDOWS else ()
+"""The seconds between attempts to rename; a virus scanner opens each new file for a moment."""
+
+_sleep: Final = partial(time.sleep)  # noqa: TID251  (waits for another program)
+
+_FORBIDDEN_ON_WINDOWS: Final = re.compile(r'[<>:"|?*\x00-\x1f]')
+_DEVICES_OF_WINDOWS: Final = re.compile(
+    r"(con|prn|aux|nul|com[1-9]|lpt[1-9])(\..*)?", re.IGNORECASE
+)
 
 
 def expanded(path: str | os.PathLike[str]) -> Path:
@@ -78,15 +94,31 @@ class Output:
         require_replaceable(self.path, self._kind, force=self._force, cli=self._cli)
         if self._target.is_dir():
             self._old.parent.mkdir(exist_ok=True)
-            self._target.rename(self._old)
+            self._rename(self._target, self._old)
         try:
-            self.new.replace(self._target)
+            self._rename(self.new, self._target)
         except OSError:
             if self._old.exists():
                 self._old.rename(self._target)
             raise
         placed.append(self.path)
         complete_replacement(self._scratch)
+
+    def _rename(self, source: Path, target: Path) -> None:
+        """Rename a path, which Windows refuses while it, or a file in it, is open."""
+        for pause in _PAUSES:
+            with suppress(PermissionError):
+                source.replace(target)
+                return
+            _sleep(pause)
+        try:
+            source.replace(target)
+        except PermissionError as error:
+            frames = "delete its lazy frames, " if self._target.is_dir() else ""
+            raise PermissionError(
+                f"{self.path} is in use or write-protected, so it was not written; {frames}close "
+                f"the programs that have it open, or {_remedy(self._kind, cli=self._cli)}"
+            ) from error
 
 
 @contextmanager
@@ -107,8 +139,10 @@ def reserved(
         NotADirectoryError: A parent of the path is a file.
         PermissionError: The parent folder is read-only.
         DiskFull: The disk is full; the message names it.
+        OSError: Windows does not allow the name.
     """
     path = expanded(path)
+    require_valid_name(path)
     target = Path(os.path.realpath(path))
     require_replaceable(path, kind, force=force, cli=cli)
     _require_folder_around(path, cli=cli)
@@ -129,6 +163,21 @@ def reserved(
         if scratch is not None:
             with uninterrupted():
                 scratch.remove()
+
+
+def require_valid_name(path: Path) -> None:
+    """Raise `OSError` if this is Windows, and it does not allow a name in the path.
+
+    Windows would not always object: it takes ``a:b`` for a hidden part of the file ``a``, and
+    ``nul`` for a device.
+    """
+    if not _IS_WINDOWS:
+        return
+    for name in path.parts[1:] if path.anchor else path.parts:
+        if found := _FORBIDDEN_ON_WINDOWS.search(name):
+            raise OSError(f"{path}: Windows allows no {found[0]!r} in a name; give another path")
+        if _DEVICES_OF_WINDOWS.fullmatch(name):
+            raise OSError(f"{path}: Windows keeps the name {name} for a device; give another path")
 
 
 def require_replaceable(path: Path, kind: Kind, *, force: bool, cli: bool = False) -> None:

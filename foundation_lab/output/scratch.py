@@ -125,7 +125,8 @@ def _remove(folder: Path, lock: Path, file: int) -> None:
     _clear(folder)
     if sys.platform == "win32":
         os.close(file)  # Windows cannot remove open files
-        lock.unlink(missing_ok=True)
+        with suppress(PermissionError):  # another process has opened it meanwhile
+            lock.unlink(missing_ok=True)
     else:
         lock.unlink(missing_ok=True)
         os.close(file)
@@ -200,8 +201,7 @@ def disk_named(path: Path) -> Iterator[None]:
     except DiskFull:
         raise
     except Exception as error:
-        found = _NUMBER_IN_TEXT.search(str(error))
-        number = getattr(error, "errno", None) or (int(found[1]) if found else None)
+        number = getattr(error, "errno", None) or _number_in(str(error))
         if number in _FULL:
             message = f"the disk of {_disk(path)} is full: {path} is not written"
             raise DiskFull(message) from error
@@ -213,7 +213,16 @@ def disk_named(path: Path) -> Iterator[None]:
         raise OSError(number, os.strerror(number), str(path)) from error
 
 
+def _number_in(message: str) -> int | None:
+    """Return the ``errno`` of an error of polars, which states the system's own number."""
+    found = _NUMBER_IN_TEXT.search(message)
+    if found is None:
+        return None
+    number = int(found[1])
+    return OSError(number, "", None, number).errno  # Windows translates the last argument
+
+
 def _disk(path: Path) -> Path:
     """Return the mount point of a path's disk."""
     whole = Path(os.path.realpath(path))
-    return next(folder for folder in (whole, *whole.parents) if folder.is_mount())
+    return next(folder for folder in (whole, *whole.parents) if os.path.ismount(folder))

@@ -22,6 +22,12 @@ _MOST_COUNTS: Final = 5
 _LINKS: Final = ("cause", "began")
 """Columns with sequence numbers, which added events shift; some causes were changed, too."""
 
+_ROUNDING: Final = 1e-9
+"""By how much rounding may change a number in a run; time is exact to the nanosecond."""
+
+_LAST_BITS: Final = 1e-14
+"""The same for large numbers, as a share. Systems differ by 1e-16 in ``log``; sums add that up."""
+
 _PLACE: Final = "#place"
 _SPINE: Final = ("event", "time", "node", "process", "correlation_id", "cause")
 
@@ -68,12 +74,16 @@ def first_difference(left: Recording, right: Recording) -> Difference | None:
         >>> first_difference(one, one) is None, "time" in first_difference(one, other).fields
         (True, True)
     """
+    return _first_difference(left, right, tolerance=0)
+
+
+def _first_difference(left: Recording, right: Recording, tolerance: float) -> Difference | None:
     if left.digest == right.digest:
         return None
     one, two = _Compared(left, right), _Compared(right, left)
     shared = [name for name in left.counts if name in right.counts]
-    candidates = [_first(one.spine, two.spine)] + [
-        _first(one.table(name), two.table(name))
+    candidates = [_first(one.spine, two.spine, tolerance)] + [
+        _first(one.table(name), two.table(name), tolerance)
         for name in shared
         if left.tables[name].deterministic
     ]
@@ -85,6 +95,21 @@ def first_difference(left: Recording, right: Recording) -> Difference | None:
     ignored = {"sequence", *one.ignored(a.get("event")), *two.ignored(b.get("event"))}
     differing = [name for name in sorted({*a, *b} - ignored) if a.get(name) != b.get(name)]
     return Difference((a or b)["sequence"], first, second, tuple(differing))
+
+
+def note_on(recorded: Recording, fresh: Recording, difference: Difference | None) -> str | None:
+    """Return what rounding and versions mean for the comparison of a run with its repetition."""
+    of_versions = version_note(recorded, fresh, difference)
+    larger = None if difference is None else _first_difference(recorded, fresh, _ROUNDING)
+    if difference is None or (larger is not None and larger.sequence == difference.sequence):
+        return of_versions
+    cause = "as happens when a recording was made on another operating system or processor"
+    if larger is None or (larger.left is None and recorded.facts.status != "complete"):
+        return f"the runs have the same events, and their numbers differ only by rounding, {cause}"
+    note = (
+        f"this is only rounding, {cause}; the first larger difference is in event {larger.sequence}"
+    )
+    return note if of_versions is None else f"{note}; {of_versions}"
 
 
 def version_note(
@@ -197,7 +222,7 @@ class _Compared:
         return {**stamp, **fields.row(0, named=True)}
 
 
-def _first(one: pl.DataFrame, two: pl.DataFrame) -> int | None:
+def _first(one: pl.DataFrame, two: pl.DataFrame, tolerance: float) -> int | None:
     """Return the first place at which two frames differ; a missing column counts as nulls."""
     rows = min(one.height, two.height)
     found = [frame[_PLACE][rows] for frame in (one, two) if frame.height > rows]
@@ -207,6 +232,9 @@ def _first(one: pl.DataFrame, two: pl.DataFrame) -> int | None:
             for frame in (one.head(rows), two.head(rows))
         )
         unequal = a.ne_missing(b) if a.dtype == b.dtype else a.is_not_null() | b.is_not_null()
+        if tolerance and a.dtype == b.dtype and a.dtype.is_float():
+            is_close = (a - b).abs() - a.abs() * _LAST_BITS <= tolerance
+            unequal &= ~is_close.fill_null(value=False)
         for row in unequal.arg_true().head(1):
             found += [one[_PLACE][row], two[_PLACE][row]]
     return min(found, default=None)

@@ -77,10 +77,12 @@ def page(
 
     `rows` has each name with its values under the headings `numbers`.
     """
-    headings = "".join(f"<th>{html.escape(heading)}</th>" for heading in numbers)
+    headings = "".join(
+        f"<th style='padding:.5em'>{html.escape(heading)}</th>" for heading in numbers
+    )
     body = "".join(
         f"<tr><td style='text-align:left'><code>{html.escape(name)}</code></td>"
-        + "".join(f"<td>{number:,}</td>" for number in counted)
+        + "".join(f"<td style='padding:.5em'>{number:,}</td>" for number in counted)
         + "</tr>"
         for name, counted in rows
     )

@@ -259,10 +259,9 @@ def _table(table: Table, names: Sequence[str] | None) -> str:
 
 def _grid(columns: Sequence[Column], rows: Iterable[Sequence[Any] | None], right: set[str]) -> str:
     """Return a table; the columns in `right` are aligned to the right, and ``None`` is a gap."""
-    styles = [
-        "text-align:right;white-space:nowrap" if each.name in right else "text-align:left"
-        for each in columns
-    ]
+    alignments = ("right;white-space:nowrap" if each.name in right else "left" for each in columns)
+    # The padding is that of Jupyter; other front ends, such as marimo, give cells none.
+    styles = [f"padding:.5em;text-align:{each}" for each in alignments]
 
     def line(tag: str, texts: Iterable[str]) -> str:
         cells = zip(styles, texts, strict=True)

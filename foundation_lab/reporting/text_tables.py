@@ -41,7 +41,7 @@ class Table(NamedTuple):
 
         def line(tag: str, texts: Iterable[str]) -> str:
             cells = (
-                f'<{tag} style="text-align:{side}">{_escaped(text)}</{tag}>'
+                f'<{tag} style="padding:.5em;text-align:{side}">{_escaped(text)}</{tag}>'
                 for text, side in zip(texts, sides, strict=True)
             )
             return f"<tr>{''.join(cells)}</tr>"

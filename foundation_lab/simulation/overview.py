@@ -20,7 +20,7 @@ def page(sim: Simulation) -> str:
     """Return the content of `line` as HTML, with a table of the components and their states."""
     rows = "".join(
         f"<tr><td style='text-align:left'>{html.escape(component.name)}</td>"
-        f"<td style='text-align:left'>{html.escape(component.kind)}</td>"
+        f"<td style='padding:.5em;text-align:left'>{html.escape(component.kind)}</td>"
         f"<td style='text-align:left'>{html.escape(component.status)}</td></tr>"
         for component in sim.components.values()
     )
@@ -28,6 +28,7 @@ def page(sim: Simulation) -> str:
         f"<div><b>Simulation</b> {html.escape(sim.name)} &middot; seed {sim.seed} &middot; "
         f"t = {sim.now:g} s &middot; {sim.recorder.rows:,} events"
         "<table><thead><tr><th style='text-align:left'>name</th>"
-        "<th style='text-align:left'>kind</th><th style='text-align:left'>state</th></tr>"
+        "<th style='padding:.5em;text-align:left'>kind</th>"
+        "<th style='text-align:left'>state</th></tr>"
         f"</thead><tbody>{rows}</tbody></table></div>"
     )

@@ -47,7 +47,8 @@ class Change(NamedTuple):
             side.decode("utf-8", "backslashreplace").splitlines(keepends=True)
             for side in (self.before, self.after)
         )
-        lines = difflib.unified_diff(old, new, f"a/{self.path}", f"b/{self.path}")
+        name = self.path.as_posix()
+        lines = difflib.unified_diff(old, new, f"a/{name}", f"b/{name}")
         return "".join(line if line.endswith("\n") else f"{line}\n" for line in lines)
 
     def write(self) -> None:

@@ -120,7 +120,7 @@ def _run(paths: Sequence[str | Path], options: list[str], folder: Path | None) -
             cwd=folder,
             env={**os.environ, REPORT: str(report)},
             capture_output=True,
-            text=True,
+            errors="replace",
             check=False,
         )  # fmt: skip
         taken = time.perf_counter() - begun  # noqa: TID251

@@ -13,7 +13,7 @@ from tests.cli.test_cli import command_line, refused
 
 def test_scenario_and_test_run_and_the_last_line_says_what_is_next(tmp_path):
     done = command_line("new", "my projects/null", folder=tmp_path)
-    assert done.stdout.endswith("jupyter lab 'my projects/null/null.ipynb'\n")
+    assert done.stdout.endswith('jupyter lab "my projects/null/null.ipynb"\n')
     folder = tmp_path / "my projects" / "null"
     run = command_line("run", "null.yaml", folder=folder)
     assert (run.returncode, run.stderr) == (0, "")

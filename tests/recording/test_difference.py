@@ -2,7 +2,7 @@ from typing import Any
 
 import pytest
 
-from foundation_lab.recording.difference import first_difference, version_note
+from foundation_lab.recording.difference import first_difference, note_on, version_note
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
 from foundation_lab.simulation.engine import Simulation
@@ -119,3 +119,25 @@ def test_note_on_an_earlier_recording_names_added_events_or_changed_counts() -> 
     assert "events (cache.loaded) and fields that were added since" in version_note(old, same, None)
     note = version_note(old, other, first_difference(old, other))
     assert "the run now has 2 cache.miss instead of 1; CHANGELOG.md" in note
+
+
+@pytest.mark.parametrize(
+    ("durations", "words"),
+    [
+        ((0.1 + 0.2, 2e9 + 1e-6), "their numbers differ only by rounding"),
+        ((0.1 + 0.2, 2e9 + 0.001), "the first larger difference is in event 1"),
+        ((0.1 + 0.2, float("inf")), "the first larger difference is in event 1"),
+        ((0.1 + 0.2,), "the first larger difference is in event 1"),
+        ((0.3 + 1e-8, 2e9), None),
+    ],
+)
+def test_note_tells_rounding_from_a_larger_difference(durations, words) -> None:
+    def run(*values):
+        sim = Simulation()
+        for value in values:
+            sim.telemetry.emit(events.cache.Loaded("c", "ok", None, value))
+        return Recording.of(sim.recorder, Facts())
+
+    recorded, fresh = run(0.3, 2e9), run(*durations)
+    note = note_on(recorded, fresh, first_difference(recorded, fresh))
+    assert note is None if words is None else words in note

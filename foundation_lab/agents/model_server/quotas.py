@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import math
-from datetime import UTC, datetime
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from foundation_lab.agents.model_server.answers import ModelError
-from foundation_lab.quantities import whole
+from foundation_lab.quantities import date_of, whole
 from foundation_lab.services.rate_limiter.limits import LeakyBucket
 
 if TYPE_CHECKING:
@@ -78,7 +77,7 @@ class Quotas:
         """Return the same under Anthropic's names; `origin` is the Unix time of the time 0."""
         headers = {}
         for kind, limit, left, until_full in self._states(now):
-            full_at = datetime.fromtimestamp(math.ceil(origin + now + until_full), UTC)
+            full_at = date_of(math.ceil(origin + now + until_full))
             headers[f"anthropic-ratelimit-{kind}-limit"] = str(limit)
             headers[f"anthropic-ratelimit-{kind}-remaining"] = str(left)
             headers[f"anthropic-ratelimit-{kind}-reset"] = f"{full_at:%Y-%m-%dT%H:%M:%SZ}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import os
 import re
 from pathlib import Path
@@ -60,10 +61,12 @@ class Secret:
         """Return the content of a file.
 
         Raises:
-            ValueError: The file cannot be read, is not UTF-8, is empty or has several lines.
+            ValueError: The file cannot be read, is not Unicode, is empty or has several lines.
         """
         try:
-            value = Path(path).expanduser().read_text(encoding="utf-8-sig")
+            content = Path(path).expanduser().read_bytes()
+            is_of_powershell = content.startswith(codecs.BOM_UTF16_LE)
+            value = content.decode("utf-16" if is_of_powershell else "utf-8-sig")
         except OSError as error:
             message = f"{path}: the secret cannot be read: {error.strerror}"
             raise ValueError(message) from None

@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from calendar import monthrange
 from dataclasses import dataclass, field
-from datetime import datetime
 from typing import TYPE_CHECKING, Final
 from zoneinfo import ZoneInfo
 
 from foundation_lab.alerting.arguments import set_fields
+from foundation_lab.quantities import date_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -72,7 +72,7 @@ class TimeInterval:
 
     def contains(self, unix_time: float) -> bool:
         """Return whether a time, in seconds since 1970, is in the interval."""
-        at = datetime.fromtimestamp(unix_time, ZoneInfo(self.location))
+        at = date_of(unix_time, ZoneInfo(self.location))
         values = (60 * at.hour + at.minute, at.isoweekday() % 7, at.day, at.month, at.year)
         end = monthrange(at.year, at.month)[1] + 1  # negative days count from here
         return all(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
@@ -13,6 +12,7 @@ from foundation_lab.analytics.calls.call_trees import requests
 from foundation_lab.analytics.calls.periods import require_one_row_per_call
 from foundation_lab.analytics.frames import Timed, durations_fit, series_as_durations
 from foundation_lab.analytics.subjects import refuse_several
+from foundation_lab.quantities import date_of
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.calls import OUTCOMES, SCHEMA
 from foundation_lab.recording.recording import Recording
@@ -21,6 +21,7 @@ from foundation_lab.recording.storage.parts import FramePart
 from foundation_lab.recording.traces.routes import OPERATIONS
 
 if TYPE_CHECKING:
+    from datetime import datetime
     from typing import TypeAlias
 
 Calls: TypeAlias = Any
@@ -93,7 +94,7 @@ def _in_seconds(calls: Calls) -> tuple[pl.DataFrame, datetime | None]:
         return rows, timed.origin
     if first >= _NO_SECONDS:
         raise ValueError(f"column {timed.name!r} holds {first:.0f}, not seconds; {_OTHER_HEADINGS}")
-    origin = datetime.fromtimestamp(int(first), UTC)
+    origin = date_of(int(first))
     return rows.with_columns(pl.col("start", "time") - int(first)), origin
 
 

@@ -7,6 +7,7 @@ first run only and then keep the content.
 
 from __future__ import annotations
 
+import genericpath
 import hashlib
 import os
 import sys
@@ -15,8 +16,10 @@ import threading
 from contextlib import contextmanager
 from functools import cache, wraps
 from pathlib import Path
+from types import BuiltinFunctionType
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
 
+from foundation_lab._shell import relative_path
 from foundation_lab.experiments.reuse.installation import is_installed_file
 
 if TYPE_CHECKING:
@@ -28,13 +31,14 @@ Kind: TypeAlias = Literal["file", "folder", "path", "variable", "environment", "
 THREAD_LIMITS: Final = ("POLARS_MAX_THREADS", "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS")
 """Environment variables that are set for workers; they change no result."""
 
-_SYSTEM_FOLDERS: Final = ("/proc/", "/sys/", "/dev/")
+_SYSTEM_FOLDERS: Final = ("/proc/", "/sys/", "/dev/", "\\\\.\\")
 """Their files describe the process and the machine, and differ at each reading."""
 
 _OUTSIDE_EVENTS: Final = {
     "subprocess.Popen": "the model starts another program, whose inputs are unknown",
     "os.system": "the model starts another program, whose inputs are unknown",
     "os.posix_spawn": "the model starts another program, whose inputs are unknown",
+    "_winapi.CreateProcess": "the model starts another program, whose inputs are unknown",
     "os.fork": "the model starts another process, whose inputs are unknown",
     "socket.connect": "the model uses the network, whose answers may change",
 }
@@ -42,6 +46,13 @@ _PATH_EVENTS: Final = {"open", "os.listdir", "os.scandir", "os.mkdir", "sqlite3.
 
 _TESTS_OF_EXISTENCE: Final = frozenset({"exists", "isfile", "isdir", "is_file", "is_dir"})
 """Functions of `os.path` and `pathlib` that use no more of a file's status than its kind."""
+
+_TESTS_IN_C: Final = {
+    name: test
+    for name, test in vars(os.path).items()
+    if name in _TESTS_OF_EXISTENCE and isinstance(test, BuiltinFunctionType)
+}
+"""Those that bypass `os.stat`, as on Windows; a run gets their versions in Python."""
 
 _SUBJECTS: Final = {
     "file": "the file {}",
@@ -120,10 +131,12 @@ class Watch:
         os.environ.__class__ = _WatchedEnvironment
         if stat is _STAT:  # a test may have replaced it
             os.stat = _watched_stat
+        vars(os.path).update({name: getattr(genericpath, name) for name in _TESTS_IN_C})
         try:
             yield
         finally:
             os.stat, os.environ.__class__ = stat, environment
+            vars(os.path).update(_TESTS_IN_C)
             _watching.remove(self)
 
     # -- Private -------------------------------------------------------------------------------
@@ -183,7 +196,7 @@ class Watch:
         if is_of_system or is_created or is_installed_file(text):
             return None
         # A relative path stays relative, so that a project can be moved with its runs.
-        return text if given.is_absolute() else os.path.relpath(whole, self._folder)
+        return text if given.is_absolute() else str(relative_path(whole, self._folder))
 
     def _opened(self, name: str, flags: int) -> None:
         is_emptied = flags & (os.O_TRUNC | os.O_EXCL)

@@ -9,6 +9,7 @@ from zoneinfo import ZoneInfo
 
 import polars as pl
 
+from foundation_lab.quantities import date_of
 from foundation_lab.recording.texts.headers import CLOCK, MONTHS
 from foundation_lab.tables.agreement import end_of_earlier_files, with_later
 
@@ -74,7 +75,7 @@ def _from_epoch(times: pl.Series) -> pl.Series:
 
 def _reference(times: pl.Series, path: Path, zone: str | None, contents: Contents) -> _Reference:
     def local(seconds: float) -> datetime:
-        return datetime.fromtimestamp(seconds, ZoneInfo(zone) if zone else UTC).replace(tzinfo=None)
+        return date_of(seconds, ZoneInfo(zone) if zone else UTC).replace(tzinfo=None)
 
     def around(source: str, instant: datetime) -> _Reference:
         return _Reference(source, instant + timedelta(days=183), instant + timedelta(hours=12))

@@ -122,7 +122,7 @@ def _add_samples(
         listed = ", ".join(names[:LISTED]) + (", ..." if len(names) > LISTED else "")
         raise InvalidFile(
             f"{url} has {len(names):,} metrics in this period; choose some with --metric, such as "
-            f"--metric 'up{{job=\"shop\"}}'. They are: {listed or 'none'}"
+            f"--metric \"up{{job='shop'}}\". They are: {listed or 'none'}"
         )
     contents.note(path, f"samples from {server.name}")
     room = int(_SHARE * free_bytes() / _PER_SAMPLE)

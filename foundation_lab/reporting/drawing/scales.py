@@ -6,11 +6,11 @@ Every axis of a picture, a report, a view or a comparison gets its positions and
 from __future__ import annotations
 
 import math
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 import numpy as np
 
+from foundation_lab.quantities import date_of
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.units import nice_width, number_text
 
@@ -104,7 +104,7 @@ class Scale:
             names = {place: name for name, place in self._categories.items()}
             return names.get(round(number), "")
         if self.axis.scale == "date":
-            return f"{datetime.fromtimestamp(number / 1e3, UTC):%b %d %H:%M:%S}"
+            return f"{date_of(number / 1e3):%b %d %H:%M:%S}"
         return number_text(number)
 
     def ticks(self, most: int, text: Callable[[float], str] | None = None) -> list[Tick]:
@@ -214,7 +214,7 @@ def _date_labels(low: float, high: float, most: int) -> dict[float, str]:
     step = round_step(seconds, most)
     form = tick_format(step, seconds)
     return {
-        milliseconds: datetime.fromtimestamp(milliseconds / 1e3, UTC).strftime(form)
+        milliseconds: date_of(milliseconds / 1e3).strftime(form)
         for milliseconds in multiples(low, high, 1e3 * step)
     }
 

@@ -166,10 +166,10 @@ def _text_of(path: pathlib.Path, name: str) -> str:
     except FileNotFoundError:
         hint = _similar_file(path) or "check the path"
         raise InvalidFile(Problem.at(place, "there is no such file", hint)) from None
-    except IsADirectoryError:
-        hint = "name a file inside it"
-        raise InvalidFile(Problem.at(place, "this is a folder", hint)) from None
     except (OSError, ValueError) as error:
+        if os.path.isdir(path):  # noqa: PTH112  (`is_dir` may raise; Windows says only "denied")
+            hint = "name a file inside it"
+            raise InvalidFile(Problem.at(place, "this is a folder", hint)) from None
         message = f"can't be read: {getattr(error, 'strerror', None) or error}"
         raise InvalidFile(Problem.at(place, message, "check the path and its rights")) from None
     if len(content) > MAX_BYTES:

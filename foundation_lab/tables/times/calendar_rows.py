@@ -7,6 +7,8 @@ from itertools import pairwise
 from statistics import multimode
 from typing import TYPE_CHECKING, NamedTuple
 
+from foundation_lab.quantities import date_of
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
@@ -71,7 +73,7 @@ def _rows(
 
 def _clock(seconds: float, zone: tzinfo) -> datetime:
     """Return a local time; the start of a day is midnight even if a clock change skips that."""
-    clock = datetime.fromtimestamp(seconds, zone)
+    clock = date_of(seconds, zone)
     midnight = datetime.combine(clock, time(), zone)
     return (midnight if midnight.timestamp() == seconds else clock).replace(tzinfo=None)
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab.quantities import date_of
 from foundation_lab.tables.agreement import agreed
 from foundation_lab.tables.headings import (
     DAY,
@@ -174,7 +175,7 @@ def _days_or_seconds(table: Table, numbers: pl.Series) -> TimeUnit:
     if names_date(numbers.name) or named_unit(numbers.name) == DAY or _must_be_days(numbers):
         return "days"
     if not _must_be_seconds(numbers):
-        day = datetime.fromtimestamp(_days_as_seconds(numbers)[0], UTC)
+        day = date_of(_days_as_seconds(numbers)[0])
         message = (
             f"{numbers[0]:.15g} in {numbers.name!r} has two meanings: a day, as spreadsheets count "
             f"them, or seconds; set time_unit to days or s (the day is {day:%Y-%m-%d})"

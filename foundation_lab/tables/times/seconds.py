@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
-from datetime import UTC, datetime, time
+from datetime import UTC, time
 from typing import TYPE_CHECKING, NamedTuple
 from zoneinfo import ZoneInfo
 
 import polars as pl
 
+from foundation_lab.quantities import date_of
 from foundation_lab.tables.headings import HOUR, unit_in
 from foundation_lab.tables.numbers import (
     divided,
@@ -56,7 +57,7 @@ class Times(NamedTuple):
         if not self.dated:
             return f"{first:.15g} to {last:.15g} s"
         zone, name = (UTC, "UTC") if time_zone is None else (ZoneInfo(time_zone), time_zone)
-        begin, end = (datetime.fromtimestamp(each, zone) for each in (first, last))
+        begin, end = (date_of(each, zone) for each in (first, last))
         return f"{begin:%Y-%m-%d %H:%M:%S} to {end:%Y-%m-%d %H:%M:%S} {name}"
 
 

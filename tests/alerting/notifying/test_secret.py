@@ -47,3 +47,8 @@ def test_secret_cannot_be_stored() -> None:
     for store in (pickle.dumps, copy.copy):
         with pytest.raises(TypeError, match="cannot be copied or stored"):
             store(secret)
+
+
+def test_file_that_powershell_wrote_is_read(tmp_path):
+    (tmp_path / "key").write_bytes("\ufeffS3CRET\r\n".encode("utf-16-le"))
+    assert Secret.from_file(tmp_path / "key").reveal() == "S3CRET"

@@ -3,6 +3,7 @@
 import re
 import shlex
 from functools import partial
+from importlib import import_module
 from xml.etree import ElementTree as ET
 
 import pytest
@@ -188,7 +189,7 @@ def test_closed_pipe_does_not_hide_a_miss(run, monkeypatch):
         raise BrokenPipeError
 
     monkeypatch.setattr("foundation_lab.cli.sweep.print_table", close)
-    monkeypatch.setattr("foundation_lab.cli.sweep.discard_output", lambda: None)
+    monkeypatch.setattr(import_module("foundation_lab.cli.app"), "_discard_output", lambda: None)
     assert run("--variant failing").returncode == 1
 
 

@@ -271,3 +271,13 @@ def test_input_that_is_read_out_of_sight_is_named(module, code, reason):
 def test_reader_that_a_module_uses_only_during_its_import_is_harmless(module):
     shop = module("from polars import read_csv\nRATE = 1")
     assert sweep_here(lambda seed: shop.RATE, seeds=1, out="out").notes == []
+
+
+def test_existence_is_an_input_also_where_windows_tests_it_in_c():
+    def model(seed):
+        Path(os.devnull).write_text("unwanted output")
+        return os.path.isfile("extra")  # noqa: PTH113  (the subject)
+
+    assert [resume(model), resume(model)] == [(0,), (2,)]
+    Path("extra").touch()
+    assert resume(model) == (0, "the existence of extra has changed")

@@ -655,7 +655,9 @@ def test_repr_is_one_line_and_html_is_escaped() -> None:
     )
     page = sim.aggregates._repr_html_()
     assert "&lt;b&gt;shop" in page
-    assert "<code>testlab.bare</code></td><td>2</td><td>1</td>" in page
+    assert "<code>testlab.bare</code></td><td>2</td><td>1</td>" in page.replace(
+        " style='padding:.5em'", ""
+    )
 
 
 def test_class_is_public() -> None:

@@ -530,3 +530,13 @@ def test_vv_shows_complete_failure_messages(pytester: Pytester) -> None:
         """
     run(pytester, code).stdout.fnmatch_lines(["E *last 10 of 30 events:"])
     run(pytester, code, "-vv").stdout.fnmatch_lines(["E *last 30 of 30 events:"])
+
+
+def test_report_keeps_its_lines_in_a_pipe_that_lacks_a_character(pytester, monkeypatch):
+    monkeypatch.setenv("PYTHONIOENCODING", "cp1252")
+    pytester.makeconftest(
+        "def pytest_terminal_summary(terminalreporter):\n"
+        "    terminalreporter.write_line('a \\u2190 b\\nc')"
+    )
+    result = pytester.runpytest_subprocess("--collect-only")
+    result.stdout.fnmatch_lines([r"a \u2190 b", "c"], consecutive=True)

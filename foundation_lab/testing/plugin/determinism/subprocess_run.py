@@ -59,7 +59,7 @@ class SubprocessRun:
                     "PYTHONPATH": os.pathsep.join(filter(None, sys.path)),
                 },
                 capture_output=True,
-                text=True,
+                errors="replace",
                 check=False,
             )
             if done.returncode not in {0, 1}:
