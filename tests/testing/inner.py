@@ -25,16 +25,17 @@ PLUGIN = plugin.__name__
 OPTIONS = ("-p", "no:cacheprovider", "--strict-markers", "-W", "error")
 
 
-def run_pytest(pytester: Pytester, *options: str, inside: bool = True) -> RunResult:
+def run_pytest(pytester: Pytester, *options: str, inside: bool = True, **more: bool) -> RunResult:
     """Run the tests of a pytester under this plugin and no other that happens to be installed.
 
     Args:
         pytester: Where the tests are.
         options: More options.
         inside: Whether in this program; otherwise in one of its own.
+        more: Arguments of `Pytester.inline_run`.
     """
     path = os.pathsep.join(filter(None, sys.path))
     with mock.patch.dict(os.environ, PYTEST_DISABLE_PLUGIN_AUTOLOAD="1", PYTHONPATH=path):
         if not inside:
             return pytester.runpytest_subprocess("-p", PLUGIN, *OPTIONS, *options)
-        return pytester.runpytest_inprocess(*OPTIONS, *options, plugins=(plugin,))
+        return pytester.runpytest_inprocess(*OPTIONS, *options, plugins=(plugin,), **more)

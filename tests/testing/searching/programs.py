@@ -107,12 +107,10 @@ def test_it():
 """
 
 
-def run(pytester, *parts, options=("--lab-search=100",), is_mended=False, inside=True):
+def run(pytester, *parts, options=("--lab-search=100",), is_mended=False, **how):
     """Write the parts as one test file, run it, and return the result."""
     pytester.makepyfile(test_it="\n".join([*parts, f"IS_MENDED = {is_mended}"]))
-    return run_pytest(
-        pytester, "--tb=short", "-p", "no:unraisableexception", *options, inside=inside
-    )
+    return run_pytest(pytester, "--tb=short", "-p", "no:unraisableexception", *options, **how)
 
 
 def replay_of(result):
