@@ -111,6 +111,9 @@ class Watchdog:
         error: Creates the exception that ends a part from its message.
         sim: The simulation whose clock the tests use, once there is one.
         strict: Whether `limit` also applies to parts that do not hang.
+
+    Attributes:
+        has_cut_a_part: Whether the deadline of the latest `ending_after` has ended a part.
     """
 
     def __init__(
@@ -127,6 +130,7 @@ class Watchdog:
         self._error = error
         self._part: _Part | None = None
         self._deadline = math.inf
+        self.has_cut_a_part = False
         self._main = running_thread()
         self._over = new_lock()
         self._watching = new_lock()
@@ -181,7 +185,7 @@ class Watchdog:
     @contextmanager
     def ending_after(self, seconds: float) -> Iterator[None]:
         """End the parts in the block that still run after some real seconds."""
-        self._deadline = _now() + seconds
+        self._deadline, self.has_cut_a_part = _now() + seconds, False
         try:
             yield
         finally:
@@ -241,7 +245,7 @@ class Watchdog:
         if not part.verdict and now - part.began >= most + REPORT * self._strict:
             part.verdict = f"it has taken {most:g} s of real time"
         if not part.verdict and now >= max(self._deadline, part.began + LAST_CHANCE):
-            part.verdict = OVER
+            part.verdict, self.has_cut_a_part = OVER, True
 
     def _blocked_thread(self) -> str | None:
         """Return which virtual thread blocks the others, or is blocked itself, in words."""

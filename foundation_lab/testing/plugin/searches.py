@@ -142,8 +142,9 @@ class ItemSearch:
         self._rounds = Rounds.after(first, item, plan)
         self._first_use = first_use
         self._searches: dict[Source, Search] = {}
-        self._reported = plain
-        self._is_told = self._is_over = False
+        self._plain = plain
+        self._told: dict[tuple[Source, tuple[Point, ...]], Told] = {}
+        self._is_over = False
         self._until = inf
         self._timed_runs = self._steps_of_turn = 0
         self._step: list[tuple[Source, tuple[Point, ...]]] = []  # a new run, and its examination
@@ -158,12 +159,11 @@ class ItemSearch:
             if self._has_time(self._pace.end):
                 with self._pace.interruptible(), repeated(self._rounds):
                     self._is_over = self._search_in_time()
-                    if self._is_over:
-                        self._tell()
+                    self._tell()
         except KeyboardInterrupt:
             self.report()
             raise
-        tear_down(self.item, self._reported, nextitem)
+        tear_down(self.item, self._plain, nextitem)
         if self._is_over:
             self.report()
 
@@ -171,9 +171,7 @@ class ItemSearch:
         """Report the most serious finding so far, or else the plain run. No test runs for this."""
         self.is_reported = True
         failures, slow = self._found()
-        if failures and not self._is_told:
-            _fail(self.item, self._reported, NOT_TOLD.format(failures[0][1].failure))
-            _add_descriptions(self._reported, failures, [[] for _ in failures], self._runs)
+        reported = self._round_of(failures) if failures else self._plain
         for rounds, finding in slow:
             _warn(self.item, [*_description(rounds, finding, [], self._runs), ONLY_A_WARNING])
         results, first_use = self._results(), self._first_use
@@ -190,11 +188,12 @@ class ItemSearch:
             is_cut=self.may_have_runs and not self._is_over,
             warning=slow[0][0].command(slow[0][1].points) if slow else "",
         )
-        self._reported.reports[-1].user_properties.extend(verdict.properties())
+        reported.reports[-1].user_properties.extend(verdict.properties())
         self._pace.progress.failed += bool(failures)
         self._pace.progress.clear(self._pace.now())
-        log_reports(self.item, self._reported.reports)
+        log_reports(self.item, reported.reports)
         self._searches.clear()
+        self._told.clear()
         first_use.release()
 
     def _search_in_time(self) -> bool:
@@ -273,19 +272,29 @@ class ItemSearch:
         return result
 
     def _tell(self) -> None:
-        """Make the round of the first failure the one to report, with the stories of all."""
+        """Repeat the new failures for their stories, since this turn may be the last."""
         failures, _ = self._found()
-        told = []
         with suppress(OutOfTime):
             for rounds, finding in failures:
-                told.append(self._timed(partial(rounds.tell, finding.points)))
-        if not told:
-            return
-        self._reported, self._is_told = told[0].done, True
-        if not (self._reported.broken or self._reported.failed_as_expected):
-            _fail(self.item, self._reported, NOT_REPEATED.format(failures[0][1].failure))
-        stories = [one.story for one in told] + [[] for _ in failures[len(told) :]]
-        _add_descriptions(self._reported, failures, stories, self._runs)
+                if (rounds, finding.points) not in self._told:
+                    told = self._timed(partial(rounds.tell, finding.points))
+                    self._told[rounds, finding.points] = told
+
+    def _round_of(self, failures: list[tuple[Source, Finding]]) -> Round:
+        """Return the round of the first failure, with the descriptions of all."""
+        untold = Told(self._plain, [], ())
+        told = [self._told.get((rounds, one.points), untold) for rounds, one in failures]
+        done, failure = told[0].done, failures[0][1].failure
+        if told[0] is untold:
+            _fail(self.item, done, NOT_TOLD.format(failure))
+        elif not (done.broken or done.failed_as_expected):
+            _fail(self.item, done, NOT_REPEATED.format(failure))
+        if self._plain.reports[-1].failed:  # the teardown of a wider fixture, after a turn
+            done.reports[-1] = self._plain.reports[-1]
+        for number, ((rounds, finding), one) in enumerate(zip(failures, told, strict=True), 1):
+            title = "what happened" if number == 1 else f"failure {number} of {len(told)}"
+            _add_section(done, title, _description(rounds, finding, one.story, self._runs))
+        return done
 
     def _found(self) -> tuple[list[tuple[Source, Finding]], list[tuple[Source, Finding]]]:
         """Return the findings that fail the test, and those that are only a warning."""
@@ -319,14 +328,6 @@ def _findings(results: dict[Source, Result]) -> list[tuple[Source, Finding]]:
     for rounds, finding in sorted(found, key=lambda pair: pair[1].doubt):
         best.setdefault(finding.failure, (rounds, finding))
     return list(best.values())
-
-
-def _add_descriptions(
-    done: Round, found: list[tuple[Source, Finding]], stories: list[list[str]], runs: int
-) -> None:
-    for number, ((rounds, finding), story) in enumerate(zip(found, stories, strict=True), 1):
-        title = "what happened" if number == 1 else f"failure {number} of {len(found)}"
-        _add_section(done, title, _description(rounds, finding, story, runs))
 
 
 def _warn(item: Any, lines: list[str]) -> None:

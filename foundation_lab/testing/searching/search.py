@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from foundation_lab.testing.searching.controls import Controls
 
@@ -14,6 +14,10 @@ if TYPE_CHECKING:
     from foundation_lab.testing.searching.guidance import Guidance
     from foundation_lab.testing.searching.points import Point
     from foundation_lab.testing.searching.run import Outcome, Survey
+
+
+HORIZON: Final = 500
+"""The most runs by which a search's share is measured; within a budget, its runs have no limit."""
 
 
 @dataclass
@@ -81,7 +85,7 @@ def run_in_turns(
     while unfinished := [search for search in searches if not search.is_over]:
         if not may_continue():
             return False
-        search = min(unfinished, key=lambda one: one.result.runs / one.most_runs)
+        search = min(unfinished, key=lambda one: one.result.runs / min(one.most_runs, HORIZON))
         search.try_next()
         if not keeps_going and any(not one.notes for one in search.result.findings.values()):
             break

@@ -258,3 +258,16 @@ def test_afterwards():
     assert simulations() - BEFORE <= 2
 """
     run(pytester, POOL, STOCK, tests, options=[], is_mended=True).assert_outcomes(passed=2)
+
+
+def test_only_the_first_run_speaks_at_exit(pytester):
+    tests = """
+import atexit
+
+def test_it():
+    atexit.register(print, "goodbye")
+    asyncio.run(clients(Pool()))
+"""
+    result = run(pytester, POOL, tests, options=["--lab-search=3"], is_mended=True, inside=False)
+
+    assert result.outlines.count("goodbye") == 1

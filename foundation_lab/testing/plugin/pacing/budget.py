@@ -25,6 +25,9 @@ if TYPE_CHECKING:
 BUDGET: Final = "foundation_lab_budget"
 """The name of the plugin."""
 
+FIRST_TURN: Final = 2.0
+"""The most seconds of a first turn. Later ones double, so that every test begins early."""
+
 SHORTEST_TURN: Final = 0.1
 """Seconds below which the change to another test, with its fixtures, costs more than its turn."""
 
@@ -93,7 +96,8 @@ class Budget:
         """Raise the time that each search may have in total, until no further run fits."""
         allowance = 0.0
         while any(map(self._has_time_for, waiting := self._waiting())):
-            allowance += max((self._pace.end - self._pace.now()) / len(waiting), SHORTEST_TURN)
+            share = (self._pace.end - self._pace.now()) / len(waiting)
+            allowance += max(min(share, max(allowance, FIRST_TURN)), SHORTEST_TURN)
             due = [one for one in waiting if self._spent[one] + one.seconds_per_run <= allowance]
             following = [*(search.item for search in due), session][1:]
             for search, nextitem in zip(due, following, strict=True):

@@ -76,16 +76,17 @@ class Pace:
         """Let the block run a test once. It is ended a little after `until`, or after the budget.
 
         Raises:
-            OutOfTime: That moment has passed, so the run means nothing.
+            OutOfTime: That moment has passed before the run, or has ended it.
             KeyboardInterrupt: The user has pressed Ctrl-C, even if the test has caught that.
         """
         deadline = self._deadline = min(until, self.end) + self._grace
         self._check(deadline)
         self.progress.show(now(), test)
         self._take_sigint()  # a test may have restored Python's handler
-        with watchdog_of(self._config).ending_after(deadline - now()):
+        watchdog = watchdog_of(self._config)
+        with watchdog.ending_after(deadline - now()):
             yield
-        self._check(deadline)
+        self._check(-inf if watchdog.has_cut_a_part else inf)
 
     @contextmanager
     def interruptible(self) -> Iterator[None]:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import atexit
 import gc
 import logging
 import sys
 import warnings
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
 from functools import partial
+from io import StringIO
 from math import inf
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -160,6 +162,7 @@ def repeated(rounds: Rounds) -> Iterator[None]:
     rounds.tracer = new_tracer()
     with ExitStack() as block:
         block.callback(rounds.tracer.close)
+        block.enter_context(_quiet_at_exit())
         block.callback(setattr, sys, "unraisablehook", sys.unraisablehook)
         if gc.isenabled():
             block.callback(gc.enable)
@@ -167,6 +170,27 @@ def repeated(rounds: Rounds) -> Iterator[None]:
         sys.unraisablehook = lambda _: None
         gc.disable()
         yield
+
+
+@contextmanager
+def _quiet_at_exit() -> Iterator[None]:
+    """Silence the functions that the block registers with `atexit`, which runs the latest first.
+
+    Each round may register one, and thousands of their messages would bury pytest's summary.
+    """
+    silence = ExitStack()
+
+    def begin_silence() -> None:
+        silence.callback(logging.disable, logging.root.manager.disable)
+        logging.disable()
+        silence.enter_context(redirect_stdout(StringIO()))
+        silence.enter_context(redirect_stderr(StringIO()))
+
+    atexit.register(silence.close)
+    try:
+        yield
+    finally:
+        atexit.register(begin_silence)
 
 
 def _raise(error: Exception) -> None:

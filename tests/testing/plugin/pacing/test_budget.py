@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import sys
 from importlib.util import find_spec
+from itertools import pairwise
 
 import pytest
 
@@ -136,7 +137,7 @@ def test_it(database): busy("it")
 
 
 def test_the_first_find_ends_pytest_with_x(pytester, clock):
-    tests = 'def test_one(): busy("one")\ndef test_two(): busy("two")'
+    tests = 'def test_one(): busy("one", 0)\ndef test_two(): busy("two")'
 
     result = within(900, pytester, tests, "-x", is_mended=False)
 
@@ -144,28 +145,30 @@ def test_the_first_find_ends_pytest_with_x(pytester, clock):
     assert clock.runs.count("two") == 1
 
 
-def test_the_examination_of_a_failure_ends_soon_after_the_budget(pytester, clock):
-    tests = """
+@pytest.mark.parametrize(
+    ("seconds", "failed", "words"),
+    [(7, 1, "*ended before it could show what happened*"), (14, 0, "*run was confirmed*+hold.*")],
+)
+def test_a_failure_is_examined_only_in_time(pytester, clock, seconds, failed, words):
+    tests = f"""
 def test_it():
-    spend(0.01)
-    try:
-        asyncio.run(clients(Pool()))
-    except TimeoutError:
-        spend(7, "failed")
-        raise AssertionError from None
+    stock = Stock()
+    in_threads(stock.sell, stock.sell)
+    if stock.sold > 1:
+        spend({seconds})
+    assert stock.sold == 1
 """
-    result = within(10, pytester, tests, is_mended=False)
+    result = run(pytester, STOCK, TIMED, tests, options=["--lab-search-budget=10"])
 
-    assert clock.runs.count("failed") == 2
-    assert result.ret == 0
-    result.stdout.fnmatch_lines(
-        ["not fully searched: *before a failed run was confirmed*+expire.*"]
-    )
+    assert clock.seconds == 14
+    result.assert_outcomes(failed=failed, passed=1 - failed)
+    result.stdout.fnmatch_lines([words])
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="the watchdog needs a signal")
 def test_a_run_that_never_ends_leaves_the_budget_to_the_others(pytester, clock, monkeypatch):
     monkeypatch.setattr(watchdog, "_now", clock)
+    monkeypatch.setattr(watchdog, "LIMIT", 4.0)  # so that it looks more often
     tests = """
 import itertools
 
@@ -180,11 +183,55 @@ def test_stuck():
 
 def test_other(): busy("other")
 """
-    result = within(40, pytester, tests, "--lab-wall-limit=0.2m")
+    result = within(40, pytester, tests)
 
     result.assert_outcomes(passed=2)
     result.stdout.fnmatch_lines(["not fully searched: *test_stuck: a run took too long*+expire.*"])
     assert runs_of(result)["other"] > 3
+
+
+def test_a_find_with_a_note_is_told_although_the_budget_ends_its_search(pytester, clock):
+    tests = """
+def test_it():
+    spend(1)
+    asyncio.run(cached({"key": 1}))
+
+async def cached(cache):
+    asyncio.get_running_loop().call_later(0.05, cache.clear)
+    for _ in range(30):
+        await asyncio.sleep(0)
+    return cache["key"]
+"""
+    result = within(12, pytester, tests)
+
+    result.stdout.fnmatch_lines(["E * KeyError*", ">* is busy*", "This failure needs a pause*"])
+    assert clock.seconds > 10
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="needs a fork")
+def test_a_budget_searches_the_first_use_too(pytester, clock):
+    tests = """
+TABLE = {}
+
+def price():
+    if not TABLE:
+        TABLE.update(tea=1)
+        TABLE.update(coffee=2)
+    return TABLE["coffee"]
+
+def work(prices):
+    with contextlib.suppress(KeyError):
+        prices.append(price())
+
+def test_it():
+    spend(1)
+    prices = []
+    in_threads(*[lambda: work(prices)] * 2)
+    assert prices == [2, 2]
+"""
+    result = run(pytester, STOCK, TIMED, tests, options=["--lab-search-budget=150"])
+
+    result.stdout.fnmatch_lines(["Run * of the search of first use ended with AssertionError*"])
 
 
 def test_a_number_of_runs_still_limits_each_test(pytester, clock):
@@ -225,13 +272,14 @@ def test_a_log_gets_a_few_lines_of_progress(pytester, clock):
     pattern = r"^searching for races: (\d+) of 600 s, \d+ runs?, 0 found; now test_it.py::test_it$"
     times = [int(time) for time in re.findall(pattern, result.stdout.str(), re.MULTILINE)]
     assert 10 <= len(times) <= 20
-    assert max(later - earlier for earlier, later in zip(times, times[1:], strict=False)) <= 60
+    assert max(later - earlier for earlier, later in pairwise(times)) <= 60
 
 
 def test_a_terminal_gets_one_line_that_is_removed(pytester, clock):
     pytester.makeconftest("""
         def pytest_sessionstart(session):
-            session.config.pluginmanager.get_plugin("terminalreporter").isatty = True
+            reporter = session.config.pluginmanager.get_plugin("terminalreporter")
+            reporter.isatty = type(reporter.isatty)(True)
     """)
     result = within(10, pytester, 'def test_it(): busy("it")', "-q")
 
