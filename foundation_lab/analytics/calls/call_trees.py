@@ -3,8 +3,9 @@
 The functions take `Recording.calls`, or any frame of polars or pandas with its columns `sequence`,
 `parent`, `start`, `time`, `kind`, `service`, `outcome` and `duration`; times may be dates.
 
-The clocks of two machines differ. A server's span that lies up to 100 ms outside the successful
-span of its client, and is not longer, counts as if it were inside.
+The clocks of two hosts differ, so the calls of a request are first moved to the clock of its
+outermost one; `foundation_lab.recording.traces.skew` has the rules. A recording gives better
+results than its calls: it also tells hosts apart, and gives a parent to spans that lost theirs.
 """
 
 from __future__ import annotations
@@ -28,8 +29,10 @@ from foundation_lab.recording.dataframes import sample_rate_of, start_of
 from foundation_lab.recording.overview import warn_of_sample
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import are_sessions
-from foundation_lab.recording.traces.placed import served_calls
+from foundation_lab.recording.traces.attributes import add_by_sequence
+from foundation_lab.recording.traces.placed import placed_calls, served_calls
 from foundation_lab.recording.traces.skew import remove_skew
+from foundation_lab.recording.traces.times import measure_own_times
 from foundation_lab.recording.traces.trees import Trees, find_parents
 
 if TYPE_CHECKING:
@@ -103,33 +106,11 @@ def self_times(calls: Frame) -> Frame:
     """
     rows, timed = _timed_calls(calls)
     require_unused_names(rows, ["self_time"], calls)
-    times = remove_skew(rows.select(_NEEDED))
-    callers = (
-        times.select(parent="sequence", first="start", last="time")
-        .join(rows.select("parent").drop_nulls(), on="parent", how="semi")
-        .unique("parent")
-    )
-    inner = (
-        times.select("parent", "start", "time")
-        .join(callers, on="parent", maintain_order="left")
-        .with_row_index()
-    )
-    # The window takes time for each group, and most calls have no sibling.
-    siblings = inner.filter(pl.col("parent").is_duplicated()).select(
-        "index", before=pl.col("time").cum_max().shift().over("parent", order_by="start")
-    )
-    begin, end = pl.max_horizontal("start", "before", "first"), pl.min_horizontal("time", "last")
-    covered = (
-        inner.join(siblings, on="index", how="left", maintain_order="left")
-        .with_columns(covered=(end - begin).clip(lower_bound=0))
-        .group_by("parent")
-        .agg(pl.col("covered").sum())
-    )
-    joined = rows.join(
-        covered, left_on="sequence", right_on="parent", how="left", maintain_order="left"
-    )
-    own = pl.col("duration") - pl.col("covered").fill_null(0)
-    found = joined.with_columns(self_time=own.clip(lower_bound=0)).drop("covered")
+    if isinstance(calls, Recording) and rows["parent"].count():
+        found = add_by_sequence(rows, placed_calls(calls).select("sequence", self_time="own_time"))
+    else:
+        times = remove_skew(rows.select(_NEEDED))
+        found = rows.with_columns(self_time=measure_own_times(times, find_parents(times)))
     return _described(timed.restored(found), "self_times", "Self time of the calls", calls, found)
 
 
@@ -161,23 +142,29 @@ def critical_path(calls: Frame, correlation_id: str | None = None) -> Frame:
     if _has_only_sessions(calls):
         raise ValueError(_ONLY_SESSIONS)
     rows, timed = _timed_calls(calls, "correlation_id")
-    rows = request_calls(rows, correlation_id)
-    root = rows.row(0, named=True)
-    inside = by_parent(rows)
-    schema = {name: rows.schema[name] for name in _STEP if name in rows.columns}
-    steps = [
-        {**step, "duration": step["time"] - step["start"]} for step in path_steps(root, inside)
-    ]
-    path = timed.converted(pl.DataFrame(steps[::-1], schema=schema), "start", "time")
-    request = " ".join(filter(None, ["request", root["correlation_id"]]))
+    if isinstance(calls, Recording) and rows["parent"].count():
+        rows = request_calls(placed_calls(calls), correlation_id)
+    else:
+        rows = request_calls(remove_skew(rows), correlation_id)
+    steps = follow_request(rows)
+    path = timed.converted(steps, "start", "time")
+    request = " ".join(filter(None, ["request", rows["correlation_id"][0]]))
     title = f"What {'the slowest ' if correlation_id is None else ''}{request} waited for"
     return described(
         path, About("critical_path", title, count_text(len(steps), "step"), seconds=["duration"])
     )
 
 
+def follow_request(calls: pl.DataFrame) -> pl.DataFrame:
+    """Return the `critical_path` of a result of `request_calls`."""
+    steps = list(path_steps(calls.row(0, named=True), by_parent(calls)))
+    schema = {name: calls.schema[name] for name in _STEP if name in calls.columns}
+    timed = [{**step, "duration": step["time"] - step["start"]} for step in reversed(steps)]
+    return pl.DataFrame(timed, schema=schema)
+
+
 def request_calls(calls: pl.DataFrame, correlation_id: str | None) -> pl.DataFrame:
-    """Return the calls of a request without clock skew, the longest outermost one first.
+    """Return the calls of a request, the longest outermost one first.
 
     Arguments and errors are those of `critical_path`.
     """
@@ -195,10 +182,14 @@ def request_calls(calls: pl.DataFrame, correlation_id: str | None) -> pl.DataFra
         ~is_outermost if request is None else pl.col("correlation_id") == request,
         pl.col("sequence") != root["sequence"][0],
     )
-    outermost = pl.concat([root, left.filter(is_outermost)])
-    rows = pl.concat([outermost, left.filter(~is_outermost)])
-    is_attached = Trees(find_parents(rows)).roots() < len(outermost)
-    return remove_skew(rows.filter(is_attached))
+    return add_inner_calls(pl.concat([root, left.filter(is_outermost)]), left)
+
+
+def add_inner_calls(outermost: pl.DataFrame, calls: pl.DataFrame) -> pl.DataFrame:
+    """Return some calls as if they had no parent, followed by all `calls` within them."""
+    roots = outermost.with_columns(parent=pl.lit(None, calls.schema["parent"]))
+    rows = pl.concat([roots, calls.drop_nulls("parent")])
+    return rows.filter(Trees(find_parents(rows)).roots() < len(roots))
 
 
 def incoming(calls: Frame) -> Frame:
@@ -252,11 +243,14 @@ def service_map(calls: Frame, pools: Any = None) -> Frame:
     """
     given, _, back = values_of(_without_sessions(calls), "duration")
     is_traced = isinstance(calls, Recording) and calls.facts.files and not given.is_empty()
-    rows, _ = _calls(served_calls(cast("Recording", calls)) if is_traced else given)
+    if is_traced:
+        given = served_calls(cast("Recording", calls)).filter(~pl.col("is_setup"))
+    rows, _ = _calls(given)
     warn_of_sample(sample_rate_of(calls))
     names = rows.select("sequence", caller=pl.format("{}:{}", "kind", "service"))
     pairs = (
         _without_unfinished(rows)
+        .select(_NEEDED)
         .join(names, left_on="parent", right_on="sequence", how="left", maintain_order="left")
         .with_columns(service=pl.format("{}:{}", "kind", "service"))
     )

@@ -29,9 +29,9 @@ from foundation_lab.analytics.investigation.shapes import (
     list_steps,
     shape_changes,
 )
-from foundation_lab.analytics.investigation.traces import IS_WAIT, place_calls
+from foundation_lab.analytics.investigation.traces import IS_WAIT, annotate_calls
 from foundation_lab.analytics.wording import duration_text, share_text
-from foundation_lab.recording.traces.placed import IS_SPAN
+from foundation_lab.recording.traces.placed import IS_SPAN, place_frame
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -64,7 +64,7 @@ def service_blame(calls: pl.DataFrame, during: pl.Expr, before: pl.Expr) -> pl.D
         during: Which calls belong to the period to explain.
         before: Which calls it is compared with.
     """
-    rows = place_calls(calls)
+    rows = annotate_calls(place_frame(calls))
     sides = (
         pl.col("row").is_in(calls.select(each.arg_true()).to_series().implode())
         for each in (during, before)
@@ -79,9 +79,10 @@ def rank_services(
 
     `is_certain` says whether the times or errors behind a cost are beyond chance, given the number
     of services. `has_queue` says whether the service, or one that it slowed, shows a queue.
+    `is_worse_itself` says whether its own times or errors are beyond chance without any queue.
 
     Args:
-        calls: The result of `place_calls`.
+        calls: The result of `annotate_calls`.
         steps: The result of `list_steps`.
         during: Which calls belong to the period to explain.
         before: Which calls it is compared with.
@@ -122,6 +123,7 @@ def rank_services(
         costs[service] += cost
         ambiguous[service] += cost
         suspects[service].reasons.append((cost, reason))
+    worse = [name for name, each in suspects.items() if each.is_worse(len(figures))]
     total = math.fsum(costs.values()) or 1.0
     found = pl.DataFrame(
         [
@@ -141,7 +143,7 @@ def rank_services(
             how="left",
         )
         .with_columns(blame=pl.col("cost") / total)
-        .select(*SERVICES, *_JUDGEMENT)
+        .select(*SERVICES, *_JUDGEMENT, is_worse_itself=pl.col("service").is_in(worse))
         .sort("blame", "self_time", "service", descending=[True, True, False], nulls_last=True)
     )
 
@@ -159,6 +161,7 @@ class _Suspect:
         added: The seconds that it added to each request that reached it.
         added_closing: The part of `added` after its last call, which is not a wait for a worker.
         added_checkout: The part of `added` in which it waited for its pool of connections.
+        added_waiting: That part, and those in transit and in a backlog of messages.
         added_work: The part of `added` that is known to be work of its own.
         has_queue: Whether successive requests were slowed alike, as in a queue.
         usual: The usual duration of its calls, with the calls that they make.
@@ -175,6 +178,7 @@ class _Suspect:
     added: float = 0.0
     added_closing: float = 0.0
     added_checkout: float = 0.0
+    added_waiting: float = 0.0
     added_work: float = 0.0
     has_queue: bool = False
     usual: float = 0.0
@@ -187,6 +191,11 @@ class _Suspect:
         """The one or two main changes in words."""
         main = sorted(self.reasons, reverse=True)[:2]
         return ", and ".join(text for cost, text in main if cost > main[0][0] / 10) or None
+
+    def is_worse(self, services: int) -> bool:
+        """Return whether it changed beyond chance, other than by waits."""
+        waits = self.has_queue or self.added_waiting > max(self.added / 2, 0)
+        return self.score > least_score(services) and not waits
 
     def explains(self, caller: _Suspect) -> bool:
         """Return whether this service can be the reason why one that calls it is worse.
@@ -302,6 +311,7 @@ def _by_time(row: dict[str, Any]) -> _Suspect:
         added=_added(row, "self_time"),
         added_closing=_added(row, "closing"),
         added_checkout=_added(row, "checkout"),
+        added_waiting=waiting,
         added_work=working if waiting > working else _added(row, "closing"),
         has_queue=row["persistence"] > _QUEUED,
         usual=row["usual"] or 0.0,

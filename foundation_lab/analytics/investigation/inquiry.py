@@ -26,7 +26,7 @@ from foundation_lab.analytics.investigation.shapes import list_steps
 from foundation_lab.analytics.investigation.sources.logs import LOG, Logs
 from foundation_lab.analytics.investigation.sources.metrics import Metrics
 from foundation_lab.analytics.investigation.sources.requests import Slices, find_rise_of_traffic
-from foundation_lab.analytics.investigation.traces import place_calls
+from foundation_lab.analytics.investigation.traces import annotate_calls
 from foundation_lab.analytics.investigation.verdict import Verdict, reach_verdict
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.traces.attributes import with_routes
@@ -104,7 +104,7 @@ class Inquiry:
 
     @cached_property
     def _calls(self) -> pl.DataFrame:
-        return place_calls(served_calls(self.recording), self.recording)
+        return annotate_calls(served_calls(self.recording))
 
     @cached_property
     def _steps(self) -> pl.DataFrame:

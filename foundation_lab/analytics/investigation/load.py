@@ -20,7 +20,6 @@ from foundation_lab.analytics.investigation.chance import least_score, score_of_
 from foundation_lab.analytics.investigation.shapes import ENDPOINT, FEWEST_VISITS
 from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.recording.traces.placed import IS_SPAN
-from foundation_lab.recording.traces.routes import without_ids
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -81,7 +80,7 @@ class Load:
     """The visits of services and their calls of other services, during a period and before it.
 
     Args:
-        calls: The result of `place_calls`, with the column `is_during`.
+        calls: The result of `annotate_calls`, with the column `is_during`.
         inner: The services that each one calls, directly or not.
     """
 
@@ -160,7 +159,7 @@ class Load:
     @cached_property
     def _visits(self) -> pl.DataFrame:
         entries = self._calls.filter(IS_SPAN, pl.col("row") == pl.col("visit"))
-        route = without_ids(pl.col("operation").cast(pl.String)).fill_null("")
+        route = pl.col("route").fill_null("")
         return entries.select("visit", "service", "duration", "is_during", operation=route)
 
     @cached_property

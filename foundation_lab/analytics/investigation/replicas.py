@@ -16,7 +16,7 @@ from foundation_lab.analytics.investigation.blame import rank_services
 from foundation_lab.analytics.investigation.clues import without_pod
 from foundation_lab.analytics.investigation.findings import Finding
 from foundation_lab.analytics.investigation.shapes import list_steps
-from foundation_lab.analytics.investigation.traces import place_calls
+from foundation_lab.analytics.investigation.traces import annotate_calls
 from foundation_lab.recording.traces.placed import served_calls
 from foundation_lab.recording.traces.routes import without_ids
 
@@ -50,9 +50,8 @@ class ReplicaSets:
 
     @cached_property
     def _merged(self) -> tuple[pl.DataFrame, pl.DataFrame]:
-        names = pl.col("service", "callee").replace(self._sets)
-        renamed = served_calls(self._recording).with_columns(names)
-        calls = place_calls(renamed, self._recording)
+        names = pl.col("service", "caller", "callee").replace(self._sets)
+        calls = annotate_calls(served_calls(self._recording).with_columns(names))
         return calls, list_steps(calls)
 
     def _stands_out(self, found: Finding) -> bool:

@@ -120,7 +120,8 @@ class Investigation:
             lack). `harm` counts the requests that failed or are missing; one that is ten times as
             slow counts a quarter. `confidence` (``high`` or ``low``) is that this is an incident,
             `cause_confidence` that `service` caused it, and `evidence` is ``strong`` if both are
-            high. `is_overload` is as above. A recording of one service names no cause. The frame
+            high. A slight incident is certain if the work of its clear cause was slower, too.
+            `is_overload` is as above. A recording of one service names no cause. The frame
             can be given to `alerting.assess` as it is.
         other_changes: The changes that are no incidents, in the order of time: `start`, `end`,
             `text` and `kind`, which is ``recurring`` (at the same time each day), ``warm-up``,

@@ -48,7 +48,7 @@ def list_steps(calls: pl.DataFrame) -> pl.DataFrame:
     Requests with a failed call are left out, because the failure explains their shape.
 
     Args:
-        calls: The result of `place_calls`.
+        calls: The result of `annotate_calls`.
 
     Returns:
         `visit`, `request`, `start`, `time`, `service`, `operation` and `size` (the number of

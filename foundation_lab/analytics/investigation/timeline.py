@@ -69,6 +69,8 @@ def describe_incident(
     else:
         suspects = change.suspects if table.has_several_services else []
         service, is_clear = suspects[0].service if suspects else None, False
+    # What users felt, and a service that was worse at just that time, are two witnesses.
+    is_sure = change.is_sure or (verdict is not None and verdict.is_confirmed and change.harm > 0)
     row: dict[str, object] = {
         "start": change.start,
         "end": change.end,
@@ -77,12 +79,12 @@ def describe_incident(
         "requests": round(weight * _count_requests(change, table)),
         "harm": weight * change.harm,
         "routes": list_routes(change),
-        "confidence": "high" if change.is_sure else "low",
+        "confidence": "high" if is_sure else "low",
     }
     if service is not None:
         row["service"] = service
         row["cause_confidence"] = "high" if is_clear else "low"
-        row["evidence"] = "strong" if is_clear and change.is_sure else "weak"
+        row["evidence"] = "strong" if is_clear and is_sure else "weak"
     return row
 
 

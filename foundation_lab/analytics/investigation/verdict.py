@@ -36,7 +36,8 @@ class Verdict(NamedTuple):
 
     `is_clear` says whether the service stands out from all others, `has_queue` whether the traces
     show a queue at it, and `judged` which of logs and metrics had enough data. `faint` is the best
-    clue against a service among those that are not notable.
+    clue against a service among those that are not notable. `is_confirmed` says whether the
+    traces show a clear cause that is no queue; queues also form by chance.
     """
 
     period: Period
@@ -45,6 +46,7 @@ class Verdict(NamedTuple):
     services: pl.DataFrame
     clues: list[Clue]
     has_queue: bool = False
+    is_confirmed: bool = False
     judged: tuple[Source, ...] = ()
     faint: Clue | None = None
 
@@ -93,7 +95,8 @@ def reach_verdict(
     if finding is None:
         return Verdict(period, None, is_clear=False, services=services, clues=clues, faint=faint)
     has_queue = finding.services["has_queue"].head(1).any()
-    return Verdict(period, finding.service, finding.is_clear, services, clues, has_queue)
+    confirms = finding.is_clear and finding.services["is_worse_itself"][0]
+    return Verdict(period, finding.service, finding.is_clear, services, clues, has_queue, confirms)
 
 
 def _clues_of(finding: Finding | None) -> list[Clue]:

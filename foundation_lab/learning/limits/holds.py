@@ -15,9 +15,7 @@ steps of learning need to know about holds only when they write them.
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
-from functools import lru_cache
 from heapq import heappop, heappush
 from itertools import compress, starmap, zip_longest
 from operator import attrgetter
@@ -44,9 +42,6 @@ if TYPE_CHECKING:
 
     from foundation_lab.learning.limits.ceilings import Numbers
     from foundation_lab.recording.traces.requests import Request
-
-_CHECKOUT: Final = re.compile(r"(?i)(^|[_-])(connect|acquire|checkout|get_?connection)$")
-"""The names that instrumented pools give the span in which a request obtains a connection."""
 
 _MORE_WAITS: Final = 1.2
 """A caller's pool must explain this many times the waits that its callees' workers do. With one
@@ -181,11 +176,6 @@ def add_locks(held: Held) -> Held:
     return _add_holds(held, found, "lock")
 
 
-def is_checkout(call: Request) -> bool:
-    """Return whether a call obtains a connection from its caller's pool."""
-    return not call.has_span and _is_name_of_checkout(call.endpoint)
-
-
 def find_senders(requests: list[Request], services: set[str]) -> dict[Request, Sender]:
     """Return the senders of the calls to some services that have no span of a client.
 
@@ -265,11 +255,6 @@ def _has_both_spans(call: Request) -> bool:
     return call.has_span and call.has_workers and call.is_timed_by_caller and not call.is_detached
 
 
-@lru_cache(maxsize=1024)  # a million calls have few names
-def _is_name_of_checkout(name: str) -> bool:
-    return bool(_CHECKOUT.search(name))
-
-
 def _is_statement(call: Request) -> bool:
     return not call.has_span and call.has_workers and call.holds is None
 
@@ -307,7 +292,7 @@ def _list_checkouts(caller: Request, database: str) -> Iterator[_Use]:
     calls = caller.calls
     runs: list[list[int]] = []
     for place in _locate_statements(caller, database):
-        if is_checkout(calls[place]):
+        if calls[place].is_checkout:
             runs.append([place])
         elif runs:
             runs[-1].append(place)
@@ -343,7 +328,7 @@ def _list_statements(caller: Request) -> Iterator[_Use]:
         seen = set()
         for place in places:
             call = caller.calls[place]
-            if call.endpoint not in seen and not is_checkout(call):
+            if call.endpoint not in seen and not call.is_checkout:
                 seen.add(call.endpoint)
                 yield _make_use(caller, place, places[-1], call.sent, call.received)
 

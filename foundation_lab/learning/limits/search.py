@@ -110,7 +110,7 @@ def _find_workers(
         if any(each.has_span for each in own) != with_spans:
             continue
         # A wait for a pool that remains in a checkout would give the database the pool's size.
-        statements = [each for each in own if not holds.is_checkout(each)]
+        statements = [each for each in own if not each.is_checkout]
         instances = find_instances(statements or own)
         if quality.is_coarse or not has_workers(own):
             found[name] = unknown_queueing(instances)

@@ -1,60 +1,52 @@
-"""Finds the callers of requests whose parent span a collector has lost, from whole traces."""
+"""Finds a parent for each span whose own one a collector has lost, from whole traces."""
 
 from __future__ import annotations
 
-from collections import defaultdict
-from typing import TYPE_CHECKING
+from typing import Final
 
-import numpy as np
 import polars as pl
 
-from foundation_lab.recording.traces.trees import NO_ROW, Trees, codes_of
+from foundation_lab.recording.traces.trees import Trees, or_null
 
-if TYPE_CHECKING:
-    from foundation_lab.recording.traces.trees import Numbers
+_SITE: Final = ("service", "kind", "route")
 
 
-def adopted_callers(requests: pl.DataFrame) -> Numbers:
-    """Return the column `caller`, in which requests without a parent have one from their trace.
+def find_orphans(calls: pl.DataFrame) -> pl.Series:
+    """Return which spans have no parent, although more than two in three of their sort have one."""
+    is_root = pl.col("parent").is_null()
+    return calls.select(is_orphan=is_root & (3 * is_root.sum() < pl.len()).over(_SITE)).to_series()
 
-    The caller is the shortest request around the orphan whose endpoint makes such calls elsewhere.
 
-    Args:
-        requests: The requests; see `foundation_lab.recording.traces.spans.requests_among`.
+def adopt_orphans(calls: pl.DataFrame, trees: Trees) -> pl.DataFrame:
+    """Return calls in which an orphan has the request around it as its `parent`, if there is one.
+
+    That request is the latest of its trace at a service in which such spans have their parents. If
+    its own span was lost, that of its client stands in for it, and gets `is_peer`.
     """
-    callers = requests["caller"].to_numpy().copy()
-    is_root = callers == NO_ROW
-    targets, _ = codes_of(requests["service"] + "." + requests["endpoint"])
-    # An endpoint that often has no parent is also called from outside.
-    balance = np.bincount(targets, np.where(is_root, -2, 1))
-    is_orphan = is_root & (balance[targets] > 0)
-    if not is_orphan.any():
-        return callers
-
-    edges = pl.DataFrame({"from": targets[callers[~is_root]], "to": targets[~is_root]}).unique()
-    called_from = defaultdict(set)
-    for source, target in edges.iter_rows():
-        called_from[target].add(source)
-
-    roots = Trees(callers).roots()
-    starts, ends, sent, received = (
-        requests[name].to_numpy() for name in ("start", "end", "sent", "received")
+    if not calls["is_orphan"].any():
+        return calls
+    spans = calls.select(
+        *_SITE,
+        *("sequence", "correlation_id", "start", "time", "is_orphan"),
+        host=pl.coalesce("callee", "service"),
+        outer_host=pl.col("service").gather(or_null(trees.parents)),
+        root_rank=pl.col("start").rank("ordinal").gather(trees.roots()),
     )
-    for trace in _traces_with(is_orphan, requests["correlation_id"]):
-        for orphan in trace[is_orphan[trace]]:
-            is_around = (starts[trace] <= sent[orphan]) & (received[orphan] <= ends[trace])
-            is_own = roots[trace] == orphan
-            usual = called_from[targets[orphan]]
-            around = [each for each in trace[is_around & ~is_own] if targets[each] in usual]
-            if around:
-                callers[orphan] = min(around, key=lambda each: ends[each] - starts[each])
-                roots[trace[is_own]] = roots[callers[orphan]]
-    return callers
+    spans = spans.drop_nulls("start").sort("start", maintain_order=True)
+    hosts = spans.select(*_SITE, host="outer_host").unique()
+    orphans = spans.filter("is_orphan").drop("host")
+    orphans = orphans.join(hosts, on=_SITE, nulls_equal=True, maintain_order="left")
+    is_request = pl.col("host").ne_missing(pl.col("outer_host")) | (pl.col("kind") == "server")
+    requests = spans.filter(is_request).with_columns(begin="start", parent="sequence")
 
-
-def _traces_with(is_wanted: Numbers, ids: pl.Series) -> list[Numbers]:
-    """Return the rows of each trace that has a wanted row."""
-    wanted = ids.filter(is_wanted).drop_nulls()
-    rows = ids.to_frame("id").with_row_index().filter(pl.col("id").is_in(wanted.implode()))
-    traces = rows.group_by("id", maintain_order=True).agg("index")["index"]
-    return [np.array(each) for each in traces.to_list()]
+    keys = ["correlation_id", "host"]
+    pairs = orphans.join_asof(requests, on="start", by=keys, check_sortedness=False)
+    is_earlier_tree = pl.col("root_rank_right") < pl.col("root_rank")  # so there are no cycles
+    found = (
+        pairs.filter(is_earlier_tree, pl.col("time") <= pl.col("time_right"))
+        .sort("begin", "parent")
+        .unique("sequence", keep="last")
+    )
+    adopted = pl.col("sequence").replace_strict(found["sequence"], found["parent"], default=None)
+    stands_in = pl.col("callee").is_not_null() & pl.col("sequence").is_in(found["parent"].implode())
+    return calls.with_columns(pl.col("parent").fill_null(adopted), pl.col("is_peer") | stands_in)

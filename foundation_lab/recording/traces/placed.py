@@ -1,7 +1,8 @@
 """The calls of a recording as `learn`, `investigate`, the map and the waterfalls read them.
 
 Spans do not say all that these need: who answered a client if no span did, which of two services
-of one name is meant, and when a span really began. It is decided here, once for each recording.
+of one name is meant, when a span really began, and what it waited for.
+It is decided here, once for each recording.
 """
 
 from __future__ import annotations
@@ -12,11 +13,15 @@ from weakref import WeakKeyDictionary
 import numpy as np
 import polars as pl
 
+from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.traces import agents
+from foundation_lab.recording.traces.missing_spans import adopt_orphans, find_orphans
 from foundation_lab.recording.traces.routes import remove_ids
 from foundation_lab.recording.traces.services import identify_services
+from foundation_lab.recording.traces.skew import remove_skew
 from foundation_lab.recording.traces.ticks import correct_ticks
-from foundation_lab.recording.traces.trees import Trees, find_parents, or_null
+from foundation_lab.recording.traces.times import add_waits, measure_own_times
+from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents, or_null
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
@@ -41,28 +46,41 @@ _PLACED: Final[WeakKeyDictionary[Recording, pl.DataFrame]] = WeakKeyDictionary()
 def placed_calls(recording: Recording) -> pl.DataFrame:
     """Return `Recording.calls`, row by row, with what the whole recording says about each.
 
-    - `start`, `time`: corrected for the tick of the process's clock; see `ticks`. They stay on that
-      clock, so that requests can be compared; `skew.remove_skew` moves them to their request's.
     - `service`, `instance`, `process`, `peer`: see `services.identify_services`
+    - `route`: the operation without ids
+    - `start`, `time`: corrected for the tick of the process's clock, and on the clock of the
+      request. Adding `skew` gives the process's own clock, on which its requests can be compared.
+    - `is_orphan`: whether its parent was lost; `parent` is then that of `adopt_orphans`
+    - `caller`: the service in which its parent ran
+    - `callee`, `is_peer`: see `add_callees`
     - `is_setup`: whether the span only opens a connection for a client's span or for no request
     - `is_start_up`: whether it belongs to what a process did before it began to serve
-    - `callee`, `is_peer`: see `add_callees`
+    - `is_checkout`: whether it obtains a connection to its peer, from a pool or not
+    - `own_time`: see `times.measure_own_times`. A span that is setup leaves its time to its parent.
+    - `wait`: the seconds before a consumer began a message, or the own time of a wait for a pool
+      or a limiter; null for other calls. No span shows a wait for a worker, so `learn` infers it,
+      and the views take that of a simulation from its events.
     """
     if recording not in _PLACED:
-        calls = recording.calls.with_columns(identify_services(recording))
-        calls = calls.with_columns(is_setup=False, is_start_up=False)
+        calls = _add_routes(recording.calls.with_columns(identify_services(recording)))
         has_spans = calls["parent"].count() or calls["kind"].n_unique() > 1  # a log has neither
-        if recording.facts.files and has_spans:
-            trees = Trees(find_parents(calls))
-            calls = correct_ticks(calls, trees.parents)
-            calls = calls.with_columns(_find_setup(calls, trees), _find_start_up(calls, trees))
-        _PLACED[recording] = add_callees(calls)
+        calls = _repair_spans(calls) if recording.facts.files and has_spans else add_callees(calls)
+        _PLACED[recording] = _add_times(calls, recording)
     return _PLACED[recording]
 
 
+def place_frame(calls: pl.DataFrame) -> pl.DataFrame:
+    """Return `placed_calls` as far as a frame of calls tells, which has no attributes."""
+    calls = _add_routes(calls.with_columns(peer=pl.lit(None, pl.String)))
+    return _add_times(remove_skew(add_callees(calls)), None)
+
+
 def served_calls(recording: Recording) -> pl.DataFrame:
-    """Return `placed_calls`, in which a request's call of a peer counts as a span of that peer."""
-    is_served = pl.col("is_peer") & pl.col("parent").is_not_null()
+    """Return `placed_calls`, in which a request's call of a peer counts as a span of that peer.
+
+    A wait for a pool stays with the service that has the pool, since the peer does nothing in it.
+    """
+    is_served = pl.col("is_peer") & pl.col("parent").is_not_null() & pl.col("wait").is_null()
     return placed_calls(recording).with_columns(
         service=pl.when(is_served).then("callee").otherwise("service"),
         kind=pl.when(is_served).then(pl.lit("server")).otherwise("kind"),
@@ -78,7 +96,7 @@ def add_callees(calls: pl.DataFrame) -> pl.DataFrame:
     the span names, such as a database, and `is_peer` is true.
 
     Args:
-        calls: Calls with `peer` and `is_setup`.
+        calls: Calls with `route`, `peer` and `is_setup`.
     """
     is_client = pl.col("kind") == "client"
     has_callees = calls["parent"].count() or calls["peer"].count()  # a log has neither
@@ -91,7 +109,7 @@ def add_callees(calls: pl.DataFrame) -> pl.DataFrame:
         "peer",
         "outcome",
         "is_setup",
-        route=remove_ids(calls["operation"].cast(pl.String)),
+        "route",
         above=or_null(find_parents(calls)),
     ).with_row_index("row")
     inner = spans.filter(~pl.col("is_setup")).drop_nulls("above")
@@ -114,6 +132,32 @@ def add_callees(calls: pl.DataFrame) -> pl.DataFrame:
     )
     rows = spans.select("row").join(found, on="row", how="left", maintain_order="left")
     return calls.with_columns(rows["callee"], rows["is_peer"].fill_null(value=False))
+
+
+def _add_routes(calls: pl.DataFrame) -> pl.DataFrame:
+    """Add `route`, and the columns of `_repair_spans` for calls that need no repair."""
+    routes = remove_ids(calls["operation"].cast(pl.String))
+    marks = dict.fromkeys(("is_setup", "is_start_up", "is_orphan"), False)
+    return calls.with_columns(route=routes, skew=0.0, **marks)
+
+
+def _repair_spans(calls: pl.DataFrame) -> pl.DataFrame:
+    trees = Trees(find_parents(calls))
+    calls = correct_ticks(calls, trees.parents)
+    marks = _find_setup(calls, trees), _find_start_up(calls, trees), find_orphans(calls)
+    calls = add_callees(calls.with_columns(marks))
+    return adopt_orphans(remove_skew(calls, trees), trees)
+
+
+def _add_times(calls: pl.DataFrame, recording: Recording | None) -> pl.DataFrame:
+    parents = find_parents(calls)
+    is_part_of_call = calls["is_setup"].to_numpy() & (parents != NO_ROW)
+    own_times = measure_own_times(calls, np.where(is_part_of_call, NO_ROW, parents))
+    calls = calls.with_columns(
+        own_times * pl.Series(~is_part_of_call).cast(pl.Float64),
+        caller=pl.coalesce("callee", "service").gather(or_null(parents)),
+    )
+    return add_waits(calls, parents, has_role("gate", recording))
 
 
 def _count_answers(clients: pl.DataFrame, inner: pl.DataFrame, site: list[str]) -> pl.DataFrame:

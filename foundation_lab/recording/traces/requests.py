@@ -21,8 +21,6 @@ import polars as pl
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.quantities import as_seconds
 from foundation_lab.recording.traces.attributes import attribute_values
-from foundation_lab.recording.traces.clock_offsets import clock_offsets
-from foundation_lab.recording.traces.missing_spans import adopted_callers
 from foundation_lab.recording.traces.placed import placed_calls
 from foundation_lab.recording.traces.routes import grouped
 from foundation_lab.recording.traces.spans import requests_among
@@ -31,7 +29,6 @@ from foundation_lab.recording.traces.trees import NO_ROW, Trees, codes_of, rows_
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.recording.traces.trees import Numbers
 
 TOLERANCE: Final = 2
 """Nanoseconds by which equal times may differ after rounding."""
@@ -49,7 +46,7 @@ class Request(msgspec.Struct, eq=False, gc=False):
         service, endpoint: Its target, with names that are valid in a scenario file.
         instance: The pod or host that served it, if that is known.
         start, end, outcome: Those of its span.
-        sent, received, answer: Start, end and outcome as its caller saw them.
+        sent, received, answer: Start, end and outcome as its caller saw them, and on its clock.
         calls: The requests that it made, in the order of `sent`.
         begin: When it got a worker; see `foundation_lab.learning.limits.workers`.
         trace: The number of the request from outside that led to it.
@@ -60,6 +57,7 @@ class Request(msgspec.Struct, eq=False, gc=False):
         has_span: Whether its own service recorded it, and not only its caller.
         process: The `service.instance.id` of its span; SDKs give each process its own.
         has_workers: False for agents, their tools and hosted models, which start on demand.
+        is_checkout: Whether it only obtains a connection; see `placed_calls`.
         is_grpc: Whether its span is that of a gRPC call.
         holds: The pool or lock, if it is not a request but the part of its caller that holds one;
             see `foundation_lab.learning.limits.holds`.
@@ -84,6 +82,7 @@ class Request(msgspec.Struct, eq=False, gc=False):
     has_span: bool = True
     process: str | None = None
     has_workers: bool = True
+    is_checkout: bool = False
     is_grpc: bool = False
     holds: str | None = None
 
@@ -145,6 +144,8 @@ def table_of(recording: Recording, *, whole: bool = False) -> Table:
     if early := calls["is_start_up"].sum():
         notes.append(f"Spans of the start-up of processes, which are left out: {early:,}.")
         calls = calls.filter(~pl.col("is_start_up"))
+    if adopted := calls.filter("is_orphan")["parent"].count():
+        notes.append(f"Spans whose parent span is missing: {adopted:,}; times gave a caller.")
     calls = calls.sort("start", "sequence")
     if len(calls) > MAX_SPANS and not whole:
         starts = calls["start"].to_numpy()
@@ -160,18 +161,8 @@ def table_of(recording: Recording, *, whole: bool = False) -> Table:
         message = f"{name!r} has no calls with durations; give traces, or a log with response times"
         raise InvalidRecording(message)
 
-    stated = rows["caller"].to_numpy()
-    callers = adopted_callers(rows) if recording.facts.files else stated
-    is_adopted = callers != stated
-    if adopted := is_adopted.sum():
-        notes.append(f"Requests whose parent span is missing: {adopted:,}; times gave a caller.")
-    rows = rows.drop("correlation_id").with_columns(caller=callers)
-    called = np.lexsort((is_adopted, callers))[(callers == NO_ROW).sum() :]
-    if recording.facts.files:
-        rows = rows.with_columns(pl.col("sent", "received") + clock_offsets(rows, called))
-
     rows = rows.with_columns(is_grpc=pl.col("sequence").is_in(_grpc_calls(recording).implode()))
-    rows, originals = _renamed(_in_order(rows, called))
+    rows, originals = _renamed(_in_order(rows))
     return Table(rows, originals, notes)
 
 
@@ -227,11 +218,12 @@ def _values(column: pl.Series) -> list[Any]:
     return values
 
 
-def _in_order(rows: pl.DataFrame, called: Numbers) -> pl.DataFrame:
-    """Return the rows of a `Table`; `called` has the rows with a caller, in their order so far."""
+def _in_order(rows: pl.DataFrame) -> pl.DataFrame:
+    """Return the rows of a `Table`."""
     callers, starts, ends, sent, received = (
         rows[name].to_numpy() for name in ("caller", "start", "end", "sent", "received")
     )
+    called = np.flatnonzero(callers != NO_ROW)
     places = np.zeros(len(rows), dtype=np.int64)
     places[called[np.lexsort((received[called], sent[called]))]] = np.arange(len(called))
 

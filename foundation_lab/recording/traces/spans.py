@@ -1,7 +1,8 @@
 """Finds the spans that are requests, and the caller of each.
 
 All steps work on a frame with a row for each span, in order of the start. Its column `parent` has
-the row of the enclosing span.
+the row of the enclosing span, and its times are on each process's own clock: a queue shows in the
+order of a process's requests, whichever hosts sent them.
 """
 
 from __future__ import annotations
@@ -15,7 +16,6 @@ import polars as pl
 from foundation_lab.recording.call_roles import kinds_with_role
 from foundation_lab.recording.traces import agents
 from foundation_lab.recording.traces.placed import RECEIVING, SENDING
-from foundation_lab.recording.traces.routes import without_ids
 from foundation_lab.recording.traces.ticks import NANO, TICK
 from foundation_lab.recording.traces.trees import NO_ROW, Trees, codes_of, find_parents, or_null
 
@@ -45,7 +45,7 @@ _IS_ROOT: Final = pl.col("parent").is_null()
 def requests_among(recording: Recording, calls: pl.DataFrame) -> tuple[pl.DataFrame, list[str]]:
     """Return the requests among some calls, each followed by those that it made, and remarks.
 
-    The columns are fields of `Request`, `correlation_id`, and in `caller` a row or `NO_ROW`.
+    The columns are fields of `Request`, and in `caller` a row or `NO_ROW`.
 
     Args:
         recording: The recording.
@@ -63,19 +63,19 @@ def _spans(recording: Recording, calls: pl.DataFrame, trees: Trees) -> pl.DataFr
     def is_of(*kinds: str) -> pl.Expr:
         return _KIND.is_in(kinds).fill_null(value=False)
 
-    operations = calls.select(pl.col("operation").unique())
-    routes = operations.select(without_ids(pl.col("operation")))
+    own_clock = pl.col("start", "time") + pl.col("skew")
+    origin = (pl.col("start") + pl.col("skew")).min()
     return calls.select(
         "sequence",
         "service",
         "outcome",
-        "correlation_id",
-        ((pl.col("start", "time") - pl.col("start").min()) / NANO).round().cast(pl.Int64),
+        ((own_clock - origin) / NANO).round().cast(pl.Int64),
+        (pl.col("skew") / NANO).round().cast(pl.Int64),
         _KIND.fill_null(""),
-        pl.col("operation").replace(operations["operation"], routes["operation"]),
+        pl.col("route").alias("operation"),
         "instance",
         "process",
-        "peer",
+        *("peer", "caller", "is_orphan", "is_checkout"),
         # A simulated client has neither, and its call that reached nothing is no request.
         pl.when(_is_given("operation") | _is_given("peer")).then("callee"),
         parent=or_null(trees.parents),
@@ -168,19 +168,6 @@ def _workloads(spans: pl.DataFrame) -> list[str]:
     )
 
 
-def _usual_steps(spans: pl.DataFrame) -> Numbers:
-    """Return which spans of senders are steps of a service, even where their parent is lost."""
-    is_sender = _KIND.is_in(SENDING)
-    is_alone = is_sender & _IS_ROOT & _is_given("operation")
-    if not spans.select(is_alone.any()).item():
-        return np.zeros(len(spans), dtype=bool)
-    same_service, *same_others = (pl.col(each).eq_missing(_of("parent", each)) for each in _NAME)
-    is_nested = is_sender & same_service & ~pl.all_horizontal(same_others)
-    rows = spans.select(*_NAME, alone=is_alone, nested=is_nested)
-    alone, nested = pl.sum("alone").over(_NAME), pl.sum("nested").over(_NAME)
-    return _values(rows, (alone > 0) & (nested > 2 * alone))
-
-
 def _requests(spans: pl.DataFrame, trees: Trees) -> pl.DataFrame:
     is_request, callers, clients = _roles(spans, trees)
     rows = trees.depth_first()
@@ -192,14 +179,16 @@ def _requests(spans: pl.DataFrame, trees: Trees) -> pl.DataFrame:
 
     # The caller's view is that of the client's span, if there is one.
     has_span = pl.col("callee").is_null()
-    sent, received = pl.col("start").gather(seen), pl.col("time").gather(seen)
+    caller = pl.lit(or_null(callers[rows])).fill_null(seen)
+    to_caller = pl.col("skew").gather(caller) - pl.col("skew").gather(seen)
+    sent, received = (pl.col(name).gather(seen) + to_caller for name in ("start", "time"))
     is_answered = pl.col("outcome").eq_missing("ok").gather(seen)
     length = (pl.col("time") - pl.col("start")).gather(order)
     outlasts = length > _OUTLASTING * (received - sent) + TICK
     is_message = pl.col("is_queued").gather(order) | (_KIND == "producer").gather(seen)
     answering = pl.when(is_answered).then(order).otherwise(seen)
     columns = {
-        **{name: pl.col(name).gather(order) for name in ("sequence", "correlation_id", "outcome")},
+        **{name: pl.col(name).gather(order) for name in ("sequence", "outcome", "is_checkout")},
         "service": pl.coalesce("callee", "service").gather(order),
         "endpoint": pl.coalesce("called", _endpoint("operation")).gather(order),
         "instance": pl.when(has_span).then("instance").gather(order),
@@ -228,7 +217,10 @@ def _roles(spans: pl.DataFrame, trees: Trees) -> tuple[Numbers, Numbers, Numbers
     sends = _values(spans, (_KIND == "producer") | (_KIND == "client") & (pl.col("children") == 1))
     services, _ = codes_of(spans.select(service).to_series())
 
-    is_step = _usual_steps(spans).copy()
+    is_inside = pl.col("caller") == pl.col("service")
+    # A sender that usually lies within its own service is a step, even where its parent is lost.
+    is_usual_step = _KIND.is_in(SENDING) & (is_inside.mean().over(_NAME) > 1 / 2)
+    is_step = _values(spans, (pl.col("is_orphan") & is_usual_step).fill_null(value=False)).copy()
     is_request = np.zeros(len(spans), dtype=bool)
     callers, clients = np.full(len(spans), NO_ROW), np.full(len(spans), NO_ROW)
     for depth, level in enumerate(trees.levels):

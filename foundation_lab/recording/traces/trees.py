@@ -28,17 +28,15 @@ def rows_of(wanted: Numbers, keys: Numbers) -> Numbers:
 
 def find_parents(calls: pl.DataFrame) -> Numbers:
     """Return the row of each call's `parent`, or `NO_ROW` if it is not among the calls."""
-    wanted = calls.select(sequence="parent")
-    known = calls.select("sequence").with_row_index("row")
-    known = known.join(wanted.drop_nulls(), on="sequence", how="semi", maintain_order="left")
-    known = known.unique("sequence", keep="first")
-    rows = wanted.join(known, on="sequence", how="left", maintain_order="left")["row"]
-    return rows.cast(pl.Int64).fill_null(NO_ROW).to_numpy()
+    rows = np.full(len(calls), NO_ROW)
+    inner = calls["parent"].is_not_null().arg_true()
+    rows[inner] = rows_of(calls["parent"][inner].to_numpy(), calls["sequence"].to_numpy())
+    return rows
 
 
 def or_null(rows: Numbers) -> pl.Series:
     """Return rows as indices for `gather`, with null in place of `NO_ROW`."""
-    return pl.Series(rows).replace(NO_ROW, None).cast(pl.get_index_type())
+    return pl.Series(rows).cast(pl.get_index_type(), strict=False)
 
 
 def codes_of(texts: pl.Series) -> tuple[Numbers, list[str | None]]:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import polars as pl
 
-from foundation_lab.analytics.calls.call_trees import by_parent, critical_path, request_calls
+from foundation_lab.analytics.calls.call_trees import by_parent, follow_request, request_calls
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.recording.traces.attributes import shown_calls
 from foundation_lab.recording.traces.placed import served_calls
@@ -58,7 +58,7 @@ def waterfall(recording: Calls, correlation_id: str | None = None) -> Chart:
     if recording.calls.is_empty():
         return empty_chart(title, "No call ended in this recording.")
     calls = shown_calls(recording, request_calls(served_calls(recording), correlation_id))
-    path = critical_path(calls, calls["correlation_id"][0])
+    path = follow_request(calls)
     if path.is_empty():
         return empty_chart(title, "The request took no time, or its duration is unknown.")
     calls = calls.with_columns(pl.col("duration").fill_null(0))

@@ -12,12 +12,11 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 import polars as pl
 
-from foundation_lab.analytics.calls.call_trees import by_parent, path_steps
+from foundation_lab.analytics.calls.call_trees import add_inner_calls, by_parent, path_steps
 from foundation_lab.recording.call_roles import ends_of_waits, kinds_with_role
 from foundation_lab.recording.traces.attributes import shown_calls, with_routes
 from foundation_lab.recording.traces.placed import served_calls
 from foundation_lab.recording.traces.routes import OTHER
-from foundation_lab.recording.traces.skew import remove_skew
 from foundation_lab.reporting.units import duration_text
 from foundation_lab.reporting.views.drawing import Windows
 
@@ -42,9 +41,6 @@ SHOWN: Final = 8
 
 MOST_ROWS: Final = 40
 """The number of calls, and of causes, that a request shows; about one screen."""
-
-_DEEPEST: Final = 100
-"""The levels of calls that are followed. Parents in a damaged file may form a cycle."""
 
 _WINDOWS_PER_FAILURE: Final = 3
 """This many windows share one failed example, which leaves room for the slowest of each window."""
@@ -125,7 +121,7 @@ def slowest_of(requests: pl.DataFrame, is_chosen: Numbers, count: int) -> pl.Ser
 def examples(recording: Recording, requests: pl.DataFrame) -> list[Example]:
     """Return some rows of `Recording.calls` with all that belongs to them, the slowest first."""
     calls = _with_queues(recording, shown_calls(recording, _with_inner_calls(recording, requests)))
-    children = _children(calls)
+    children = by_parent(calls.sort("start", "sequence"))
     callees = _only_callees(calls)
     wrappers = kinds_with_role(recording, "client", "wrapper")
     admissions = _admissions(recording, requests["correlation_id"])
@@ -176,16 +172,10 @@ def _slowest_by(rows: pl.DataFrame, group: pl.Expr) -> pl.Series:
 
 
 def _with_inner_calls(recording: Recording, requests: pl.DataFrame) -> pl.DataFrame:
-    calls = served_calls(recording) if recording.facts.files else recording.calls
+    calls = served_calls(recording)
     ids = requests["correlation_id"]
-    if not ids.has_nulls():  # so that each level searches few calls
-        calls = calls.filter(_is_in("correlation_id", ids))
-
-    levels = [calls.filter(_is_in("sequence", requests["sequence"]))]
-    while len(levels[-1]) and len(levels) < _DEEPEST:
-        parents = levels[-1]["sequence"]
-        levels.append(calls.filter(_is_in("parent", parents)))
-    return remove_skew(pl.concat(levels))
+    calls = calls if ids.has_nulls() else calls.filter(_is_in("correlation_id", ids))
+    return add_inner_calls(calls.filter(_is_in("sequence", requests["sequence"])), calls)
 
 
 def _with_queues(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
@@ -196,8 +186,9 @@ def _with_queues(recording: Recording, calls: pl.DataFrame) -> pl.DataFrame:
         for event in ("backend.served", "server.finished")
         for batch in recording.batches(event, ["sequence", "wait"])
     ]
-    with_waits = calls.join(pl.concat(waits), on="sequence", how="left")
-    queued_until = pl.col("start") + pl.col("wait")
+    in_queues = pl.concat(waits).rename({"wait": "in_queue"})
+    with_waits = calls.join(in_queues, on="sequence", how="left")
+    queued_until = pl.col("start") + pl.col("in_queue")
     return with_waits.with_columns(queued_until=queued_until.fill_null(-np.inf))
 
 
@@ -205,14 +196,9 @@ def _is_in(column: str, values: pl.Series) -> pl.Expr:
     return pl.col(column).is_in(values.implode())
 
 
-def _children(calls: pl.DataFrame) -> _Children:
-    return by_parent(calls.sort("start", "sequence"))
-
-
 def _only_callees(calls: pl.DataFrame) -> dict[str, str]:
     """Return the callee of each service that always calls the same one."""
-    callers = calls.select(parent="sequence", caller="service")
-    pairs = calls.join(callers, on="parent").select("caller", "service").unique()
+    pairs = calls.drop_nulls("parent").select("caller", "service").unique()
     return dict(pairs.unique("caller", keep="none").iter_rows())
 
 
@@ -245,6 +231,8 @@ def _place(
     inner = children.get(step["sequence"], [])
     if step["kind"] == "connection":
         return f"waiting for a connection of {name}"
+    if step.get("is_checkout") and step["wait"] is not None:
+        return f"waiting for a connection to {step['callee']}"
 
     # A call that has not ended is not recorded, so the time seems to be its caller's own.
     if step["kind"] in wrappers and step["outcome"] == "timeout" and not inner:

@@ -114,7 +114,7 @@ def test_unknown_correlation_id_is_rejected(calls):
 
 @pytest.mark.parametrize(("start", "end", "own"), [(3, 60, 2), (0, 2, 2), (5, 6, 3), (0, 9, 0)])
 def test_only_the_time_within_the_caller_is_subtracted(start, end, own):
-    calls = tree((1, None, 1, 4, "web"), (2, 1, start, end, "db"))
+    calls = tree((1, None, 1, 4, "web"), (2, 1, start, end, "web"))  # on one clock
     path = critical_path(calls)
     assert self_times(calls)["self_time"][0] == path.filter(sequence=1)["duration"].sum() == own
     assert path["duration"].sum() == 3

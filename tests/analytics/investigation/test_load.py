@@ -5,7 +5,9 @@ import re
 import pytest
 
 from foundation_lab.analytics import investigate
-from tests.learning.traced import CLIENT, World, entry
+from foundation_lab.analytics.investigation.inquiry import Inquiry
+from foundation_lab.analytics.investigation.period import Period
+from tests.learning.traced import CLIENT, World, entry, working
 
 START, END = 25, 45
 
@@ -115,3 +117,17 @@ def test_wait_for_a_pooled_connection_is_not_time_of_the_database(checkout, quer
     assert found.service == service
     assert ("pooled connection" in found.services["reason"][0]) == (service == "web")
     assert found.services.filter(service="postgresql")["time_per_request"].item() < 1.1 * query
+
+
+@pytest.mark.parametrize("place", ["SELECT", "pool.connect", "network"])
+def test_slower_work_confirms_an_incident_but_longer_waits_do_not(place):
+    def body(web):
+        added = {place: 0.05 * (5 < web.env.now < 10)}
+        for name in ("pool.connect", "SELECT"):
+            yield from web.statement(name, 0.01 + added.get(name, 0))
+        with web.span("GET", CLIENT) as client:
+            yield web.sleep(0.01 + added.get("network", 0))
+            yield from client.serve("stock", working(0.01))
+
+    verdict = Inquiry(World(entry(body), count=300).recording()).judge_period(Period(5, 10))
+    assert (verdict.is_clear, verdict.is_confirmed) == (True, place == "SELECT")

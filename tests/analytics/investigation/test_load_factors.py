@@ -31,7 +31,7 @@ def load(before, during, *, count=8, gap=1.0, own=0.125, **of_calls):
         frame = pl.DataFrame(rows, COLUMNS.split(), orient="row")
         frames.append(frame.with_columns(is_during=is_during))
     caller = pl.when("is_answer").then("request")
-    calls = pl.concat(frames).with_columns(operation=pl.lit("get"), caller_visit=caller, **of_calls)
+    calls = pl.concat(frames).with_columns(route=pl.lit("get"), caller_visit=caller, **of_calls)
     return Load(calls, {"web": set(calls["callee"].drop_nulls())})
 
 

@@ -43,9 +43,16 @@ def test_row_of_an_incident_counts_the_requests_that_a_sample_stands_for():
     [(1, True, ("low", "high", "weak")), (2, False, ("high", "low", "weak"))],
 )
 def test_evidence_is_weak_if_the_incident_or_its_cause_is_in_doubt(weight, is_clear, expected):
-    verdict = SimpleNamespace(service="db", is_clear=is_clear)
+    verdict = SimpleNamespace(service="db", is_clear=is_clear, is_confirmed=False)
     row = timeline.describe_incident(change(weight=weight), verdict, TABLE, 1)
     assert (row["confidence"], row["cause_confidence"], row["evidence"]) == expected
+
+
+@pytest.mark.parametrize(("signal", "evidence"), [(signals.LATENCY, "strong"), (OWN_TIME, "weak")])
+def test_cause_confirms_a_slight_incident_only_if_users_felt_it(signal, evidence):
+    verdict = SimpleNamespace(service="db", is_clear=True, is_confirmed=True)
+    slight = change(episode(signal, factor=2), weight=1)
+    assert timeline.describe_incident(slight, verdict, TABLE, 1)["evidence"] == evidence
 
 
 def test_without_a_verdict_the_heaviest_witness_among_several_services_is_suspected():

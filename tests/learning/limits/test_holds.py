@@ -10,6 +10,7 @@ from tests.learning.by_hand import MS, request, snapshot, traces
 
 
 def statement(start, end, name, **more):
+    more |= {"is_checkout": name == "connect"}
     return request(start, end, f"db.{name}", has_span=False, is_timed_by_caller=True, **more)
 
 

@@ -1,6 +1,7 @@
 """All readers of spans agree on which services there are, and who called them."""
 
 import json
+import random
 
 import polars as pl
 import pytest
@@ -207,6 +208,7 @@ def test_skews_add_up_along_a_chain_of_hosts():
             "parent": [None, 1, 2, 3, 4],
             "kind": ["client", "server", "client", "server", "internal"],
             "outcome": "ok",
+            "service": "web",
             "start": [0.0, 0.03, 0.035, 0.06, 0.061],
             "time": [0.05, 0.07, 0.065, 0.08, 0.062],
         }
@@ -235,11 +237,29 @@ def test_only_a_near_and_shorter_answer_is_moved_into_its_call(kinds, outcome, s
             "parent": [None, 1],
             "kind": kinds.split(),
             "outcome": [outcome, "ok"],
+            "service": "web",
             "start": [1.0, span[0]],
             "time": [1.5, span[1]],
         }
     )
     assert remove_skew(calls)["start", "time"].rows() == [(1, 1.5), pytest.approx(moved or span)]
+
+
+@pytest.mark.parametrize(("is_awaited", "ahead"), [(True, 7), (True, -7), (False, 0)])
+def test_offset_of_a_clock_is_removed_but_a_call_in_the_background_stays(is_awaited, ahead):
+    draw, rows = random.Random(1), []
+    for number in range(0, 200, 2):
+        work, rest = draw.uniform(0.02, 0.04), draw.uniform(0.001, 0.01)
+        end = number + 0.05 + work * is_awaited + rest
+        start = number + 0.05 + ahead
+        rows += [
+            (number, None, "web", number, end),
+            (number + 1, number, "db", start, start + work),
+        ]
+    calls = pl.DataFrame(rows, ["sequence", "parent", "service", "start", "time"], orient="row")
+    skews = remove_skew(calls.with_columns(kind=pl.lit("server"), outcome=pl.lit("ok")))["skew"]
+    least = {7: 7 - 0.001, -7: -7 + 0.05, 0: 0}[ahead]  # with which the calls just fit
+    assert skews.to_list() == pytest.approx([0, least] * 100, abs=0.0005)
 
 
 def callee_after(answers, *, peer="host", outcomes=("ok",)):
@@ -253,7 +273,7 @@ def callee_after(answers, *, peer="host", outcomes=("ok",)):
     types = dict.fromkeys(("sequence", "parent"), pl.Int64)
     types |= dict.fromkeys(("service", "kind", "peer", "outcome"), pl.String)
     calls = pl.DataFrame(rows, types, orient="row")
-    calls = add_callees(calls.with_columns(operation=pl.lit("GET"), is_setup=False))
+    calls = add_callees(calls.with_columns(route=pl.lit("GET"), is_setup=False))
     return calls["callee", "is_peer"].row(-1)
 
 
@@ -325,3 +345,50 @@ def test_times_of_a_simulation_are_not_taken_for_ticks(monkeypatch):
     recording = lab.run(shop("horizon=2"))
     assert recording.calls["parent"].count() > 0
     assert placed_calls(recording)["start"].equals(recording.calls["start"])
+
+
+@pytest.mark.parametrize(
+    ("name", "quickest", "is_checkout", "is_wait"),
+    [
+        ("connect", 0.1, True, True),
+        ("connect", 5, True, False),
+        ("pg-pool.connect", 5, True, True),
+        ("pg.connect", 0.1, True, False),
+        ("Pool.getConnection", 5, True, True),
+        ("POST /checkout", 0.1, False, False),
+    ],
+)
+def test_span_named_connect_waits_for_a_pool_only_if_it_is_ever_quick(
+    read, name, quickest, is_checkout, is_wait
+):
+    def request(length):
+        connect = span("web", name, CLIENT, 1, 1 + length, 0, database())
+        return [span("web", "GET /", SERVER, 0, 300), connect]
+
+    slow = served_calls(read(request(quickest), request(200))).row(-2, named=True)
+    assert slow["is_checkout"] == is_checkout
+    expected = ("web", pytest.approx(0.2)) if is_wait else ("postgresql", None)
+    assert (slow["service"], slow["wait"]) == expected
+
+
+def test_client_stands_in_for_a_lost_server_whose_own_calls_remain(read):
+    query = span("stock", "SELECT", CLIENT, 8, 20, 2, database())
+    whole = [*calling({}), span("stock", "GET /stock", SERVER, 6, 24, 1), query]
+    recording = read(*[whole] * 3, [*calling({}), query | {"parent": 9}])
+    pairs = served_calls(recording).filter(kind="server").group_by("caller", "service").len()
+    assert set(pairs.rows()) == {(None, "web", 4), ("web", "stock", 4), ("stock", "postgresql", 4)}
+
+
+@pytest.mark.parametrize(("start", "end", "caller"), [(6, 24, "web"), (6, 31, None)])
+def test_orphan_is_adopted_only_by_a_request_around_it(read, start, end, caller):
+    whole = [*calling({}), span("stock", "GET /stock", SERVER, 6, 24, 1)]
+    lost = [whole[0], span("stock", "GET /stock", SERVER, start, end, 9)]
+    calls = placed_calls(read(*[whole] * 3, lost))
+    assert calls.filter("is_orphan")["caller"].to_list() == [caller]
+
+
+def test_message_waits_from_its_sending_although_its_consumer_polled_before(read):
+    sent = span("web", "send", 4, 500, 501)
+    late, polling = (span("mail", "get", 5, start, 900, 0) for start in (800, 0))
+    calls = placed_calls(read([sent, late], [sent, polling])).filter(kind="consumer")
+    assert calls["wait"].to_list() == pytest.approx([0.299, 0])

@@ -111,7 +111,7 @@ class Table:
         self._add(signals.OWN_TIME, rows, total="slowness", count="timed")
 
     def add_calls(self, calls: pl.DataFrame) -> None:
-        """Add the time and the failures of each service and connection; see `place_calls`."""
+        """Add the time and the failures of each service and connection; see `annotate_calls`."""
         calls = calls.filter(~IS_WAIT)
         typical = calls.select(pl.median("request_duration")).item() or 0.0
         parts = calls.group_by("service", "callee", "request").agg(
