@@ -5,6 +5,9 @@ Virtual threads change only where one blocks, and the clock advances only while 
 polls the caller therefore sleeps for about as long as they take in reality. If it then continues
 to poll, it sleeps more and more often, so that a long wait takes less time than a real one.
 
+A loop that does much work for each poll would still be slow. So the lines between two pauses are
+counted now and then, and the next pauses come after as many polls as fit into `LINES`.
+
 Code that polls without any of these functions is interrupted instead; see `TimeSlices`.
 """
 
@@ -24,7 +27,9 @@ from foundation_lab.instants import passed
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.loop import END_OF_SLEEP
 from foundation_lab.simulation.asyncio_loop.standalone import StandaloneLoop
-from foundation_lab.virtual_runtime.patches import replaced
+from foundation_lab.virtual_runtime.clocks.patched_time import Clock
+from foundation_lab.virtual_runtime.line_count import LineCount
+from foundation_lab.virtual_runtime.patches import replaced, undone_by
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock, ident_of_running
 from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler
 from foundation_lab.virtual_runtime.threads.system_waits import Waits, cooperative
@@ -33,7 +38,6 @@ from foundation_lab.virtual_runtime.threads.time_slices import TimeSlices
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from foundation_lab.virtual_runtime.clocks.patched_time import Clock
     from foundation_lab.virtual_runtime.patches import Patch
 
 POLLS: Final = 5000
@@ -54,6 +58,12 @@ MOST_HASTE: Final = 10
 Ordinary work also reads the clock and takes locks, and must not appear to take very long.
 """
 
+LINES: Final = 50_000
+"""Number of lines that take about as long as a pause, at 0.2 µs for a line with a call or two."""
+
+COUNT_EVERY: Final = 20
+"""Number of pauses in a row between two counts of lines, which slow the code down."""
+
 SHORT: Final = MOST_HASTE * PAUSE / YIELDS
 """Least seconds of a sleep or a timeout after `YIELDS` shorter ones; real ones take about that."""
 
@@ -69,7 +79,7 @@ def polling_patches(clock: Clock) -> Iterator[Patch]:
 
     def read_clock(reads: int) -> None:
         waits = Waits.active
-        if waits is not None and reads >= _COUNTED.allowed(waits, POLLS):
+        if waits and (reads >= _COUNTED.allowed(waits, POLLS) or _COUNTED.is_late(read_clock)):
             _pause(waits)
 
     def poll(waits: Waits, real: Any, polled: object) -> Any:
@@ -133,15 +143,17 @@ def time_slices() -> Iterator[None]:
         yield
 
 
-def reset_polls() -> None:
-    """Forget the polls of earlier tests, which may have run at the same instant."""
+def polls_of_a_test() -> undone_by:
+    """Forget the polls at the end of the block, since the next test may run at the same instant."""
     _COUNTED.reset()
+    return undone_by(_COUNTED.reset)
 
 
 class _Polls:
     """The numbers of polls at the present instant, and of the pauses that came just before."""
 
     def __init__(self) -> None:
+        self._line_count: LineCount | None = None
         self.reset()
 
     def reset(self) -> None:
@@ -149,22 +161,32 @@ class _Polls:
         self._instant = self._end_of_pause = self._end_of_short_sleep = -inf
         self._counts = Counter[object]()
         self._pauses = self._short_sleeps = 0
+        self._forget_work()
 
     def allowed(self, waits: Waits, at_first: int) -> int:
         """Return the number of polls that the present instant allows."""
+        self.follow_clock(waits)
+        return max(at_first >> self._pauses // HALVING, at_first // MOST_HASTE)
+
+    def follow_clock(self, waits: Waits) -> None:
+        """Begin to count anew if the clock has advanced."""
         now = waits.sim.now
         if now != self._instant:
             self._instant = now
             self._counts.clear()
             if passed(self._end_of_pause, now):  # all code has waited since
                 self._pauses = 0
-        return max(at_first >> self._pauses // HALVING, at_first // MOST_HASTE)
+            self._follow_work(waits)
 
     def is_due(self, waits: Waits, key: object, at_first: int) -> bool:
         """Count a poll under a key, and return whether there were too many with that key."""
         allowed = self.allowed(waits, at_first)
+        return self.is_late(key) or self._counts[key] > allowed
+
+    def is_late(self, key: object) -> bool:
+        """Count a poll under a key, and return whether it is beyond those that fit into `LINES`."""
         self._counts[key] += 1
-        return self._counts[key] > allowed
+        return self._counts[key] > self._within_lines.get(key, inf)
 
     def begin_pause(self, waits: Waits) -> float:
         """Count a pause, unless another caller has begun one at this instant; return its length."""
@@ -184,6 +206,21 @@ class _Polls:
         self._end_of_short_sleep = max(now + SHORT, self._end_of_short_sleep + SWITCH)
         return self._end_of_short_sleep - now
 
+    def _follow_work(self, waits: Waits) -> None:
+        """At a new instant, keep a finished count of lines, drop any other, or begin a new one."""
+        is_due = self._pauses % COUNT_EVERY == 1 and waits.can_block()
+        if is_due or not (self._pauses and self._within_lines):
+            self._forget_work()
+        if is_due:
+            self._line_count = LineCount(LINES, lambda: self._within_lines.update(self._counts))
+            Clock.when_read = _count_a_read
+
+    def _forget_work(self) -> None:
+        if self._line_count is not None:
+            self._line_count.stop()
+        self._line_count = Clock.when_read = None
+        self._within_lines: dict[object, int] = {}  # the polls that came within `LINES`, by key
+
 
 _COUNTED: Final = _Polls()
 
@@ -191,3 +228,12 @@ _COUNTED: Final = _Polls()
 def _pause(waits: Waits) -> None:
     if waits.can_block():
         waits.block(_COUNTED.begin_pause(waits))
+        _COUNTED.follow_clock(waits)
+
+
+def _count_a_read() -> None:
+    waits = Waits.active
+    if waits is not None and waits.can_block():
+        _COUNTED.follow_clock(waits)
+        if _COUNTED.is_late(Clock):
+            _pause(waits)

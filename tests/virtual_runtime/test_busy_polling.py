@@ -4,8 +4,10 @@
 
 import asyncio
 import queue
+import sys
 import threading
 import time
+from collections import Counter
 from concurrent.futures import Future
 from contextlib import closing
 from itertools import count
@@ -165,3 +167,57 @@ def test_tiny_sleeps_of_many_threads_end_one_after_another():
         for _ in range(21):
             started(time.sleep, 1e-300)
     assert sim.now == pytest.approx(0.0002 + 20 * 50e-6)
+
+
+@pytest.fixture
+def untraced():
+    if sys.gettrace() is not None:
+        pytest.skip("lines are not counted under another tracer")
+
+
+def work(lines):
+    return [None for _ in range(lines)]
+
+
+@pytest.mark.usefixtures("untraced")
+@pytest.mark.parametrize("kind", ["clock", "yield", "event"])
+def test_polls_with_much_work_sleep_about_once_in_50000_lines(kind):
+    async def spin():
+        rounds, stopped = Counter(), threading.Event()
+        while sim.now < 0.5:
+            poll = {"clock": time.time, "event": stopped.is_set}.get(kind)
+            poll() if poll else await asyncio.sleep(0)
+            work(1000 if sim.now else 0)
+            rounds[sim.now] += 1
+        return list(rounds.values())[1:-1]
+
+    with suite() as sim:
+        rounds = asyncio.run(spin())
+    assert len(rounds) >= 49
+    assert all(45 <= each <= 52 for each in rounds), rounds
+    assert sys.gettrace() is None
+
+
+@pytest.mark.usefixtures("untraced")
+def test_light_polls_after_heavy_ones_sleep_rarely_again():
+    with suite() as sim:
+        while sim.now < 0.05:
+            time.time()
+            work(10_000 if sim.now else 0)
+        repeat(time.time, 2500)
+    assert sim.now == pytest.approx(0.21)
+
+
+def test_a_count_of_lines_ends_with_its_test_and_leaves_other_tracers_alone():
+    def tracer(*_event):
+        pass
+
+    before = sys.gettrace()
+    try:
+        for given in (None, tracer):
+            sys.settrace(given)
+            with suite():
+                repeat(time.time, 5001)
+            assert sys.gettrace() is given
+    finally:
+        sys.settrace(before)

@@ -10,6 +10,7 @@ import asyncio
 import socket
 import sys
 from contextlib import contextmanager
+from functools import wraps
 from heapq import heappop
 from math import inf
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -148,10 +149,11 @@ def refuse_blocking_clients(sim: Simulation) -> Iterator[None]:
     connections are possible, and `socket.create_connection` is replaced already.
     """
     connect: Any = socket.create_connection
-    if connect.__module__ != socket.__name__:
+    if getattr(connect, "__globals__", None) is not vars(socket):
         yield
         return
 
+    @wraps(connect)
     def create_connection(address: Any, *args: Any, **options: Any) -> Any:
         if tuple(address) in sim.hosts:
             message = (
@@ -162,6 +164,7 @@ def refuse_blocking_clients(sim: Simulation) -> Iterator[None]:
             raise RuntimeError(message)
         return connect(address, *args, **options)
 
+    create_connection.__module__ = socket.__name__  # where pickle finds it
     socket.create_connection = create_connection
     try:
         yield

@@ -28,7 +28,7 @@ from asyncio.sslproto import SSLProtocol
 from collections import deque
 from contextlib import contextmanager, suppress
 from contextvars import Context as Variables, copy_context
-from functools import cached_property
+from functools import cached_property, wraps
 from heapq import heappush
 from inspect import iscoroutinefunction
 from itertools import count
@@ -1115,6 +1115,7 @@ def _end_ordering(tokens: list[object]) -> None:
         asyncio.as_completed = asyncio.tasks.as_completed = _original
 
 
+@wraps(_original)
 def _as_completed(fs: Any, **options: Any) -> Any:
     loop = asyncio._get_running_loop()
     if isinstance(loop, VirtualLoop) and not (asyncio.isfuture(fs) or asyncio.iscoroutine(fs)):

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.virtual_runtime.originals import TOOLS
 from foundation_lab.virtual_runtime.patches import undone_by
+from foundation_lab.virtual_runtime.stand_ins import in_place_of
 
 if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
 def alarm_patches() -> list[Patch]:
     """Return the replacements of the functions of `signal`; see `virtual_alarms`."""
     names = ("alarm", "setitimer", "getitimer") if hasattr(signal, "setitimer") else ()
-    return [(signal, name, getattr(_ALARM, name)) for name in names]
+    return [in_place_of(signal, name, getattr(_ALARM, name)) for name in names]
 
 
 def virtual_alarms(sim: Simulation) -> undone_by:

@@ -7,7 +7,7 @@ import time
 import warnings
 import weakref
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from foundation_lab.errors import LivelockError
 from foundation_lab.simulation.asyncio_loop.readings import SECOND, Exact, Lateness, Reading
@@ -110,9 +110,11 @@ class Clock(Lateness):
 
     Attributes:
         when_busy: Called after every `BUSY` reads at one instant, with their number; it may sleep.
+        when_read: Called at every read; it may sleep.
     """
 
     when_busy: Callable[[int], None] | None = None
+    when_read: ClassVar[Callable[[], None] | None] = None
 
     def __init__(self, sim: Simulation, cost: float, at_once: int) -> None:
         super().__init__(cost)
@@ -132,6 +134,8 @@ class Clock(Lateness):
             LivelockError: The limit of reads at one instant is exceeded; the message names the
                 line.
         """
+        if Clock.when_read is not None:
+            Clock.when_read()
         now: float = self._sim.now
         if now != self._instant:
             self._instant, self._reads = now, 0

@@ -18,6 +18,7 @@ from foundation_lab.virtual_runtime.hosts.freezing import files_of, keep_forever
 from foundation_lab.virtual_runtime.hosts.program import running_program
 from foundation_lab.virtual_runtime.io.endpoints import endpoint_of
 from foundation_lab.virtual_runtime.originals import fcntl
+from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.system_waits import descriptor_of
 
 if TYPE_CHECKING:
@@ -49,7 +50,7 @@ def _followed_by(place: Any, name: str, note: Callable[[RunningProgram, Any], No
             note(program, first)
         return result
 
-    return place, name, call
+    return in_place_of(place, name, call)
 
 
 def _note_socket(program: RunningProgram, sock: Any) -> None:

@@ -18,6 +18,7 @@ from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.virtual_runtime.io.endpoints import endpoints_of
 from foundation_lab.virtual_runtime.io.lookups import lookup_patches
 from foundation_lab.virtual_runtime.io.memory_sockets import memory_socket_patches
+from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
 
 if TYPE_CHECKING:
@@ -75,7 +76,7 @@ def connection_patches() -> Iterator[Patch]:
         client.connect(endpoints_of(waits.sim).loop, address)
         return client
 
-    yield socket, "create_connection", create_connection
+    yield in_place_of(socket, "create_connection", create_connection)
     yield from lookup_patches()
     yield from memory_socket_patches()
 

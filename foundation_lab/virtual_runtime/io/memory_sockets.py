@@ -24,6 +24,7 @@ from foundation_lab.virtual_runtime.io.endpoints import (
     endpoints_of,
 )
 from foundation_lab.virtual_runtime.io.sockets import wait_until_connected
+from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.system_waits import Waits, cooperative
 
 if TYPE_CHECKING:
@@ -53,7 +54,7 @@ def memory_socket_patches() -> Iterator[Patch]:
     yield cooperative(Socket, "connect", _connect)
     yield cooperative(Socket, "sendto", _sendto)
     for name, method in _METHODS.items() if IS_SUPPORTED else ():
-        yield Socket, name, _in_memory(getattr(Socket, name), method)
+        yield in_place_of(Socket, name, _in_memory(getattr(Socket, name), method))
 
 
 def _in_memory(real: Any, method: Callable[..., Any]) -> Callable[..., Any]:
@@ -65,7 +66,6 @@ def _in_memory(real: Any, method: Callable[..., Any]) -> Callable[..., Any]:
             return real(sock, *args, **options)
         return method(endpoint, real, sock, *args, **options)
 
-    call.__name__, call.__wrapped__ = real.__name__, real  # type: ignore[attr-defined]
     return call
 
 

@@ -12,6 +12,7 @@ import time
 from functools import wraps
 from typing import TYPE_CHECKING, Any, Final, Literal
 
+from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock, ident_of_running
 
 if TYPE_CHECKING:
@@ -42,7 +43,7 @@ def sqlite_patches() -> list[Patch]:
             connection.thread = ident_of_running()
         return connection  # type: ignore[no-any-return]
 
-    return [(sqlite3, "connect", connect_here), (sqlite3.dbapi2, "connect", connect_here)]
+    return [in_place_of(module, "connect", connect_here) for module in (sqlite3, sqlite3.dbapi2)]
 
 
 class Connection(sqlite3.Connection):

@@ -19,6 +19,7 @@ from foundation_lab.simulation.asyncio_loop.standalone import StandaloneLoop
 from foundation_lab.simulation.asyncio_loop.tasks import Future, Numbered, settle
 from foundation_lab.virtual_runtime.originals import running_thread
 from foundation_lab.virtual_runtime.patches import replaced, undone_by
+from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
 
 if TYPE_CHECKING:
@@ -68,9 +69,10 @@ def event_loops(sim: Simulation, clocks: VirtualClocks, *, threads: bool) -> Ite
 
     ask_the_policy = partial(_loop_of_the_policy, new_event_loop)
     patches: list[Any] = [
-        *((place, "new_event_loop", ask_the_policy) for place in (asyncio, asyncio.events)),
-        *((place, "new_event_loop", new_event_loop) for place in (_Policy, _uvloop()) if place),
+        in_place_of(place, "new_event_loop", ask_the_policy) for place in (asyncio, asyncio.events)
     ]
+    makers = filter(None, (_Policy, _uvloop()))
+    patches += [in_place_of(place, "new_event_loop", new_event_loop) for place in makers]
     if _uvloop() is not None:
         patches.append((_uvloop(), "run", asyncio.run))
     for loop in _LOOPS:

@@ -47,15 +47,16 @@ def lock_patches() -> Iterator[Patch]:
         return
     of_locks, of_rlocks = MethodsInC(_thread.LockType), MethodsInC(_RLock)
     for methods in (of_locks, of_rlocks):
-        yield methods, "acquire", _acquire
-        yield methods, "__enter__", _acquire
+        yield methods, "acquire", acquire
+        yield methods, "__enter__", acquire
     yield of_rlocks, "_is_owned", _is_owned
     yield of_rlocks, "_acquire_restore", _acquire_restore
     for name in ("acquire", "_is_owned", "_acquire_restore"):
         yield threading.Condition, name, StoredMethod(threading.Condition, name, _replacement_of)
 
 
-def _acquire(lock: Any, blocking: bool = True, timeout: float = -1) -> Any:  # noqa: FBT001, FBT002
+def acquire(lock: Any, blocking: bool = True, timeout: float = -1) -> Any:  # noqa: FBT001, FBT002
+    """Acquire a real lock, and return whether that succeeded; see `threading.Lock`."""
     real = _acquire_rlock_really if isinstance(lock, _RLock) else acquire_really
     is_valid = timeout == -1 or (blocking and timeout >= 0)
     if not (is_valid and _can_wait()):

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 from foundation_lab.simulation.asyncio_loop.poller import Watch
 from foundation_lab.virtual_runtime.clocks.c_functions import is_supported
 from foundation_lab.virtual_runtime.patches import MethodsInC
+from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
@@ -37,14 +38,16 @@ def queue_patches() -> Iterator[Patch]:
     """Yield the replacements of the methods, if this interpreter allows them."""
     if is_supported():
         methods = MethodsInC(SimpleQueue)
-        yield methods, "get", _get
-        yield methods, "put", _put
-        yield methods, "put_nowait", _put
+        yield from ((methods, name, method) for _, name, method in _METHODS)
 
 
 def _put(queue: Any, item: object, block: bool = True, timeout: float | None = None) -> None:  # noqa: FBT001, FBT002
     _real_put(queue, item, block, timeout)
     _wake_one(queue)
+
+
+def _put_nowait(queue: Any, item: object) -> None:
+    _put(queue, item)
 
 
 def _wake_one(queue: Any) -> None:
@@ -92,3 +95,9 @@ def _wait_for_put(queue: Any, timeout: float) -> bool:
             waiters.remove(lock)
         if not waiters and _WAITERS.get(id(queue)) is waiters:
             del _WAITERS[id(queue)]
+
+
+_METHODS: Final = [
+    in_place_of(SimpleQueue, name, method)
+    for name, method in (("get", _get), ("put", _put), ("put_nowait", _put_nowait))
+]

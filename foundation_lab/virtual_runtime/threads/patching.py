@@ -31,6 +31,7 @@ from foundation_lab.simulation.kernel.waiting import trigger
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
 from foundation_lab.virtual_runtime.originals import PRIMITIVES, keep_trio_real, start_thread
 from foundation_lab.virtual_runtime.patches import outermost, replaced
+from foundation_lab.virtual_runtime.stand_ins import in_place_of, picklable_originals
 from foundation_lab.virtual_runtime.threads.body import ThreadBody, mark_as_ended
 from foundation_lab.virtual_runtime.threads.locals import owner_of_values
 from foundation_lab.virtual_runtime.threads.locks import (
@@ -125,7 +126,7 @@ def virtual_threads(
 @outermost
 def thread_patches() -> Iterator[None]:
     """Replace threads, locks and pools during the block; threads are real without a scheduler."""
-    with replaced(_replacements()), replaced(PRIMITIVES.patches()):
+    with replaced(_replacements()), replaced(PRIMITIVES.patches()), picklable_originals():
         yield
 
 
@@ -297,8 +298,8 @@ def _replacements() -> Iterator[Patch]:
     yield from _patches_for_all_threads()
     yield from lock_patches()
     yield _thread, "allocate_lock", VirtualLock
-    yield _thread, "get_ident", ident_of_running
-    yield _thread, "start_new_thread", _start_new_thread
+    yield in_place_of(_thread, "get_ident", ident_of_running)
+    yield in_place_of(_thread, "start_new_thread", _start_new_thread)
     yield _wrapped(pools.ThreadPoolExecutor, "_adjust_thread_count", _adjust_thread_count)
     yield _wrapped(pools.ThreadPoolExecutor, "submit", _submit)
     yield _wrapped(threading.Thread, "start", _start)
@@ -313,8 +314,7 @@ def _wrapped(cls: type, name: str, replacement: Callable[..., Any]) -> Patch:
     def method(*args: Any, **options: Any) -> Any:
         return replacement(real, *args, **options)
 
-    method.__name__ = name
-    return cls, name, method
+    return in_place_of(cls, name, method)
 
 
 def _patches_for_all_threads() -> Iterator[Patch]:
@@ -323,7 +323,7 @@ def _patches_for_all_threads() -> Iterator[Patch]:
     for module in (threading, functools):
         yield module, "RLock", VirtualRLock
     for module in (threading, reprlib):
-        yield module, "get_ident", ident_of_running
+        yield in_place_of(module, "get_ident", ident_of_running)
     yield threading, "local", _threading_local.local
     yield _threading_local, "current_thread", owner_of_values
     yield queue, "SimpleQueue", _PythonQueue

@@ -23,6 +23,7 @@ from foundation_lab.simulation.asyncio_loop.tasks import Numbered
 from foundation_lab.virtual_runtime.clocks.dispatch import real
 from foundation_lab.virtual_runtime.originals import running_thread
 from foundation_lab.virtual_runtime.patches import replaced
+from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT
 
@@ -75,9 +76,9 @@ def loop_patches() -> list[Patch]:
         return call_at(loop, *args, **options)
 
     return [
-        (kind, "run_forever", run),
-        (kind, "call_soon_threadsafe", call),
-        (kind, "call_at", set_timer),
+        in_place_of(kind, "run_forever", run),
+        in_place_of(kind, "call_soon_threadsafe", call),
+        in_place_of(kind, "call_at", set_timer),
     ]
 
 

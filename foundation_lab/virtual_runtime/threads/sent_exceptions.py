@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.virtual_runtime.originals import c_api, running_thread
+from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT
 
@@ -25,7 +26,7 @@ def sending_patches() -> Iterator[Patch]:
     if c_api is not None and not isinstance(c_api.PyThreadState_SetAsyncExc, _SendException):
         yield c_api, "PyThreadState_SetAsyncExc", _SendException(c_api.PyThreadState_SetAsyncExc)
     if hasattr(signal, "pthread_kill"):
-        yield signal, "pthread_kill", _send_signal
+        yield in_place_of(signal, "pthread_kill", _send_signal)
 
 
 class _SendException:

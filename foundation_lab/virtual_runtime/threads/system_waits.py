@@ -24,6 +24,7 @@ from foundation_lab.simulation.kernel.timer import Timer
 from foundation_lab.virtual_runtime.clocks import dispatch as clock_dispatch
 from foundation_lab.virtual_runtime.originals import fcntl, running_thread
 from foundation_lab.virtual_runtime.patches import replaced
+from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 
 if TYPE_CHECKING:
@@ -177,21 +178,13 @@ def cooperative(place: Any, name: str, wait: Callable[..., Any]) -> Patch:
             return function(*args, **options)
         return wait(waits, function, *args, **options)
 
-    patched: Any = call if isinstance(place, type) else _Unbound(call)
-    patched.__name__, patched.__wrapped__ = name, function
+    _, _, patched = in_place_of(place, name, call)
     if getattr(wait, "__closure__", True) is None:  # it refers to no simulation
         _COOPERATIVE[place, name, wait] = patched
     return place, name, patched
 
 
 _COOPERATIVE: Final[dict[Patch, Any]] = {}
-
-
-class _Unbound(partial[Any]):
-    """A function that, like one written in C, is not a method of a class that stores it."""
-
-    def __get__(self, *_owner: object) -> Any:
-        return self
 
 
 def is_ready(file: int, *, writing: bool = False) -> bool:
