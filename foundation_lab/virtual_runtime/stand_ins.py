@@ -32,7 +32,7 @@ def in_place_of(place: Any, name: str, function: Callable[..., Any]) -> Patch:
     update_wrapper(stand_in, original, assigned=["__doc__"], updated=())
     stand_in.__name__ = name
     stand_in.__qualname__ = f"{place.__qualname__}.{name}" if is_method else name
-    stand_in.__module__ = place.__module__ if is_method else place.__name__
+    stand_in.__module__ = place.__module__ if is_method else getattr(place, "__name__", "")
     return place, name, stand_in
 
 

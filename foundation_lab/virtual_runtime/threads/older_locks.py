@@ -15,6 +15,7 @@ import threading
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.virtual_runtime.originals import TOOLS, acquire_really, c_api
 from foundation_lab.virtual_runtime.patches import MethodsInC, StoredMethod
 from foundation_lab.virtual_runtime.threads.locks import (
@@ -99,9 +100,10 @@ def _attempt_at(lock: Any) -> Callable[[], bool]:
 
 
 def _waits_for_a_real_thread(caller: FrameType | None) -> bool:
-    """Return whether only a real thread can release the lock for which some code waits."""
+    """Return whether some code expects a real thread to release the lock for which it waits."""
     scheduler: Any = VirtualLock.scheduler
-    if caller is None or not scheduler.names:
+    expects_virtual_threads = scheduler.names or poller_of(scheduler.sim).is_of_a_suite
+    if caller is None or not expects_virtual_threads:
         return True
     if caller.f_code.co_name == "_wait_for_tstate_lock":  # a join, up to Python 3.12
         return True
