@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field
-from operator import attrgetter
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
+from foundation_lab.testing.searching.accesses import Traits
 from foundation_lab.testing.searching.points import Point
 
 if TYPE_CHECKING:
@@ -26,6 +26,12 @@ DEPTH: Final = 3
 PRIVATE: Final = 4.0
 """How much less often a line is tried if one thread alone uses its object."""
 
+QUIET: Final = 2.5
+"""The same factor for a line that names nothing which another thread changes or relies on."""
+
+ORDINARY: Final = 2.0
+"""The same factor for a situation that another search of the test tries, too."""
+
 NAP: Final = 2.0
 """How much less often a nap is tried than a hold, to which it is mostly equal."""
 
@@ -33,8 +39,32 @@ OVERLAP: Final = 0.4
 """The same factor for lines that ran while a thread was held, if that made two threads run a line
 that had run only once. Something that should happen once may then be about to happen twice."""
 
+ANY_OVERLAP: Final = 0.7
+"""The weight of a line that conflicts with other threads, while one of them is held."""
+
+AFTER_A_CHANGE: Final = 0.4
+"""The weight of a line whose thread has just changed what a held thread is about to use. A hold
+there lets the other see the change before it is completed or undone."""
+
+OVERLAP_RUNS: Final = 10
+"""Runs after which the lines of one overlap are tried half as often; there may be thousands."""
+
 MOST_OPTIONS: Final = 32
 """Disturbed runs that a situation remembers for each depth; it bounds time and memory."""
+
+
+_ANY: Final = "any"
+"""The name of the group with the weight `ANY_OVERLAP`."""
+
+_UNREAD: Final = Traits(is_contested=True)
+"""Stands for a line that only later runs have reached, and for places that are no lines."""
+
+
+class _Overlap(NamedTuple):
+    """A group of situations in which a thread is held already, and the weight of one."""
+
+    name: object
+    weight: float
 
 
 @dataclass(slots=True)
@@ -52,6 +82,7 @@ class _Situation:
 
     subject: tuple[object, ...]
     weight: float
+    overlap: object
     options: list[list[_Option]] = field(default_factory=lambda: [[] for _ in range(DEPTH)])
     tried: int = 0
     price: float = 0.0
@@ -63,16 +94,16 @@ class Guidance:
     Args:
         stream: The source of random numbers.
         without: The kinds of disturbance to leave out.
-        ordinary: Kinds with places that another search tries. This one only adds them to others.
+        ordinary: Kinds with places that another search of the test tries, too.
 
     Attributes:
-        is_complete: Whether no option has been forgotten or left out.
+        is_complete: Whether no option has been forgotten.
     """
 
     def __init__(
         self, stream: random.Random, without: Collection[str], ordinary: Collection[object] = ()
     ) -> None:
-        self.is_complete = not ordinary
+        self.is_complete = True
         self._ordinary = ordinary
         self._stream = stream
         self._without = frozenset(without)
@@ -80,13 +111,16 @@ class Guidance:
         self._open: dict[_Situation, None] = {}
         self._failures: Counter[tuple[object, ...]] = Counter()
         self._repeated_lines: set[object] = set()
+        self._traits: dict[object, Traits] = {}
         self._overlaps = 0
+        self._runs_of_overlaps: Counter[object] = Counter()
 
     def next_points(self) -> tuple[Point, ...] | None:
         """Return the disturbances of the next run, or ``None`` if all have been tried."""
         if not self._open:
             return None
-        situation = min(self._open, key=attrgetter("price"))
+        situation = min(self._open, key=self._present_price)
+        self._runs_of_overlaps[situation.overlap] += 1
         options = next(filter(None, situation.options))
         index = self._stream.randrange(len(options))
         option = options[index]
@@ -107,27 +141,57 @@ class Guidance:
             return
         is_new_overlap = bool(earlier) and not run.common_lines <= self._repeated_lines
         self._repeated_lines |= run.repeated_lines
+        for place, traits in run.traits.items():
+            self._traits[place] = traits.joined(self._traits.get(place, traits))
         self._overlaps += is_new_overlap
         skipped = self._without if run.takes_time else self._without | {"nap"}
+        held = run.outcome.taken[-1].subject[1:] if earlier else ()
         for site in run.sites.values():
-            is_ordinary = (site.kind, site.place) in self._ordinary
-            is_left_out = site.kind in skipped or (is_ordinary and not earlier)
-            if site.offers == site.open_after or is_left_out:
-                continue
-            first = site.open_after + 1
-            weight = (1.0 if site.is_shared else PRIVATE) * (NAP if site.kind == "nap" else 1.0)
-            if is_new_overlap and site.kind == "hold" and site.overlap_until >= first:
-                during = _Option(earlier, site.name, range(first, site.overlap_until + 1))
-                self._add(site, during, weight * OVERLAP, self._overlaps)
-                first = site.overlap_until + 1
-            if first <= site.offers:
-                self._add(site, _Option(earlier, site.name, range(first, site.offers + 1)), weight)
+            if site.offers and site.kind not in skipped:
+                self._add_site(site, earlier, self._overlap(site, held, is_new=is_new_overlap))
 
-    def _add(self, site: Site, option: _Option, weight: float, overlap: int = 0) -> None:
+    def _weight(self, site: Site) -> float:
+        is_contested = self._traits.get(site.place, _UNREAD).is_contested
+        weight = (1.0 if site.is_shared else PRIVATE) * (1.0 if is_contested else QUIET)
+        return weight * (NAP if site.kind == "nap" else 1.0)
+
+    def _overlap(self, site: Site, held: object, *, is_new: bool) -> _Overlap | None:
+        """Return why a site is worth a second hold while a thread is held at a place, if it is."""
+        if site.kind != "hold" or site.overlap_until <= site.open_after:
+            return None
+        traits = self._traits.get(site.place, _UNREAD)
+        if not traits.just_changed.isdisjoint(self._traits.get(held, _UNREAD).used):
+            return _Overlap(held, AFTER_A_CHANGE)
+        if is_new:
+            return _Overlap(self._overlaps, OVERLAP * self._weight(site))
+        return _Overlap(_ANY, ANY_OVERLAP) if site.is_shared and traits.is_contested else None
+
+    def _add_site(self, site: Site, earlier: tuple[Point, ...], overlap: _Overlap | None) -> None:
+        """Add the offers of a site; those during an overlap are a situation apart."""
+        first = site.open_after + 1
+        if overlap is not None:
+            during = _Option(earlier, site.name, range(first, site.overlap_until + 1))
+            self._add(site, during, overlap.weight, overlap.name)
+            first = site.overlap_until + 1
+        is_ordinary = (site.kind, site.place) in self._ordinary
+        weight = self._weight(site) * (ORDINARY if is_ordinary else 1.0)
+        known = self._situations.get((site.kind, site.place, None))
+        if first <= site.offers:
+            self._add(site, _Option(earlier, site.name, range(first, site.offers + 1)), weight)
+        elif known is not None and weight < known.weight:
+            known.weight = weight
+            self._set_price(known)
+
+    def _present_price(self, situation: _Situation) -> float:
+        if situation.overlap is None or situation.overlap is _ANY:
+            return situation.price
+        return situation.price * (1 + self._runs_of_overlaps[situation.overlap] / OVERLAP_RUNS)
+
+    def _add(self, site: Site, option: _Option, weight: float, overlap: object = None) -> None:
         key = site.kind, site.place, overlap
         situation = self._situations.get(key)
         if situation is None:
-            situation = self._situations[key] = _Situation(site.subject, weight)
+            situation = self._situations[key] = _Situation(site.subject, weight, overlap)
         options = situation.options[len(option.earlier)]
         is_cheaper = not options or weight < situation.weight
         if len(options) < MOST_OPTIONS or not option.earlier:

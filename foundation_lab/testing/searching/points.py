@@ -85,7 +85,7 @@ class Site:
         offers: The number of offers so far.
         open_after: How many of them came before the latest disturbance of the run. Only later ones
             can be added to it, because an earlier one would change what follows.
-        overlap_until: How many came before the first held thread continued.
+        overlap_until: How many came before the thread that it has held continued.
         is_shared: False for a line of a thread whose object no other thread uses.
     """
 

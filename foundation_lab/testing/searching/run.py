@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.asyncio_loop.handles import TimerHandle
     from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
     from foundation_lab.simulation.engine import Simulation
+    from foundation_lab.testing.searching.accesses import Traits
     from foundation_lab.testing.searching.tracing import Monitoring, TraceFunction
 
 CALLBACK_STEPS: Final = 5
@@ -90,6 +91,7 @@ class Survey(NamedTuple):
         takes_time: See `Run.takes_time`.
         repeated_lines: The lines of threads that have run more than once.
         common_lines: The lines that several threads have run.
+        traits: Those of the lines of threads by their places, if the lines were read.
         first_lines: The site of each thread's first hold, in the order of their start.
         ran_out: The lines of the limits that ran out in full.
         callers: For each line that has set a limit, the functions that were running then.
@@ -103,6 +105,7 @@ class Survey(NamedTuple):
     takes_time: bool
     repeated_lines: set[object]
     common_lines: set[object]
+    traits: dict[object, Traits]
     first_lines: list[Site]
     ran_out: set[str]
     callers: dict[object, set[str]]
@@ -183,7 +186,6 @@ class Run(HangWatch):
         self._step_limit = conditions.most_steps
         self._excuses: list[Callable[[BaseException], bool]] = []
         self._thread_errors: list[Exception] = []
-        self._has_overlap = False
         self._sim: Simulation | None = None
 
     @property
@@ -281,8 +283,8 @@ class Run(HangWatch):
             elapsed=self.elapsed,
         )
 
-    def survey(self) -> Survey:
-        """Return the result of the run, and the points that it has offered."""
+    def survey(self, *, reads_lines: bool = True) -> Survey:
+        """Return the result of the run and its points; `Survey.traits` only if `reads_lines`."""
         outcome, threads = self.outcome(), self.thread_points
         threads.mark_shared_lines()
         repeated, common = threads.repeated_lines()
@@ -293,6 +295,7 @@ class Run(HangWatch):
             takes_time=self.takes_time,
             repeated_lines=repeated,
             common_lines=common,
+            traits=threads.traits() if reads_lines else {},
             first_lines=threads.first_lines,
             ran_out=self.loop_points.ran_out,
             callers=self.loop_points.callers,
@@ -320,17 +323,14 @@ class Run(HangWatch):
             other.open_after = other.offers
             if other is site:
                 self.taken.append(Taken(Point(site.name, site.offers), site.subject, actor))
-        self._has_overlap = False
         if site.kind in CONNECTION_FAULTS:
             self.excuse(reports_broken_connection)
         return True
 
     def end_overlap(self) -> None:
-        """Note that a held thread continues."""
-        if not self._has_overlap:
-            self._has_overlap = True
-            for site in self.sites.values():
-                site.overlap_until = site.offers
+        """Note that the thread continues that the latest disturbance has held."""
+        for site in self.sites.values():
+            site.overlap_until = site.offers
 
     def count_steps(self, steps: int) -> None:
         """Count the work of a line or a callback, and end a run that polls forever."""

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import builtins
-import dis
-from collections import deque
-from functools import lru_cache
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
+
+from foundation_lab.testing.searching.accesses import access_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -21,7 +19,7 @@ BEFORE: Final = 3
 AFTER: Final = 8
 """Steps shown after a marked one."""
 
-OF_OTHERS: Final = 12
+OF_OTHERS: Final = 8
 """Lines shown of the threads that ran while one was held."""
 
 MOST_WAITS: Final = 12
@@ -29,16 +27,6 @@ MOST_WAITS: Final = 12
 
 WIDTH: Final = 130
 """Length above which a line continues with its source on the next one."""
-
-
-_CHANGING_METHODS: Final = frozenset(
-    {"add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popitem"}
-    | {"popleft", "remove", "setdefault", "update"}
-)
-_NOT_THINGS: Final = frozenset(
-    name for place in (builtins, dict, list, set, str, deque) for name in dir(place)
-) - {"count", "index", "items", "keys", "values"}
-"""Names of Python's own functions and methods, except those that programs often give to data."""
 
 
 class ThreadLine(NamedTuple):
@@ -116,9 +104,9 @@ def _both_sides(steps: list[Step], hold: int) -> list[int]:
     end = next((index for index in own if index > hold), len(steps))
     on_the_object = [index for index in own if lines[index].is_within(held)]
     before = [index for index in on_the_object if index < hold][-BEFORE:]
-    after = [index for index in on_the_object if index >= end][:AFTER]
+    after = [index for index in on_the_object if index >= end][: BEFORE + 1]
     around = [*before, hold, *after]
-    things = {name for index in around for name in _access(*lines[index][:2]).names}
+    things = {name for index in around for name in access_of(*lines[index][:2]).used}
     firsts: dict[object, int] = {}
     for index, line in lines.items():
         if hold < index < end:
@@ -130,34 +118,13 @@ def _both_sides(steps: list[Step], hold: int) -> list[int]:
 
 def _weight(line: ThreadLine, held: ThreadLine, things: set[str]) -> int:
     """Return how much another thread's line has to do with a held one; 0 for nothing."""
-    access = _access(line.code, line.number)
+    access = access_of(line.code, line.number)
     is_on_the_object = line.is_within(held)
     is_nearby = is_on_the_object or line.code.co_filename == held.code.co_filename
-    uses_a_thing = not access.names.isdisjoint(things)
-    changes_a_thing = uses_a_thing and access.is_change
+    uses_a_thing = not access.used.isdisjoint(things)
+    changes_a_thing = not access.changed.isdisjoint(things)
     signs = is_on_the_object, line.code is held.code, uses_a_thing and is_nearby, changes_a_thing
     return sum(signs) + (changes_a_thing and is_nearby)
-
-
-class _Access(NamedTuple):
-    """The attributes and non-local variables that a line names, and whether it changes any."""
-
-    names: frozenset[str]
-    is_change: bool
-
-
-@lru_cache(maxsize=2**12)
-def _access(code: CodeType, number: int) -> _Access:
-    names, is_change = set(), False
-    for instruction in dis.get_instructions(code):
-        if instruction.positions is None or instruction.positions.lineno != number:
-            continue
-        verb, _, kind = instruction.opname.partition("_")
-        if kind in {"ATTR", "METHOD", "GLOBAL", "DEREF"}:
-            names.add(instruction.argval)
-        is_change |= verb in {"STORE", "DELETE"} and not kind.startswith("FAST")
-    is_change |= not names.isdisjoint(_CHANGING_METHODS)
-    return _Access(frozenset(names - _NOT_THINGS - {"self"}), is_change)
 
 
 def wait_lines(waits: list[Wait]) -> Iterator[str]:

@@ -13,6 +13,7 @@ from foundation_lab.simulation.asyncio_loop.places import file_name
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.disturbances import TURN
 from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.testing.searching.accesses import Traits, access_of, contested_lines
 from foundation_lab.testing.searching.hangs import source_of
 from foundation_lab.testing.searching.story import ThreadLine
 from foundation_lab.testing.searching.tracing import is_importing, is_under_test, outside_tracing
@@ -41,13 +42,14 @@ _GIL_SWITCHES: Final = ("CALL", "JUMP_BACKWARD", "WITH", "FOR_ITER", "RESUME", "
 
 @dataclass(slots=True)
 class _Line:
-    """A line as run by one thread: its sites, and how often it has run."""
+    """A line as run by one thread: its sites, how often it has run, and after which line."""
 
     code: CodeType
     number: int
     hold: Site
     nap: Site | None
     count: int = 0
+    before: _Line | None = None
 
 
 @dataclass(slots=True)
@@ -115,6 +117,7 @@ class ThreadDisturbances:
         line = self._lines.get(key) or self._new_line(key, frame.f_code)
         line.count += 1
         previous, self._previous = self._previous, line
+        line.before = previous or line.before
         run, sim = self._run, scheduler.sim
         run.count_steps(1)
         self._turn += 1
@@ -134,14 +137,32 @@ class ThreadDisturbances:
         """Set `Site.is_shared`: two threads have used the object of the line."""
         owners = self._owners.values()
         shared = {code for owner in owners if len(owner.threads) > 1 for code in owner.methods}
-        for line in self._lines.values():
-            line.hold.is_shared = id(line.code) in shared
+        places = {line.hold.place for line in self._lines.values() if id(line.code) in shared}
+        for line in self._lines.values():  # a line may also have a lambda or a comprehension
+            line.hold.is_shared = line.hold.place in places
             if line.nap is not None:
                 line.nap.is_shared = line.hold.is_shared
 
     def lines(self) -> set[str]:
         """Return the lines that have run, as ``file.py:12``."""
         return {str(line.hold.place[0]) for line in self._lines.values()}
+
+    def traits(self) -> dict[object, Traits]:
+        """Return the traits of the lines that have run, by their places."""
+        lines = [(body, line.code, number) for (_, number, body), line in self._lines.items()]
+        contested = contested_lines(lines)
+        places: dict[object, Traits] = {}
+        for line in self._lines.values():
+            before = line.before
+            traits = Traits(
+                is_contested=(line.code, line.number) in contested,
+                used=access_of(line.code, line.number).used,
+                just_changed=access_of(before.code, before.number).changed
+                if before
+                else frozenset(),
+            )
+            places[line.hold.place] = traits.joined(places.get(line.hold.place, traits))
+        return places
 
     def repeated_lines(self) -> tuple[set[object], set[object]]:
         """Return the lines that have run more than once, and those run by more than one thread."""
@@ -193,12 +214,14 @@ class ThreadDisturbances:
         how_long = f"for {seconds:g} s" if seconds else "until the others wait,"
         self._tell(scheduler, frame, f"is held {how_long} before {place}", mark=">")
         self._held += 1
+        disturbances = len(self._run.taken)
         try:
             self._pause(scheduler, seconds)
         finally:
             self._held -= 1
         self._previous = line
-        self._run.end_overlap()
+        if len(self._run.taken) == disturbances:
+            self._run.end_overlap()
         self._tell(scheduler, frame, f"continues with {place}", mark="<")
 
     def _pause(self, scheduler: ThreadScheduler, seconds: float) -> None:

@@ -213,3 +213,32 @@ def test_it():
 
     sources = [line.rpartition(":  ")[2] for line in story_of(result)]
     assert sources == ["if len(ORDERS):", "ORDERS.pop()", "ORDERS.clear()", "ORDERS.pop()"]
+
+
+def test_a_reader_is_held_until_a_writer_is_halfway(pytester):
+    tests = """
+from concurrent.futures import ThreadPoolExecutor
+
+class Cache:
+    value = "old"
+
+    def read(self):
+        if bool(self.value):
+            return self.value.upper()
+
+    def renew(self):
+        for number in range(20):
+            abs(number)
+        self.value = dict().get("missing")
+        self.value = "new"
+
+def test_it():
+    cache = Cache()
+    with ThreadPoolExecutor(2) as threads:
+        for future in [threads.submit(cache.renew), threads.submit(cache.read)]:
+            future.result()
+"""
+    result = run(pytester, STOCK, tests, options=["--lab-search=20"])
+
+    result.stdout.fnmatch_lines(["*ended with AttributeError*"])
+    assert replay_of(result).count("+hold.") == 3

@@ -1,12 +1,13 @@
 """The search of first use: each run is the first one of its test, in a fork of its beginning.
 
-A fork costs more than a round, and repeats the test's lazy imports. So the first disturbance of
-such a run is always at a point that the repeated test no longer offers.
+A fork costs more than a round, and repeats the test's lazy imports. So this search only takes place
+if a first run offers points that the repeated test no longer does, and it prefers these.
 """
 
 from __future__ import annotations
 
 from contextlib import contextmanager
+from functools import partial
 from math import ceil
 from typing import TYPE_CHECKING, Any, Final
 
@@ -25,6 +26,7 @@ from foundation_lab.testing.plugin.search_rounds.beginnings import (
 )
 from foundation_lab.testing.plugin.search_rounds.rounds import (
     MOST_STEPS,
+    READ_RUNS,
     Rounds,
     Told,
     register_hooks,
@@ -86,6 +88,7 @@ class FirstUse:
             report.sections[:0] = output_of_setup
         self._mark = FirstUseMark()
         self._obstacle = ""
+        self._count = 0
         self._cold_lines: set[str] = set()
         self._has_searched = False
 
@@ -173,7 +176,9 @@ class FirstUse:
         return command_of(self.item, self.plan.trials[0], (self._mark, *points))
 
     def _run(self, points: tuple[Point, ...], mark: FirstUseMark) -> Survey:
-        return self._call(_survey_in_a_fork, points, mark)  # type: ignore[no-any-return]
+        self._count += 1
+        job = partial(_survey_in_a_fork, reads_lines=self._count <= READ_RUNS)
+        return self._call(job, points, mark)  # type: ignore[no-any-return]
 
     def _call(self, job: Callable[..., Any], points: tuple[Point, ...], mark: FirstUseMark) -> Any:
         if isinstance(self._snapshot, SnapshotError):
@@ -238,10 +243,16 @@ def _listed(lines: set[str]) -> str:
 
 
 def _survey_in_a_fork(
-    session: pytest.Session, test: int, plan: Plan, mark: FirstUseMark, points: tuple[Point, ...]
+    session: pytest.Session,
+    test: int,
+    plan: Plan,
+    mark: FirstUseMark,
+    points: tuple[Point, ...],
+    *,
+    reads_lines: bool,
 ) -> Survey:
     with _first_rounds(_enter(session, test), plan, mark) as rounds:
-        return rounds.survey(points)
+        return rounds.execute(points).survey(reads_lines=reads_lines)
 
 
 def _tell_in_a_fork(

@@ -45,6 +45,10 @@ ENDLESS_STEPS: Final = 50_000
 MOST_STEPS: Final = 300_000
 """Steps of a plain run above which a test is not searched: each run would take seconds."""
 
+READ_RUNS: Final = 8
+"""The first runs, whose lines are read for conflicts. That costs about as much as a run, and the
+plain run is not enough: a pool often gives all its work to one thread there."""
+
 FULL_COLLECTION: Final = 200
 """Rounds between two full garbage collections."""
 
@@ -120,7 +124,7 @@ class Rounds:
 
     def survey(self, points: tuple[Point, ...]) -> Survey:
         """Return what a search learns from a run; see `execute`."""
-        survey = self.execute(points).survey()
+        survey = self.execute(points).survey(reads_lines=self.count <= READ_RUNS)
         self.lines |= survey.lines
         return survey
 
