@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection
 
     from foundation_lab.testing.searching.points import Site
-    from foundation_lab.testing.searching.run import Survey
+    from foundation_lab.testing.searching.run import Survey, Taken
 
 DEPTH: Final = 3
 """The most disturbances in one run. Nearly all known races need one or two."""
@@ -42,8 +42,8 @@ that had run only once. Something that should happen once may then be about to h
 ANY_OVERLAP: Final = 0.7
 """The weight of a line that conflicts with other threads, while one of them is held."""
 
-AFTER_A_CHANGE: Final = 0.4
-"""The weight of a line whose thread has just changed what a held thread is about to use. A hold
+AFTER_A_CHANGE: Final = 1.3
+"""The lowest price of a line whose thread has just changed what a held one is about to use. A hold
 there lets the other see the change before it is completed or undone."""
 
 OVERLAP_RUNS: Final = 10
@@ -145,23 +145,24 @@ class Guidance:
             self._traits[place] = traits.joined(self._traits.get(place, traits))
         self._overlaps += is_new_overlap
         skipped = self._without if run.takes_time else self._without | {"nap"}
-        held = run.outcome.taken[-1].subject[1:] if earlier else ()
         for site in run.sites.values():
             if site.offers and site.kind not in skipped:
-                self._add_site(site, earlier, self._overlap(site, held, is_new=is_new_overlap))
+                overlap = self._overlap(site, run.outcome.taken, is_new=is_new_overlap)
+                self._add_site(site, earlier, overlap)
 
     def _weight(self, site: Site) -> float:
         is_contested = self._traits.get(site.place, _UNREAD).is_contested
         weight = (1.0 if site.is_shared else PRIVATE) * (1.0 if is_contested else QUIET)
         return weight * (NAP if site.kind == "nap" else 1.0)
 
-    def _overlap(self, site: Site, held: object, *, is_new: bool) -> _Overlap | None:
-        """Return why a site is worth a second hold while a thread is held at a place, if it is."""
+    def _overlap(self, site: Site, taken: tuple[Taken, ...], *, is_new: bool) -> _Overlap | None:
+        """Return why a site is worth a further hold while a thread is held, if it is."""
         if site.kind != "hold" or site.overlap_until <= site.open_after:
             return None
+        held = taken[-1].subject[1:]
         traits = self._traits.get(site.place, _UNREAD)
         if not traits.just_changed.isdisjoint(self._traits.get(held, _UNREAD).used):
-            return _Overlap(held, AFTER_A_CHANGE)
+            return _Overlap(held, AFTER_A_CHANGE / (len(taken) + 1))
         if is_new:
             return _Overlap(self._overlaps, OVERLAP * self._weight(site))
         return _Overlap(_ANY, ANY_OVERLAP) if site.is_shared and traits.is_contested else None

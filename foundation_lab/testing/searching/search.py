@@ -183,10 +183,12 @@ class Search:
             self._findings[failure] = found
 
     def _shrink(self, failure: Failure, outcome: Outcome) -> Outcome:
-        """Remove one disturbance at a time, as long as the test fails in the same way.
+        """Remove all disturbances but the last, or one at a time, while the failure stays the same.
 
         Then try a hold in place of each nap, which shows that the failure does not need time.
         """
+        if failure.is_like((last := self._outcome(outcome.points[-1:])).finding):
+            outcome = last
         for point in outcome.points:
             smaller = self._outcome(tuple(other for other in outcome.points if other != point))
             if failure.is_like(smaller.finding):

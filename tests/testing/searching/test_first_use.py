@@ -25,7 +25,7 @@ def rate(currency):
     global RATES
     if RATES is None:
         rates = dict()
-        RATES = None if IS_MENDED else rates
+        RATES = rates if not bool(IS_MENDED) else None
         rates.update(EUR=1.0, CHF=0.9)
         RATES = rates
     return RATES[currency]
@@ -161,6 +161,16 @@ def die(pid=os.getpid()):
         os._exit(0)
 """
 HANGS_IN_A_FORK = DIES_IN_A_FORK.replace("os._exit(0)", "sum(range(10**12))")
+ASKED_FOR_LATE = """
+@pytest.fixture(scope="session")
+def database(pid=os.getpid()):
+    if os.getpid() != pid:
+        os._exit(0)
+
+@pytest.fixture(autouse=True)
+def ask(request):
+    request.getfixturevalue("database")
+"""
 STORED_IN_A_FILE = """
 @pytest.fixture(autouse=True)
 def store():
@@ -180,9 +190,10 @@ def store():
         (OPEN_DATABASE, "is open for reading and writing"),
         (DIES_IN_A_FORK, "the forked process has died"),
         (HANGS_IN_A_FORK, "has not ended in"),
+        (ASKED_FOR_LATE, "it fails with SnapshotError"),
         (STORED_IN_A_FILE, "outside the process"),
     ],
-    ids=["database", "crash", "hang", "file"],
+    ids=["database", "crash", "hang", "fixture", "file"],
 )
 def test_the_summary_says_why_first_use_was_not_searched(pytester, monkeypatch, fixture, reason):
     if fixture is HANGS_IN_A_FORK:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from weakref import WeakSet
 
 import pytest
+from _pytest import runner
 
 from foundation_lab.testing.plugin.repetitions import Bench, run_on
 from foundation_lab.testing.plugin.search_rounds.snapshots import Snapshot, SnapshotError
@@ -53,12 +54,12 @@ def beginnings_of(session: pytest.Session) -> Beginnings:
     """Return the plugin that keeps the beginnings; the first call takes the earliest one."""
     manager = session.config.pluginmanager
     if not manager.has_plugin(Beginnings.NAME):
-        manager.register(Beginnings(session), Beginnings.NAME)
+        Beginnings(session)
     return manager.get_plugin(Beginnings.NAME)  # type: ignore[return-value]
 
 
 class Beginnings:
-    """Keeps the beginnings whose wider fixtures still exist.
+    """A plugin, which registers itself, and keeps the beginnings whose wider fixtures still exist.
 
     Attributes:
         has_run_tests: Whether a test has run in this process.
@@ -70,8 +71,11 @@ class Beginnings:
         self._session = session
         self._setups: dict[Any, int] = {}
         self.has_run_tests = False
+        self._is_in_a_fork = False
+        self._never_run: list[object] = []
         self._snapshots: WeakSet[Snapshot] = WeakSet()
         session.config.add_cleanup(self._close)
+        session.config.pluginmanager.register(self, self.NAME)  # the snapshot needs its hooks
         self._beginnings = [self._take()]
 
     def earliest_for(self, item: Any) -> Beginning:
@@ -85,10 +89,27 @@ class Beginnings:
         self._beginnings.append(self._take())
         return self._beginnings[-1]
 
+    def enter(self, test: int) -> pytest.Item:
+        """Prepare a fork for the test with an `id`, and return that test."""
+        self._is_in_a_fork = True
+        for definition in self._setups:
+            self._never_run.append(definition._finalizers)  # a dropped generator would clean up
+            definition._finalizers = []
+        [item] = (one for one in self._session.items if id(one) == test)
+        stack = self._session._setupstate.stack
+        for node in stack.keys() - set(item.listchain()):  # the module and class of an earlier test
+            self._never_run.append(stack.pop(node))
+        # A debugger has no terminal here, and pytest's faulthandler would wait for its lost thread.
+        vars(runner)["check_interactive_exception"] = lambda *_: False
+        return item
+
     @pytest.hookimpl(wrapper=True)
     def pytest_fixture_setup(self, fixturedef: Any) -> Generator[None, object, object]:
-        """Count the setups of wider fixtures."""
+        """Count the setups of wider fixtures, and refuse them in a fork."""
         if _is_wider(fixturedef):
+            if self._is_in_a_fork:  # the test has asked for it by `getfixturevalue`
+                message = f"a fork must not set up the fixture {fixturedef.argname!r}"
+                raise SnapshotError(message)
             self._setups[fixturedef] = self._setups.get(fixturedef, 0) + 1
         return (yield)
 
@@ -107,7 +128,7 @@ class Beginnings:
             snapshot = SnapshotError(f"{MOST_SNAPSHOTS} forks already wait for other tests")
         else:
             try:
-                self._snapshots.add(snapshot := Snapshot(self._session, _load_the_runtime))
+                self._snapshots.add(snapshot := Snapshot(self, _load_the_runtime))
             except SnapshotError as error:
                 snapshot = error.with_traceback(None)
         return Beginning(snapshot, self._present(), self.has_run_tests)
@@ -127,8 +148,8 @@ def wider_fixtures(item: Any) -> dict[str, Any]:
 def set_up_wider_fixtures(item: Any, plan: Plan) -> Round | None:
     """Run a round that only sets up the wider fixtures of a test, unless they all exist."""
     fixtures = wider_fixtures(item)
-    parameters = getattr(getattr(item, "callspec", None), "params", {})
-    if all(one.cached_result and name not in parameters for name, one in fixtures.items()):
+    may_need_others = hasattr(item, "callspec")  # a parameter may replace an existing fixture
+    if all(one.cached_result and not may_need_others for one in fixtures.values()):
         return None
 
     def set_up() -> None:

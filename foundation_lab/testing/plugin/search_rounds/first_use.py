@@ -12,11 +12,10 @@ from math import ceil
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from _pytest import runner
 
 from foundation_lab.simulation.streams import Streams
 from foundation_lab.testing.plugin.hanging import timeout_paused
-from foundation_lab.testing.plugin.pacing.pace import pace_of
+from foundation_lab.testing.plugin.pacing.pace import SHORTEST_GRACE, pace_of
 from foundation_lab.testing.plugin.plan import runs_unchanged
 from foundation_lab.testing.plugin.repetitions import Round, command_of, run_round
 from foundation_lab.testing.plugin.search_rounds.beginnings import (
@@ -43,6 +42,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from foundation_lab.testing.plugin.plan import Plan
+    from foundation_lab.testing.plugin.search_rounds.beginnings import Beginnings
     from foundation_lab.testing.searching.points import Point
     from foundation_lab.testing.searching.run import Survey
 
@@ -54,6 +54,9 @@ RUNS_PER_SITUATION: Final = 10
 
 SHORTEST_PATIENCE, PATIENCE_FACTOR = 30.0, 10
 """A fork is given up after these seconds, plus that multiple of the first round's duration."""
+
+SHARE_OF_BUDGET: Final = 0.1
+"""Within a budget, these seconds are at most this share of the time that is left."""
 
 MOST_NAMED: Final = 5
 """The files named in the summary, and the lines named of each."""
@@ -114,7 +117,7 @@ class FirstUse:
         if cold.outcome.failure is not None:
             self._obstacle = (
                 f"it fails with {cold.outcome.failure} in a fork, which has neither the files, "
-                "connections and real threads of pytest, nor what earlier tests have left in it"
+                "connections and real threads of pytest, nor what earlier tests have set up"
             )
             return None
         self._cold_lines, self._has_searched = cold.lines, True
@@ -184,8 +187,9 @@ class FirstUse:
         if isinstance(self._snapshot, SnapshotError):
             raise LostRun(str(self._snapshot))
         duration = sum(report.duration for report in self.first.reports)
-        patience = SHORTEST_PATIENCE + PATIENCE_FACTOR * duration
         pace = pace_of(self.item.config)
+        within_budget = max(SHARE_OF_BUDGET * (pace.end - pace.now()), SHORTEST_GRACE)
+        patience = min(SHORTEST_PATIENCE, within_budget) + PATIENCE_FACTOR * duration
         deadline = pace.now() + patience
 
         def check() -> None:
@@ -243,7 +247,7 @@ def _listed(lines: set[str]) -> str:
 
 
 def _survey_in_a_fork(
-    session: pytest.Session,
+    beginnings: Beginnings,
     test: int,
     plan: Plan,
     mark: FirstUseMark,
@@ -251,24 +255,13 @@ def _survey_in_a_fork(
     *,
     reads_lines: bool,
 ) -> Survey:
-    with _first_rounds(_enter(session, test), plan, mark) as rounds:
+    with _first_rounds(beginnings.enter(test), plan, mark) as rounds:
         return rounds.execute(points).survey(reads_lines=reads_lines)
 
 
 def _tell_in_a_fork(
-    session: pytest.Session, test: int, plan: Plan, mark: FirstUseMark, points: tuple[Point, ...]
+    beginnings: Beginnings, test: int, plan: Plan, mark: FirstUseMark, points: tuple[Point, ...]
 ) -> tuple[list[dict[str, Any]], list[str], tuple[Point, ...]]:
-    with _first_rounds(_enter(session, test), plan, mark) as rounds:
+    with _first_rounds(beginnings.enter(test), plan, mark) as rounds:
         done, story, taken = rounds.tell(points)
     return [report._to_json() for report in done.reports], story, taken
-
-
-def _enter(session: pytest.Session, test: int) -> pytest.Item:
-    """Return a test by its `id`, and leave the module and class of an earlier one as they are."""
-    [item] = (one for one in session.items if id(one) == test)
-    stack = session._setupstate.stack
-    for node in stack.keys() - set(item.listchain()):
-        del stack[node]
-    # A debugger has no terminal here, and pytest's faulthandler would wait for its missing thread.
-    vars(runner)["check_interactive_exception"] = lambda *_: False
-    return item

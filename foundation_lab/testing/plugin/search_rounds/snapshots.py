@@ -30,6 +30,9 @@ if TYPE_CHECKING:
 POLL: Final = 0.1
 """Seconds between two checks whether the caller still waits for a call."""
 
+LAST_REPLY: Final = 2.0
+"""Seconds after which a snapshot counts as stuck if it has not ended a call when told to."""
+
 _DESCRIPTORS: Final = Path("/dev/fd")
 _os: Final[Any] = os  # Windows lacks some of its functions
 
@@ -85,7 +88,9 @@ class Snapshot:
                     check()
             finally:
                 self._requests.send_bytes(b"")  # ends the call if it still runs
-                reply = self._replies.recv_bytes()
+                if not self._replies.poll(LAST_REPLY):
+                    self.close()
+                reply = b"" if self._replies.closed else self._replies.recv_bytes()
             result = pickle.loads(reply)  # noqa: S301  (from our own fork)
         except (OSError, EOFError, pickle.UnpicklingError):
             message = "the forked process has died"
@@ -104,7 +109,7 @@ def _fork() -> int:
 
 
 def _end(owner: int, pid: int, requests: Any, replies: Any) -> None:
-    """End a snapshot, in which no call runs, unless this is a fork of the process that took it."""
+    """End a snapshot, unless this is a fork of the process that took it."""
     if os.getpid() == owner:
         requests.close()
         replies.close()
@@ -155,6 +160,7 @@ def _refuse_databases_and_servers() -> None:
 
 
 def _is_listening(number: int) -> bool:
+    is_blocking = os.get_blocking(number)  # a default timeout of sockets would change that
     borrowed = socket.SocketType(fileno=number)
     try:
         return bool(borrowed.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN))
@@ -162,6 +168,7 @@ def _is_listening(number: int) -> bool:
         return False
     finally:
         borrowed.detach()
+        os.set_blocking(number, is_blocking)
 
 
 def _disconnect_files(kept: set[int]) -> None:
