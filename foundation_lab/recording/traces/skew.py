@@ -17,7 +17,7 @@ from typing import Final
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.traces.ticks import NANO
+from foundation_lab.recording.traces.ticks import NANO, TICK
 from foundation_lab.recording.traces.trees import NO_ROW, Numbers, Trees, find_parents
 
 _MOST_DRIFT: Final = 0.1
@@ -100,6 +100,9 @@ def _estimate_offsets(links: pl.DataFrame) -> Numbers:
     limits = _limit_offsets(links.filter(_IS_REMOTE))
     least, most = np.zeros((2, len(links)))  # by the number of the pair of clocks
     least[limits["pair"]], most[limits["pair"]] = limits["least"], limits["most"]
+    # Within a tick, a span may stick out only because its start was rounded.
+    least[(least > 0) & (least < TICK * NANO)] = 0
+    most[(most < 0) & (most > -TICK * NANO)] = 0
     alone = np.clip(0, least, most)
 
     # Each round passes the limits on to one more call, as in the method of Bellman and Ford.

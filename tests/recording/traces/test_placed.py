@@ -262,6 +262,12 @@ def test_offset_of_a_clock_is_removed_but_a_call_in_the_background_stays(is_awai
     assert skews.to_list() == pytest.approx([0, least] * 100, abs=0.0005)
 
 
+@pytest.mark.parametrize(("start", "skew"), [(-0.9, 0), (-1.1, -0.0011)])
+def test_less_than_a_millisecond_is_rounding_and_no_offset(read, start, skew):
+    trace = [span("web", "GET /", SERVER, 0, 30), span("db", "get", SERVER, start, 9, 0)]
+    assert placed_calls(read(trace))["skew"].to_list() == pytest.approx([skew, 0])
+
+
 def callee_after(answers, *, peer="host", outcomes=("ok",)):
     """Return `callee` and `is_peer` of an empty call, after others with (service, kind) inside."""
     rows = []
