@@ -26,7 +26,7 @@ pytest.importorskip("greenlet")
 def functions_of_python():
     """Return the public functions of the standard library's modules and classes, by their place."""
     names = [name for name in sys.modules if name.partition(".")[0] in sys.stdlib_module_names]
-    loaded = [sys.modules[name] for name in names if name != "_threading_local"]
+    loaded = [sys.modules[name] for name in names if name not in {"_threading_local", "typing"}]
     modules = list(filter(inspect.ismodule, loaded))
     classes = [one for each in modules for one in vars(each).values() if isinstance(one, type)]
     return {

@@ -12,7 +12,7 @@ from __future__ import annotations
 import _thread
 import sys
 import threading
-from functools import partial
+from functools import partial, wraps
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
@@ -56,6 +56,7 @@ def lock_patches() -> Iterator[Patch]:
         yield threading.Condition, name, StoredMethod(threading.Condition, name, _replacement_of)
 
 
+@wraps(acquire_really, assigned=(), updated=())  # for its signature
 def acquire(lock: Any, blocking: bool = True, timeout: float = -1) -> Any:  # noqa: FBT001, FBT002
     """Acquire a real lock, and return whether that succeeded; see `threading.Lock`."""
     real = _acquire_rlock_really if isinstance(lock, _RLock) else acquire_really

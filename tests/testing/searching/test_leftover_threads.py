@@ -9,20 +9,21 @@ pytest_plugins = ["pytester"]
 WORKER = """
 import asyncio
 import contextlib
-import queue
+import pathlib
 import socket
 import threading
 import time
 
 import pytest
 
-POLLS, UNFINISHED = [], []
+UNFINISHED = []
 
 
 def polls(is_stopped):
-    while not is_stopped.wait(0.1):
-        POLLS.append(1)
-        assert len(POLLS) < 1000
+    for _ in range(1000):
+        if is_stopped.wait(0.1):
+            return
+    pathlib.Path("waited for").touch()
 
 
 def listens(is_stopped):
@@ -45,7 +46,6 @@ def idles(is_stopped):
 async def use(work, **options):
     assert not UNFINISHED
     assert "worker" not in [thread.name for thread in threading.enumerate()]
-    POLLS.clear()
     is_stopped = threading.Event()
     worker = threading.Thread(target=work, args=[is_stopped], name="worker", **options)
     worker.start()
@@ -83,6 +83,7 @@ def test_a_thread_that_is_not_stopped_ends_with_its_run(pytester, call, fixtures
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(["1 test searched in * runs: 0 with a finding*"])
     result.stdout.no_fnmatch_line("*state outlives*")
+    assert not (pytester.path / "waited for").exists()
 
 
 def test_a_thread_that_can_never_end_is_a_finding(pytester):

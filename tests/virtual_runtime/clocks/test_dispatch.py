@@ -145,7 +145,7 @@ def test_missing_private_name_of_time_machine_fails_only_tests_in_virtual_time(
     )
     result = run_pytest(pytester, "-p", "newer_release", *options, inside=False)
     result.assert_outcomes(passed=1, errors=1)
-    result.stdout.fnmatch_lines([f"*needs {name}* install *'time-machine==3.6.*"])
+    result.stdout.fnmatch_lines([f"*needs {name}* install *time-machine==3.6.*"])
 
 
 @pytest.mark.parametrize("name", ["patch", "unpatch", "original_time_ns"])
