@@ -7,6 +7,7 @@ import multiprocessing.connection
 import multiprocessing.process
 import multiprocessing.util
 import os
+import sys
 import weakref
 from contextlib import suppress
 from functools import partial
@@ -17,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch
 from foundation_lab.virtual_runtime.patches import StoredMethod
+from foundation_lab.virtual_runtime.threads import windows_processes as windows
 from foundation_lab.virtual_runtime.threads.locks import for_this_thread
 from foundation_lab.virtual_runtime.threads.system_waits import (
     Waits,
@@ -39,16 +41,18 @@ _REENTRANT: Final = 0
 
 def process_patches() -> Iterator[Patch]:
     """Yield the replacements of the functions that start processes or wait for them."""
+    yield cooperative(Popen, "_execute_child", _start)
+    yield cooperative(Popen, "_wait", _wait)
+    yield cooperative(multiprocessing.process.BaseProcess, "start", _start)
+    if sys.platform == "win32":
+        yield from windows.patches()
     if hasattr(os, "waitid"):
         yield cooperative(os, "waitpid", _waitpid)
         yield from (cooperative(os, name, _spawn) for name in ("fork", "system", "posix_spawn"))
-        yield cooperative(Popen, "_execute_child", _start)
-        yield cooperative(Popen, "_wait", _wait)
-        yield cooperative(multiprocessing.process.BaseProcess, "start", _start)
         yield cooperative(multiprocessing.connection.Connection, "_recv_bytes", _receive)
-        for cls in (SemLock, Condition):
-            yield cls, "acquire", StoredMethod(cls, "acquire", _cooperative_acquire)
-        yield cooperative(SemLock, "__enter__", _enter)
+    for cls in (SemLock, Condition):
+        yield cls, "acquire", StoredMethod(cls, "acquire", _cooperative_acquire)
+    yield cooperative(SemLock, "__enter__", _enter)
 
 
 def terminate_pool(thread: Any) -> bool:
@@ -86,7 +90,7 @@ def _start(waits: Waits, real: Any, child: Any, *args: Any, **options: Any) -> N
     pid, hold = child.pid, Hold(BACKGROUND, standstill=0.0)
 
     def check() -> None:
-        if _has_ended(pid):
+        if _has_ended(pid) if hasattr(os, "waitid") else _has_exit_code(child):
             waits.poller.remove(watch)
 
     if isinstance(pid, int):  # not a mock
@@ -107,8 +111,8 @@ def _read_cooperatively(stream: Any) -> None:
 
     def when_ready(read: Any, *args: Any) -> Any:
         waits, file = Waits.active, known().fileno()
-        if waits is not None and waits.can_block() and os.get_blocking(file):
-            waits.for_files(partial(is_ready, file), [file], None, is_outside=True)
+        if waits is not None and waits.can_block():
+            _wait_for_output(waits, file)
         return read(known(), *args)
 
     vars(raw).update(
@@ -116,6 +120,20 @@ def _read_cooperatively(stream: Any) -> None:
         readinto=partial(when_ready, io.FileIO.readinto),
         readall=lambda: io.RawIOBase.readall(known()),
     )
+
+
+def _wait_for_output(waits: Waits, file: int) -> None:
+    if sys.platform == "win32":
+        waits.for_files(partial(windows.has_output, file), (), None, is_outside=True)
+    elif os.get_blocking(file):
+        waits.for_files(partial(is_ready, file), [file], None, is_outside=True)
+
+
+def _has_exit_code(child: Any) -> bool:
+    """Return whether a child process has ended, on a system without `os.waitid`."""
+    with suppress(ValueError):  # a closed process of `multiprocessing`
+        return (child.poll() if isinstance(child, Popen) else child.exitcode) is not None
+    return True
 
 
 def _wait(waits: Waits, real: Any, child: Any, timeout: float | None) -> Any:
