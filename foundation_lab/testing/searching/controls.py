@@ -238,10 +238,14 @@ class Controls:
 
 
 def _is_a_complaint(failure: Failure) -> bool:
-    """Return whether the test has not got what it expects, as opposed to a crash of the code."""
+    """Return whether the test has not got what it expects, as opposed to a crash of the code.
+
+    An assertion counts as a crash unless it is in a test, or in a file that is named after tests.
+    """
     is_of_the_test = failure.function.rpartition(".")[2].startswith("test")
-    is_timeout = "timeout" in failure.error.lower()
-    return is_of_the_test or is_timeout or failure.error in {"AssertionError", "Failed", "Empty"}
+    is_of_a_helper = failure.error == "AssertionError" and "test" in failure.line
+    is_timeout = "timeout" in failure.error.lower() or failure.error == "Empty"
+    return is_of_the_test or is_of_a_helper or is_timeout or failure.error == "Failed"
 
 
 def _repeated_limit(outcome: Outcome) -> object | None:

@@ -142,3 +142,11 @@ def test_the_search_continues_after_a_warning(pytester):
     tests = "def test_it():\n    asyncio.run(in_time())\n    asyncio.run(clients(Pool()))"
 
     run(pytester, POOL, HASTY, tests).assert_outcomes(failed=1, warnings=1)
+
+
+def test_an_assertion_of_the_code_is_a_crash(pytester):
+    pytester.makepyfile(library=HASTY)
+    pytester.syspathinsert()
+    tests = "import asyncio, library\ndef test_it(): asyncio.run(library.in_time())"
+
+    run(pytester, tests, options=["--lab-search=10"]).assert_outcomes(failed=1)

@@ -16,10 +16,10 @@ from foundation_lab.testing.plugin.pacing.progress import Progress
 from foundation_lab.virtual_runtime.originals import CLOCKS
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
     from types import FrameType
 
-now = partial(CLOCKS["monotonic"])
+now: Callable[[], float] = partial(CLOCKS["monotonic"])
 """Returns real seconds, also while time is virtual."""
 
 GRACE: Final = 0.1
