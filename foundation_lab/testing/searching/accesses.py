@@ -28,10 +28,11 @@ _NOT_DATA: Final = frozenset(
 
 
 class Access(NamedTuple):
-    """The names that a line uses, and those among them that it may change."""
+    """The names that a line uses, those that it may change, and whether it iterates."""
 
     used: frozenset[str] = frozenset()
     changed: frozenset[str] = frozenset()
+    iterates: bool = False
 
 
 class Traits(NamedTuple):
@@ -41,11 +42,13 @@ class Traits(NamedTuple):
         is_contested: Whether it seems to conflict with another thread; see `contested_lines`.
         used: The names that it uses.
         just_changed: The names that its thread has changed in the line before.
+        iterates: Whether it is the head of a ``for`` loop, or has a comprehension.
     """
 
     is_contested: bool = False
     used: frozenset[str] = frozenset()
     just_changed: frozenset[str] = frozenset()
+    iterates: bool = False
 
     def joined(self, other: Traits) -> Traits:
         """Return the traits that either has."""
@@ -53,6 +56,7 @@ class Traits(NamedTuple):
             self.is_contested or other.is_contested,
             self.used | other.used,
             self.just_changed | other.just_changed,
+            self.iterates or other.iterates,
         )
 
 
@@ -77,7 +81,7 @@ def contested_lines(lines: Collection[tuple[object, CodeType, int]]) -> set[tupl
             changers[name].add(thread)
     contested = set()
     for thread, code, number in lines:
-        used, changed = access_of(code, number)
+        used, changed, _ = access_of(code, number)
         rivals = [*(changers[name] for name in used), *(users[name] for name in changed)]
         if any(threads - {thread} for threads in rivals):
             contested.add((code, number))
@@ -89,9 +93,10 @@ def _accesses(code: CodeType) -> dict[int | None, Access]:
     lines: defaultdict[int | None, list[dis.Instruction]] = defaultdict(list)
     for instruction in dis.get_instructions(code):
         lines[instruction.positions and instruction.positions.lineno].append(instruction)
-    fills_a_new_object = code.co_name == "__init__"
     accesses = {number: _access(instructions) for number, instructions in lines.items()}
-    return {n: Access(one.used) if fills_a_new_object else one for n, one in accesses.items()}
+    if code.co_name == "__init__":  # no other thread has the object yet
+        return {number: one._replace(changed=frozenset()) for number, one in accesses.items()}
+    return accesses
 
 
 def _access(instructions: list[dis.Instruction]) -> Access:
@@ -106,4 +111,5 @@ def _access(instructions: list[dis.Instruction]) -> Access:
         changes_a_container |= is_change and kind in {"SUBSCR", "SLICE"}
     if changes_a_container or not used.isdisjoint(_CHANGING_METHODS):
         changed = used
-    return Access(frozenset(used - _NOT_DATA), frozenset(changed - _NOT_DATA))
+    iterates = any(instruction.opname == "FOR_ITER" for instruction in instructions)
+    return Access(frozenset(used - _NOT_DATA), frozenset(changed - _NOT_DATA), iterates)

@@ -1,7 +1,8 @@
 """Which run comes next: an earlier one, with one more disturbance in the situation tried least.
 
 A *situation* is a kind of disturbance at a place, whatever the actor and the time: a line of a
-thread; or where the task with a limit waits, whether it is woken, and which step ran last.
+thread; or where the task with a limit waits, whether it is woken, and which step ran last. A hold
+while another thread is held, an *overlap*, is a situation apart. Weights only order the runs.
 """
 
 from __future__ import annotations
@@ -28,6 +29,10 @@ PRIVATE: Final = 4.0
 
 QUIET: Final = 2.5
 """The same factor for a line that names nothing which another thread changes or relies on."""
+
+LOOP: Final = 0.3
+"""The same factor for a loop over something that another thread changes. A dict or a set that
+changes its size raises an error there, and the GIL does switch threads in loops."""
 
 ORDINARY: Final = 2.0
 """The same factor for a situation that another search of the test tries, too."""
@@ -119,7 +124,11 @@ class Guidance:
         """Return the disturbances of the next run, or ``None`` if all have been tried."""
         if not self._open:
             return None
-        situation = min(self._open, key=self._present_price)
+        # Most races need one hold, so overlaps get at most every other run.
+        runs = self._runs_of_overlaps
+        may_overlap = 2 * runs[None] > runs.total()
+        due = [one for one in self._open if may_overlap or one.overlap is None]
+        situation = min(due or self._open, key=self._present_price)
         self._runs_of_overlaps[situation.overlap] += 1
         options = next(filter(None, situation.options))
         index = self._stream.randrange(len(options))
@@ -151,8 +160,9 @@ class Guidance:
                 self._add_site(site, earlier, overlap)
 
     def _weight(self, site: Site) -> float:
-        is_contested = self._traits.get(site.place, _UNREAD).is_contested
-        weight = (1.0 if site.is_shared else PRIVATE) * (1.0 if is_contested else QUIET)
+        traits = self._traits.get(site.place, _UNREAD)
+        weight = (1.0 if site.is_shared else PRIVATE) * (1.0 if traits.is_contested else QUIET)
+        weight *= LOOP if traits.is_contested and traits.iterates else 1.0
         return weight * (NAP if site.kind == "nap" else 1.0)
 
     def _overlap(self, site: Site, taken: tuple[Taken, ...], *, is_new: bool) -> _Overlap | None:

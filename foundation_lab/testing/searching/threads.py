@@ -153,10 +153,11 @@ class ThreadDisturbances:
         contested = contested_lines(lines)
         places: dict[object, Traits] = {}
         for line in self._lines.values():
-            before = line.before
+            access, before = access_of(line.code, line.number), line.before
             traits = Traits(
                 is_contested=(line.code, line.number) in contested,
-                used=access_of(line.code, line.number).used,
+                used=access.used,
+                iterates=access.iterates,
                 just_changed=access_of(before.code, before.number).changed
                 if before
                 else frozenset(),

@@ -215,6 +215,30 @@ def test_it():
     assert sources == ["if len(ORDERS):", "ORDERS.pop()", "ORDERS.clear()", "ORDERS.pop()"]
 
 
+def test_a_loop_over_what_another_thread_changes_is_tried_first(pytester):
+    tests = """
+NAMES = {}
+
+def show():
+    stock = Stock()
+    stock.sell()
+    for name in NAMES:
+        pass
+
+def register():
+    Stock().sell()
+    NAMES["b"] = 2
+
+def test_it():
+    NAMES.clear()
+    NAMES["a"] = 1
+    in_threads(show, register)
+"""
+    result = run(pytester, STOCK, tests, options=["--lab-search=8", "-W", "default"])
+
+    result.stdout.fnmatch_lines(["*ended with RuntimeError*"])
+
+
 def test_a_reader_is_held_until_a_writer_is_halfway(pytester):
     tests = """
 from concurrent.futures import ThreadPoolExecutor
