@@ -16,6 +16,7 @@ from ruamel.yaml import YAML
 
 import foundation_lab
 from foundation_lab import errors
+from tests.systems import not_on_windows
 
 ROOT = Path(__file__).parents[1]
 PROJECT: dict[str, Any] = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))[
@@ -85,6 +86,7 @@ def test_imported_packages_match_the_declared_dependencies() -> None:
     assert core - imported - SHIPPED_FOR_THE_USER == set(), "declared, not imported"
 
 
+@not_on_windows("`.ci/run` does not run: it is a script for bash")
 def test_ci_runs_exactly_the_test_command_in_the_readme() -> None:
     printed = subprocess.run(
         ["bash", ".ci/run", "--print"], cwd=ROOT, capture_output=True, text=True, check=True

@@ -321,10 +321,10 @@ def test_ctrl_c_reports_saved_files(
         "write_report": "foundation_lab.reporting",
     }[function]
     program = (
-        f"import os, signal, {module} as module\n"
+        f"import signal, {module} as module\n"
         f"function = module.{function}\n"
         "def interrupted(*given, **options):\n"
-        "    os.kill(os.getpid(), signal.SIGINT)\n"
+        "    signal.raise_signal(signal.SIGINT)\n"
         "    return function(*given, **options)\n"
         f"module.{function} = interrupted\n"
     )
@@ -399,12 +399,12 @@ def test_failing_model_exits_with_3_and_keeps_the_recording(path: Path, tmp_path
 def test_ctrl_c_exits_with_130_and_keeps_the_recording(path: Path, tmp_path: Path) -> None:
     # The model itself sends the signal at a virtual time, which avoids a race with the wall clock.
     program = (
-        "import os, signal\n"
+        "import signal\n"
         "from foundation_lab.services import Backend\n"
         "request = Backend.request\n"
         "def interrupted(self):\n"
         "    if self.sim.now > 5 and not self.sim.stopped:\n"
-        "        os.kill(os.getpid(), signal.SIGINT)\n"
+        "        signal.raise_signal(signal.SIGINT)\n"
         "    return request(self)\n"
         "Backend.request = interrupted\n"
     )
@@ -509,7 +509,7 @@ def test_missed_objective_of_a_run_with_aggregates_exits_with_1(path: Path, tmp_
 
 def test_failed_or_interrupted_run_saves_its_aggregates(path: Path, tmp_path: Path) -> None:
     program = (
-        "import os, signal\n"
+        "import signal\n"
         "from foundation_lab.services import Backend\n"
         "request = Backend.request\n"
         "def interrupted(self):\n"
@@ -522,7 +522,7 @@ def test_failed_or_interrupted_run_saves_its_aggregates(path: Path, tmp_path: Pa
     broken = process(*options, "b.json", folder=tmp_path, prepared=program.format("1 / 0"))
     assert broken.returncode == 3
     assert Aggregates.load(tmp_path / "b.json").facts.status == "failed"
-    ctrl_c = program.format("os.kill(os.getpid(), signal.SIGINT)")
+    ctrl_c = program.format("signal.raise_signal(signal.SIGINT)")
     done = process(*options, "i.json", folder=tmp_path, prepared=ctrl_c)
     assert done.returncode == 130
     assert done.stderr == "interrupted: the aggregates hold the events so far\n"

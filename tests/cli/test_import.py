@@ -12,6 +12,7 @@ from foundation_lab.recording.recording import Recording
 from tests.cli.test_cli import command_line, names, process, refused
 from tests.formats import random_traces
 from tests.formats.samples import write_lines
+from tests.systems import needs
 
 
 def test_options_apply_to_all_files(tmp_path):
@@ -94,8 +95,8 @@ def test_a_wrong_period_or_sample_is_refused_without_a_traceback(tmp_path, optio
     ("name", "handler", "code", "left"),
     [
         ("SIGTERM", "SIG_DFL", 143, []),
-        ("SIGHUP", "SIG_DFL", 129, []),
-        ("SIGHUP", "SIG_IGN", 0, ["a"]),  # as with nohup
+        pytest.param("SIGHUP", "SIG_DFL", 129, [], marks=needs("signal.SIGHUP")),
+        pytest.param("SIGHUP", "SIG_IGN", 0, ["a"], marks=needs("signal.SIGHUP")),  # as with nohup
     ],
 )
 def test_signal_to_stop_leaves_no_scratch_folder(name, handler, code, left, tmp_path):

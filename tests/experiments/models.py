@@ -25,6 +25,8 @@ workloads:
   web: {arrivals: {kind: poisson, rate: 15}, call: [db]}
 """
 
+KILL = getattr(signal, "SIGKILL", signal.SIGTERM)  # on Windows, SIGTERM cannot be caught either
+
 
 def shop(folder: Path, more: str = "") -> Path:
     (folder / "shop.yaml").write_text(SHOP + more)
@@ -49,8 +51,8 @@ def troubled(folder, trouble, seed, slots):
         if trouble == "hangs":
             threading.Event().wait()
         if trouble == "kills its parent":
-            os.kill(os.getppid(), signal.SIGKILL)
-        os.kill(os.getpid(), signal.SIGKILL)
+            os.kill(os.getppid(), KILL)
+        os.kill(os.getpid(), KILL)
     return queue(seed, slots)
 
 

@@ -12,6 +12,7 @@ import pytest
 
 from foundation_lab import formats
 from foundation_lab.errors import InvalidFile
+from tests.systems import needs
 
 LINE = b'::1 - - [02/Mar/2026:12:00:01 +0000] "GET /cart HTTP/1.1" 200 612 0.250\n'
 
@@ -53,7 +54,7 @@ def test_input_that_would_fill_the_disk_is_refused(send, monkeypatch):
         formats.read("-")
 
 
-@pytest.mark.skipif(not hasattr(os, "mkfifo"), reason="needs named pipes")
+@needs("os.mkfifo")
 @pytest.mark.parametrize(("name", "service"), [("shop.log", "shop"), ("63", "pipe-63")])
 def test_named_pipe_is_read(tmp_path, name, service):
     os.mkfifo(pipe := tmp_path / name)

@@ -5,6 +5,7 @@ import pytest
 from foundation_lab import formats
 from tests.formats import random_traces
 from tests.formats.samples import write_lines
+from tests.systems import link
 
 SPANS = random_traces.random_spans(2, 12)
 LINES = random_traces.otlp_lines(SPANS)
@@ -54,7 +55,7 @@ def test_a_pattern_or_a_folder_without_files_is_refused(tmp_path):
 def test_a_file_that_is_given_twice_is_read_once(tmp_path):
     line = '::1 - - [02/Mar/2026:12:00:01 +0000] "GET /cart HTTP/1.1" 200 612 0.250'
     log = write_lines(tmp_path / "shop.log", line)
-    (tmp_path / "current").symlink_to(log)
+    link(tmp_path / "current", log)
     assert len(formats.read(tmp_path, tmp_path / "*.log", log).calls) == 1
 
 

@@ -3,7 +3,6 @@
 import errno
 import json
 import os
-import signal
 import subprocess
 import sys
 import tempfile
@@ -20,6 +19,7 @@ from foundation_lab.output.scratch import DiskFull, Scratch, disk_named
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import export, write_report
 from tests.recording.models import SEED, busy
+from tests.systems import link, needs
 
 ROOT = Path(__file__).parents[2]
 
@@ -68,7 +68,7 @@ def names(folder: Path) -> list[str]:
 # Interrupted writes
 
 
-@pytest.mark.skipif(not hasattr(os, "fork"), reason="processes cannot be forked here")
+@needs("os.fork")
 @pytest.mark.parametrize(
     ("how", "left"), [("kill", ["next", "run"]), ("interrupt", ["run"]), ("full", ["run"])]
 )
@@ -107,7 +107,7 @@ def test_only_scratch_folders_of_ended_processes_are_removed(
     living = other_process(program.replace("NAME", "living"))
     killed = other_process(program.replace("NAME", "killed"))
     assert len(names(tmp_path)) == len(names(temporary)) == 4
-    killed.send_signal(signal.SIGKILL)
+    killed.kill()
     killed.wait()
     busy(steps=2).recording.save(tmp_path / "next")
     assert names(tmp_path) == [".living.foundation-lab", ".living.foundation-lab.lock", "next"]
@@ -140,7 +140,7 @@ def test_recording_can_be_loaded_after_its_replacement_was_killed(
     Recording.load(saved).verify()
 
 
-@pytest.mark.skipif(not hasattr(os, "fork"), reason="processes cannot be forked here")
+@needs("os.fork")
 def test_forked_process_keeps_the_scratch_folder_of_its_parent(tmp_path: Path) -> None:
     scratch = Scratch(tmp_path / "rows")
     program = os.fork()
@@ -216,10 +216,10 @@ def test_empty_file_can_be_replaced(tmp_path: Path) -> None:
 
 
 def test_replacing_through_a_link_keeps_the_link(saved: Path) -> None:
-    link = saved.with_name("latest")
-    link.symlink_to(saved.name)
-    busy(seed=SEED + 1, steps=2).recording.save(link, force=True)
-    assert link.is_symlink()
+    latest = saved.with_name("latest")
+    link(latest, saved.name)
+    busy(seed=SEED + 1, steps=2).recording.save(latest, force=True)
+    assert latest.is_symlink()
     assert Recording.load(saved).facts.seed == SEED + 1
 
 

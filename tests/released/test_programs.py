@@ -4,6 +4,7 @@ import json
 import re
 import runpy
 import shlex
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -21,9 +22,8 @@ LONGER_RUNS = {"06_from_traces": 60}
 
 @pytest.fixture
 def folder(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Change to a temporary folder with links to the files of the release; return the folder."""
-    for files in request.getfixturevalue("path").parents[1].iterdir():
-        (tmp_path / files.name).symlink_to(files)
+    """Change to a temporary folder with a copy of the files of the release; return the folder."""
+    shutil.copytree(request.getfixturevalue("path").parents[1], tmp_path, dirs_exist_ok=True)
     monkeypatch.chdir(tmp_path)
     return tmp_path
 
@@ -51,7 +51,9 @@ def test_released_notebook_runs(
     seconds = LONGER_RUNS.get(path.stem, 20)
     Path("scenarios").mkdir()
     for scenario in (path.parents[1] / "scenarios").glob("*.yaml"):
-        text = re.sub(r"(?m)^horizon: .*", f"horizon: {seconds}", scenario.read_text(encoding="utf-8"))
+        text = re.sub(
+            r"(?m)^horizon: .*", f"horizon: {seconds}", scenario.read_text(encoding="utf-8")
+        )
         Path("scenarios", scenario.name).write_text(text, encoding="utf-8")
     names: dict[str, object] = {"__name__": "__main__"}
     for cell in json.loads(path.read_bytes())["cells"]:

@@ -12,6 +12,7 @@ from foundation_lab.scenario.sections.arrivals import CountArrivals
 from foundation_lab.scenario.sections.workloads import OpenSpec
 from tests.scenario.documents.plans import refused
 from tests.scenario.shop import line_of, shop
+from tests.systems import link
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -113,7 +114,7 @@ def test_traffic_file_outside_the_scenario_folder_is_rejected(tmp_path: Path, na
 def test_symlink_to_a_file_outside_the_scenario_folder_is_rejected(tmp_path: Path) -> None:
     day(tmp_path / "day.csv", 1, 2)
     (tmp_path / "scenarios").mkdir()
-    (tmp_path / "scenarios" / "day.csv").symlink_to(tmp_path / "day.csv")
+    link(tmp_path / "scenarios" / "day.csv", tmp_path / "day.csv")
     path = with_file(tmp_path / "scenarios", "day.csv")
     with pytest.raises(InvalidFile, match="lies outside of the scenario's folder"):
         load_scenario(path)

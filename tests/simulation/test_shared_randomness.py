@@ -16,6 +16,7 @@ import pytest
 
 from foundation_lab.simulation import streams
 from foundation_lab.simulation.engine import Simulation
+from tests.systems import needs
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -95,7 +96,7 @@ def test_uuids_outside_of_a_run_secrets_and_other_threads_are_not_seeded() -> No
     assert len({one for each in found for one in each}) == 8
 
 
-@pytest.mark.skipif(not hasattr(os, "fork"), reason="this system has no fork")
+@needs("os.fork")
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")  # the child uses no threads
 def test_numbers_in_a_forked_process_are_the_same() -> None:
     reader, writer = os.pipe()

@@ -10,6 +10,7 @@ import pytest
 
 from foundation_lab.sleep_audit import audit
 from tests.sleep_audit.suites import suite
+from tests.systems import link
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -44,9 +45,9 @@ def test_generated_and_installed_code_is_skipped(tmp_path: Path) -> None:
 
 def test_links_cause_neither_cycles_nor_duplicates(tmp_path: Path) -> None:
     suite(tmp_path, test_it=SLEEP)
-    (tmp_path / "circle").symlink_to(tmp_path)
-    (tmp_path / "a_link.py").symlink_to("test_it.py")
-    (tmp_path / "nowhere.py").symlink_to("gone.py")
+    link(tmp_path / "circle", tmp_path)
+    link(tmp_path / "a_link.py", "test_it.py")
+    link(tmp_path / "nowhere.py", "gone.py")
     found = audit([tmp_path])
     assert [each.file for each in found.findings] == [(tmp_path / "test_it.py").as_posix()]
     assert [each.message for each in found.problems] == ["not audited: not a regular file"]
@@ -137,7 +138,7 @@ def test_audit_does_not_depend_on_the_hash_seed(tmp_path: Path) -> None:
     told = {
         subprocess.run(
             [sys.executable, "-c", program, str(tmp_path)],
-            env={**os.environ, "PYTHONHASHSEED": seed, "PYTHONPATH": ":".join(sys.path)},
+            env={**os.environ, "PYTHONHASHSEED": seed, "PYTHONPATH": os.pathsep.join(sys.path)},
             capture_output=True,
             text=True,
             check=True,

@@ -17,6 +17,7 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.testing import virtual_time
 from foundation_lab.testing.watchdog import Watchdog
 from foundation_lab.virtual_runtime.originals import new_lock, start_thread
+from tests.systems import needs
 from tests.testing.inner import run_pytest
 
 if TYPE_CHECKING:
@@ -336,6 +337,7 @@ def test_afterwards(sim):
     result.stdout.fnmatch_lines(["it has taken 0.3 s of real time*", f"*{line}*"])
 
 
+@needs("signal.SIGRTMAX")
 def test_the_watchdog_restores_the_signal_handler(
     pytester: Pytester,
 ) -> None:

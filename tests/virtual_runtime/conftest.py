@@ -7,6 +7,7 @@ import pytest
 from foundation_lab import Simulation, testing
 from foundation_lab.simulation.asyncio_loop import poller
 from foundation_lab.virtual_runtime.threads import system_waits
+from tests.systems import CAT
 
 
 @pytest.fixture
@@ -36,7 +37,7 @@ def wall(monkeypatch):
 @pytest.fixture
 def silent_child():
     """A child process that writes nothing until it gets input."""
-    with subprocess.Popen(["cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
+    with subprocess.Popen(CAT, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
         yield child
         child.kill()
 

@@ -1,7 +1,6 @@
 """The search for other names of the standard library's clocks, locks and waits."""
 
 import _thread
-import fcntl
 import gc
 import queue
 import select
@@ -16,13 +15,18 @@ import pytest
 from foundation_lab import Simulation
 from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime import originals
+from tests.systems import WINDOWS
 
 NAMES = [
     *((threading, name) for name in ("Lock", "RLock", "get_ident", "local")),
-    *((signal, name) for name in ("alarm", "setitimer", "getitimer")),
-    *((select, "select"), (select, "poll"), (fcntl, "flock"), (fcntl, "lockf")),
+    (select, "select"),
     (queue, "SimpleQueue"),
 ]
+if not WINDOWS:
+    NAMES += [
+        *((signal, name) for name in ("alarm", "setitimer", "getitimer")),
+        *((select, "poll"), (originals.fcntl, "flock"), (originals.fcntl, "lockf")),
+    ]
 
 
 @pytest.fixture

@@ -10,6 +10,7 @@ from foundation_lab.virtual_runtime.patches import (
     replaced_below_mocks,
     undone_by,
 )
+from tests.systems import needs
 
 KINDS = pytest.mark.parametrize("replace", [replaced, replaced_below_mocks])
 
@@ -91,6 +92,7 @@ def test_only_the_outermost_of_nested_blocks_has_an_effect():
     assert steps == ["begin", "body", "end"] * 2
 
 
+@needs("os.fork")
 @pytest.mark.filterwarnings("ignore:.*fork")
 def test_forked_process_undoes_all_open_blocks_from_the_inside_out():
     place = Place(value=3)

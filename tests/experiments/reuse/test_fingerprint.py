@@ -1,5 +1,6 @@
 """A fingerprint changes exactly if something that the model uses changes."""
 
+import os
 import subprocess
 import sys
 from functools import partial
@@ -117,7 +118,7 @@ print(fingerprint(lambda: X).digest)
 """
     runs = (
         subprocess.check_output(
-            ["env", f"PYTHONHASHSEED={n}", sys.executable, "-c", program], cwd=ROOT
+            [sys.executable, "-c", program], cwd=ROOT, env=os.environ | {"PYTHONHASHSEED": str(n)}
         )
         for n in (1, 2)
     )

@@ -17,6 +17,7 @@ import pytest
 from foundation_lab import lab
 from foundation_lab.experiments.reuse.inputs import Watch
 from tests.experiments.models import SHOP, sweep_here
+from tests.systems import needs
 
 
 @pytest.fixture(autouse=True)
@@ -220,6 +221,7 @@ def test_file_that_changes_during_an_experiment_counts_in_both_versions():
     assert len(watch.inputs) == 2
 
 
+@needs("os.mkfifo")
 @pytest.mark.skipif(not hasattr(os, "mkfifo"), reason="needs named pipes")
 def test_pipe_cannot_be_checked():
     os.mkfifo("pipe")

@@ -20,6 +20,7 @@ from foundation_lab.experiments.running import pool, worker
 from foundation_lab.experiments.running.pool import DIED
 from tests.cli.test_cli import ROOT, command_line
 from tests.experiments.models import queue, shop, sweep_here, troubled
+from tests.systems import needs
 
 PLAN = {"vary": {"slots": [1, 2]}, "seeds": 4}
 
@@ -137,7 +138,7 @@ def started(program):
     )
 
 
-@pytest.mark.parametrize("end", ["killed", "Ctrl-C"])
+@pytest.mark.parametrize("end", ["killed", pytest.param("Ctrl-C", marks=needs("os.killpg"))])
 def test_sweep_resumes_without_repeating_a_finished_run(end, serial, tmp_path):
     program = f"""
 from functools import partial

@@ -109,7 +109,7 @@ class Server:
     package: str
     command: str
     files: dict[str, str] = field(hash=False)
-    stop: signal.Signals = signal.SIGTERM
+    stop: str = "SIGTERM"
     needs: str = "/"
 
     @property
@@ -150,7 +150,7 @@ class Server:
                         with suppress(subprocess.TimeoutExpired):
                             process.wait(timeout=0.05)
                         assert process.returncode is None, output.read_text()
-                process.send_signal(self.stop)
+                process.send_signal(signal.Signals[self.stop])
                 process.wait(timeout=PATIENCE)
             finally:
                 with suppress(ProcessLookupError):
@@ -186,7 +186,7 @@ NGINX = Server(
             }}
         """
     },
-    signal.SIGQUIT,
+    "SIGQUIT",
 )
 
 _MODULES = "\n".join(
@@ -211,7 +211,7 @@ APACHE = Server(
             ProxyPass / http://127.0.0.1:$backend/
         """
     },
-    signal.SIGWINCH,
+    "SIGWINCH",
 )
 
 HAPROXY = Server(
@@ -234,7 +234,7 @@ HAPROXY = Server(
                 server only 127.0.0.1:$backend
         """.rstrip(" ")
     },
-    signal.SIGUSR1,
+    "SIGUSR1",
 )
 
 CADDY = Server(

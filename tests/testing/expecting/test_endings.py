@@ -26,6 +26,7 @@ from foundation_lab.testing import (
 from foundation_lab.testing.expecting.instant_hooks import Window
 from foundation_lab.testing.wall_clock import Watch
 from foundation_lab.virtual_runtime.virtual_time import virtual_time
+from tests.systems import WINDOWS
 from tests.testing.world import Ping, says
 
 if TYPE_CHECKING:
@@ -267,7 +268,8 @@ with Watch(60.0):
     done = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, check=False
     )
-    assert (done.returncode, done.stdout, done.stderr) == (-signal.SIGINT, "", "")
+    code = 3 if WINDOWS else -signal.SIGINT
+    assert (done.returncode, done.stdout, done.stderr) == (code, "", "")
 
 
 def test_a_block_that_checks_expired_is_not_interrupted() -> None:

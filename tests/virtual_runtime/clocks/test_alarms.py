@@ -8,6 +8,10 @@ import time
 import pytest
 
 from foundation_lab import Simulation, testing
+from tests.systems import has
+
+if not has("signal.setitimer"):
+    pytest.skip("this system has no interval timers", allow_module_level=True)
 
 TIMER = signal.ITIMER_REAL
 REAL_SETITIMER = signal.setitimer.__call__  # virtual time replaces the names of the function itself

@@ -24,6 +24,7 @@ import time_machine
 from foundation_lab import Simulation, testing
 from foundation_lab.virtual_runtime.clocks import c_functions, dispatch
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
+from tests.systems import needs
 from tests.testing.inner import run_pytest
 
 pytest_plugins = ["pytester"]
@@ -164,6 +165,7 @@ def test_time_machine_is_switched_off_after_the_block_and_stays_importable(monke
         time_machine.escape_hatch.time.time()
 
 
+@needs("signal.alarm")
 def test_an_alarm_interrupts_a_virtual_sleep():
     def ring(*_):
         raise InterruptedError
@@ -239,7 +241,7 @@ def test_real_threads_may_call_the_clocks_while_blocks_begin_and_end():
 
 @pytest.mark.filterwarnings("ignore:.*multi-threaded:DeprecationWarning")
 @pytest.mark.filterwarnings("ignore:.*fork:RuntimeWarning")
-@pytest.mark.parametrize("method", ["fork", "spawn"])
+@pytest.mark.parametrize("method", [pytest.param("fork", marks=needs("os.fork")), "spawn"])
 def test_child_processes_have_real_clocks_and_their_own_ids(method):
     from concurrent.futures import ProcessPoolExecutor
 

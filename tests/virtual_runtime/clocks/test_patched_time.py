@@ -14,6 +14,7 @@ from foundation_lab import Simulation
 from foundation_lab.errors import LivelockError
 from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
+from tests.systems import has
 from tests.virtual_runtime.blocks import in_a_real_thread
 
 DAY = 86_400
@@ -22,6 +23,8 @@ DAY = 86_400
 @pytest.fixture
 def far_east(monkeypatch):
     """A local time that is nine hours ahead of UTC."""
+    if not has("time.tzset"):
+        pytest.skip("this system cannot change the time zone of a running program")
     with monkeypatch.context() as patch:
         patch.setenv("TZ", "JST-9")
         time.tzset()

@@ -260,7 +260,7 @@ def test_pools_and_events_of_multiprocessing_work(virtual_time):
 
 
 def test_a_child_process_has_time_to_work_while_the_test_sleeps(virtual_time):
-    with subprocess.Popen(["true"]) as child:
+    with subprocess.Popen([sys.executable, "-Sc", ""]) as child:
         time.sleep(3600)
         assert child.poll() == 0
 

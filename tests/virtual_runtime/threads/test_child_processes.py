@@ -6,6 +6,7 @@ import multiprocessing
 import os
 import signal
 import subprocess
+import sys
 import threading
 import time
 from concurrent.futures import ProcessPoolExecutor
@@ -17,14 +18,18 @@ import pytest
 from foundation_lab import Simulation
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.testing import virtual_time
+from tests.systems import CAT, WINDOWS, needs
 from tests.virtual_runtime.blocks import in_a_real_thread, started
+
+START = "spawn" if WINDOWS else "fork"
+"""How `multiprocessing` starts processes here; forking is much faster."""
 
 
 @contextmanager
 def cat(**options):
     """Start a process that copies its input, and kill it at the end."""
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-    with subprocess.Popen(["cat"], **pipes | options) as child:
+    with subprocess.Popen(CAT, **pipes | options) as child:
         try:
             yield child
         finally:
@@ -39,6 +44,7 @@ def test_clock_keeps_pace_with_a_child_for_its_first_10_seconds(wall, virtual):
         assert wall.now == 10
 
 
+@needs("os.waitid")
 def test_child_that_has_ended_does_not_hold_the_clock_and_keeps_its_status(wall, virtual):
     with cat() as child:
         child.terminate()
@@ -49,7 +55,7 @@ def test_child_that_has_ended_does_not_hold_the_clock_and_keeps_its_status(wall,
 
 def test_child_does_not_hold_the_clock_after_its_block(wall):
     with virtual_time(Simulation()) as sim:
-        child = subprocess.Popen(["cat"], stdin=subprocess.PIPE)
+        child = subprocess.Popen(CAT, stdin=subprocess.PIPE)
     with child:
         sim.run(until=3600)
     assert wall.now == 0
@@ -58,7 +64,7 @@ def test_child_does_not_hold_the_clock_after_its_block(wall):
 def test_timeout_of_a_wait_for_a_child_is_real(silent_child, wall, virtual):
     with pytest.raises(subprocess.TimeoutExpired) as caught:
         silent_child.wait(timeout=5)
-    assert (caught.value.cmd, caught.value.timeout) == (["cat"], 5)
+    assert (caught.value.cmd, caught.value.timeout) == (CAT, 5)
     assert (virtual.now, wall.now) == (0, 5 + wall.step)
 
 
@@ -88,8 +94,9 @@ def test_threads_run_during_a_wait_for_the_output_of_a_child(virtual, options, s
 
 
 def test_threads_run_during_a_wait_for_the_errors_of_a_child(virtual):
+    program = "import os; os.read(0, 1); os.write(2, b'late\\n')"
     pipes = {"stdin": subprocess.PIPE, "stderr": subprocess.PIPE}
-    with subprocess.Popen(["sh", "-c", "cat; echo late >&2"], **pipes) as child:
+    with subprocess.Popen([sys.executable, "-c", program], **pipes) as child:
         started(child.stdin.close)
         assert child.stderr.readline() == b"late\n"
 
@@ -142,7 +149,7 @@ def test_wait_for_a_lock_takes_real_time_only_while_workers_run(
     worker, wall, virtual, returncode, waited
 ):
     worker.returncode = returncode
-    with (lock := multiprocessing.get_context("fork").Lock()):
+    with (lock := multiprocessing.get_context(START).Lock()):
         assert not lock.acquire(block=False)
         assert not in_a_real_thread(lambda: lock.acquire(timeout=0))
         assert (lock.acquire(timeout=1), virtual.now, wall.now) == (False, 1, waited)
@@ -150,13 +157,14 @@ def test_wait_for_a_lock_takes_real_time_only_while_workers_run(
 
 def test_block_of_a_lock_waits_for_a_virtual_thread(worker, virtual):
     worker.returncode = 0
-    lock = multiprocessing.get_context("fork").Lock()
+    lock = multiprocessing.get_context(START).Lock()
     lock.acquire()
     threading.Timer(30, lock.release).start()
     with lock:
         assert virtual.now == 30
 
 
+@needs("os.waitid")
 @pytest.mark.filterwarnings("ignore:.*fork")
 def test_clock_keeps_pace_with_a_process_of_multiprocessing(wall, virtual):
     process = multiprocessing.get_context("fork").Process(target=signal.pause)
@@ -173,7 +181,7 @@ def test_clock_keeps_pace_with_a_process_of_multiprocessing(wall, virtual):
 @pytest.mark.filterwarnings("ignore:.*fork")
 def test_executor_that_is_left_open_completes_its_work_at_the_end_of_the_block():
     with virtual_time(Simulation()):
-        pool = ProcessPoolExecutor(1, multiprocessing.get_context("fork"))
+        pool = ProcessPoolExecutor(1, multiprocessing.get_context(START))
         future = pool.submit(abs, -1)
         (process,) = pool._processes.values()
     assert (future.result(0), process.exitcode) == (1, 0)

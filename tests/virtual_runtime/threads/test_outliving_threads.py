@@ -20,6 +20,7 @@ from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime.threads import parked as parked_threads
 from foundation_lab.virtual_runtime.threads.patching import locks_for_all_threads
 from foundation_lab.virtual_runtime.threads.real_loops import OlderThreads
+from tests.systems import needs
 from tests.virtual_runtime.blocks import in_a_real_thread, started
 
 pytest.importorskip("greenlet")
@@ -169,6 +170,7 @@ def test_an_idle_daemon_of_the_user_ends_with_its_block():
     assert worker.ends == ["ended"]
 
 
+@needs("os.fork")
 @pytest.mark.filterwarnings("ignore::DeprecationWarning", "ignore::ResourceWarning")
 def test_a_pool_of_processes_that_is_left_open_ends_with_its_block():
     with virtual_time(Simulation()):
@@ -181,6 +183,7 @@ def test_a_pool_of_processes_that_is_left_open_ends_with_its_block():
     assert not was_alive
 
 
+@needs("os.fork")
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_an_executor_of_processes_that_a_daemon_has_used_ends_with_its_block():
     with virtual_time(Simulation()):

@@ -9,6 +9,7 @@ import time
 
 import pytest
 
+from tests.systems import needs
 from tests.virtual_runtime.blocks import in_a_thread, later, started
 
 pytest.importorskip("greenlet")
@@ -88,6 +89,7 @@ def test_interrupted_thread_does_not_keep_the_lock_that_it_waited_for():
     assert not lock.locked()
 
 
+@needs("signal.pthread_kill")
 @pytest.mark.skipif(
     not hasattr(signal, "pthread_kill"), reason="only POSIX has signals for threads"
 )

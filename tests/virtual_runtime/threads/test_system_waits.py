@@ -3,7 +3,6 @@
 # lab: allow-sleep-in-file every sleep is on the virtual clock
 
 import asyncio
-import fcntl
 import os
 import select
 import selectors
@@ -20,6 +19,8 @@ from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime.threads import system_waits
 from foundation_lab.virtual_runtime.threads.system_waits import Waits, cooperative, is_ready
 from tests.virtual_runtime.blocks import in_a_real_thread, in_a_thread, later, started
+
+fcntl = pytest.importorskip("fcntl", reason="Windows can neither poll pipes nor lock with fcntl")
 
 
 @pytest.fixture
