@@ -1,10 +1,12 @@
 """The README's examples run, and it shows their current outputs and picture."""
 
+import re
+
 import nbformat
 import pytest
 
 from tests.manual import outputs
-from tests.manual.blocks import README, ROOT, blocks_of, run_command, run_page
+from tests.manual.blocks import PAGES, README, ROOT, blocks_of, run_command, run_page
 
 TEXT = (ROOT / "README.md").read_text(encoding="utf-8")
 
@@ -25,8 +27,25 @@ def test_installation_ends_with_a_command_that_runs(tmp_path):
     assert code == 0, printed
 
 
+def test_powershell_does_what_the_posix_shell_does():
+    def steps(language):
+        text = "".join(block.text for block in blocks_of(README) if block.language == language)
+        text = re.sub(r"\.venv.(bin|Scripts).|-p \.venv ", "", text.replace("python3", "python"))
+        return [step for step in re.split(r" && |; |\n", text) if "activate" not in step.lower()]
+
+    assert steps("powershell") == steps("sh")
+
+
+@pytest.mark.parametrize("page", [README, *(page for page in PAGES if page.startswith("start/"))])
+def test_first_commands_need_no_posix_shell(page):
+    """PowerShell neither continues a line after a backslash nor reads `NAME=value command`."""
+    text = "".join(block.text for block in blocks_of(page) if block.language in {"sh", "console"})
+    assert not re.findall(r"(?m).*\\$|^(?:\$ )?[A-Z_]+=.*", text)
+
+
 def test_readme_and_tour_have_the_same_model():
-    model = blocks_of(README)[1].text.partition("def library")[2].strip()
+    example = next(block for block in blocks_of(README) if block.language == "python")
+    model = example.text.partition("def library")[2].strip()
     tour = nbformat.read(ROOT / "notebooks/01_tour.ipynb", as_version=4)
     assert tour.cells[1].source.partition("def library")[2] == model
 

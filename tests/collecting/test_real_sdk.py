@@ -106,6 +106,7 @@ def test_three_commands_give_a_model(start, tmp_path):
         output_of(process)
     recording = Recording.load(tmp_path / "runs/shop")
     assert recording.calls["operation"].to_list() == ["GET /cart/<int:number>"] * 100
+    assert set(recording.calls["service"]) == {"shop"}
     assert "metric.sample" in recording.counts
     assert (tmp_path / "runs/shop/report.html").is_file()
     assert "learned from 100 calls" in output_of(start(LEARN))

@@ -1,6 +1,5 @@
 """Redirection of functions written in C."""
 
-import os
 import sys
 import sysconfig
 from types import SimpleNamespace
@@ -16,13 +15,16 @@ pytestmark = pytest.mark.skipif(
 
 
 def test_function_calls_the_receiver_between_start_and_stop_but_its_copy_never_does():
-    redirection, real = c_functions.Redirection(os.getppid, lambda: "redirected"), os.getppid()
+    redirection, real = (
+        c_functions.Redirection(sys.getswitchinterval, lambda: "redirected"),
+        sys.getswitchinterval(),
+    )
     redirection.start()
     try:
-        during = os.getppid(), redirection.real()
+        during = sys.getswitchinterval(), redirection.real()
     finally:
         redirection.stop()
-    assert (during, os.getppid()) == (("redirected", real), real)
+    assert (during, sys.getswitchinterval()) == (("redirected", real), real)
 
 
 @pytest.mark.parametrize(
@@ -52,4 +54,4 @@ def test_only_tested_interpreters_are_supported(monkeypatch, differences, is_sup
 def test_nothing_is_redirected_in_other_builds(monkeypatch, name, value):
     monkeypatch.setattr(c_functions, name, value)
     with pytest.raises(TypeError, match="cannot be redirected"):
-        c_functions.Redirection(os.getppid, print)
+        c_functions.Redirection(sys.getswitchinterval, print)

@@ -24,7 +24,7 @@ import time_machine
 from foundation_lab import Simulation, testing
 from foundation_lab.virtual_runtime.clocks import c_functions, dispatch
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
-from tests.systems import needs
+from tests.systems import has, needs
 from tests.testing.inner import run_pytest
 
 pytest_plugins = ["pytester"]
@@ -32,10 +32,11 @@ pytest_plugins = ["pytester"]
 CAPTURED = {
     "time": time.time,
     "partial": partial(time.perf_counter),
-    "by number": partial(time.clock_gettime, time.CLOCK_MONOTONIC),
     "date": lambda now=dt.datetime.now: now(dt.UTC).timestamp(),
     "asctime": lambda text=time.asctime: time.mktime(time.strptime(text())),
 }
+if has("time.clock_gettime"):
+    CAPTURED["by number"] = partial(time.clock_gettime, time.CLOCK_MONOTONIC)
 
 
 def block(**options):
@@ -69,7 +70,8 @@ def test_dates_and_functions_keep_their_types_names_and_pickles():
         assert Moment.now(dt.UTC) == Moment(1970, 1, 2, tzinfo=dt.UTC)
         assert type(dt.datetime.now(dt.UTC)) is dt.datetime
         assert (repr(time.sleep), pickle.dumps(time.sleep), time.sleep.__doc__) == before
-        assert 0 < time.clock_gettime(time.CLOCK_PROCESS_CPUTIME_ID) <= time.process_time()
+        if has("time.clock_gettime"):
+            assert 0 < time.clock_gettime(time.CLOCK_PROCESS_CPUTIME_ID) <= time.process_time()
 
 
 def test_hypothesis_measures_its_deadline_in_real_time():

@@ -14,7 +14,7 @@ from foundation_lab import Simulation
 from foundation_lab.errors import LivelockError
 from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
-from tests.systems import has
+from tests.systems import has, needs
 from tests.virtual_runtime.blocks import in_a_real_thread
 
 DAY = 86_400
@@ -44,6 +44,7 @@ def test_numbered_clocks_show_the_time_of_day_or_the_uptime(virtual, name, secon
     assert (time.clock_gettime(number), time.clock_gettime_ns(number)) == (seconds, seconds * 1e9)
 
 
+@needs("time.clock_gettime")
 def test_cpu_time_stays_real_in_nanoseconds_too(virtual):
     before = time.process_time_ns()
     time.sleep(DAY)
