@@ -46,7 +46,7 @@ class Peers:
         """Record that the simulation uses a file."""
         with suppress(OSError, ValueError), borrowed(file) as sock:
             if sock.family in INTERNET:
-                self._files[_ports(sock)] = file
+                self._remember(sock)
 
     def listens(self, port: int) -> bool:
         """Return whether a real socket of the simulation listens on a port."""
@@ -97,7 +97,7 @@ class Peers:
     def _is_outside(self, file: int) -> bool:
         with suppress(OSError, ValueError), borrowed(file) as sock:
             if sock.family in INTERNET:
-                self._files[_ports(sock)] = file
+                self._remember(sock)
                 return self._leads_outside(sock)
             if not hasattr(socket, "SO_PEERCRED"):
                 return bool(sock.getpeername())  # a pair of sockets has no names
@@ -112,6 +112,12 @@ class Peers:
                 self._pipes[status.st_ino] = _open_ends(status) < 2
             return self._pipes[status.st_ino]
         return False
+
+    def _remember(self, sock: Any) -> None:
+        self._files[_ports(sock)] = sock.fileno()
+        if sys.platform != "linux":  # `deliver` could not see what Nagle's algorithm holds back
+            with suppress(OSError):  # a socket for datagrams
+                sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def _leads_outside(self, sock: Any) -> bool:
         own, peer = _ports(sock)

@@ -130,6 +130,8 @@ class _Driver:
     def driving(self, loop: Any) -> replaced:
         """Return the block in which a loop waits in virtual time."""
         self.adopt(loop)
+        if waker := getattr(loop, "_csock", None):  # on Windows it would pass for another process
+            self._waits.poller.peers.note(waker.fileno())
         # A loop runs timers that are due within its clock resolution, which must not be smaller
         # than a rounding step of the virtual clock.
         resolution = max(loop._clock_resolution, ulp(time.monotonic() + LONGEST_RUN))  # noqa: TID251
@@ -199,6 +201,7 @@ class OlderThreads(Hold):
             thread
             for thread in threading.enumerate()
             if thread.ident is not None and thread.ident != here and thread.ident < FIRST_IDENT
+            if not thread.name.startswith("pytest_timeout ")  # its timer, which it uses on Windows
         ]
         self.mark_idle()
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures.thread as pools
+import sys
 import threading
 from collections import deque
 from itertools import count, filterfalse
@@ -38,7 +39,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
     from foundation_lab.virtual_runtime.threads.time_slices import TimeSlices
 
-FIRST_IDENT = 2**48
+FIRST_IDENT = 2**30 if sys.platform == "win32" else 2**48  # a C long has 32 bits on Windows
 """Identifier of the first virtual thread, far above those of real threads."""
 
 GENERATIONS = 10
