@@ -28,6 +28,12 @@ def not_on_windows(reason: str) -> pytest.MarkDecorator:
     return pytest.mark.skipif(WINDOWS, reason=f"on Windows, {reason}")
 
 
+def not_under_wine(reason: str) -> pytest.MarkDecorator:
+    """Skip the test under Wine, but not on Windows itself; the reason says what Wine lacks."""
+    is_wine = WINDOWS and has("ctypes:windll.ntdll.wine_get_version")
+    return pytest.mark.skipif(is_wine, reason=f"under Wine, {reason}")
+
+
 def only_on_linux(reason: str) -> pytest.MarkDecorator:
     """Skip the test on macOS and Windows; the reason says what it needs."""
     return pytest.mark.skipif(sys.platform != "linux", reason=f"only on Linux: {reason}")

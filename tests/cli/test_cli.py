@@ -23,6 +23,7 @@ from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry import catalogue
 from tests.scenario.shop import SHOP, shop
+from tests.systems import WINDOWS, not_on_windows
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -31,7 +32,7 @@ ROOT = Path(__file__).parents[2]
 COMMANDS = sorted(
     command.name or getattr(command.callback, "__name__", "") for command in app.registered_commands
 )
-NO_SPACE = "No space left on device (os error 28)"
+NO_SPACE = f"No space left on device (os error {112 if WINDOWS else 28})"
 HEAVY = {"httpx", "jinja2", "numpy", "pandas", "plotly", "polars", "pyarrow", "scipy", "simpy"}
 
 
@@ -66,7 +67,7 @@ def process(*arguments: object, folder: Path, prepared: str = "") -> Done:
         cwd=folder,
         env={**os.environ, "PYTHONPATH": str(ROOT)},
         capture_output=True,
-        text=True,
+        encoding="utf-8",
         check=False,
     )
     return Done(done.returncode, done.stdout, done.stderr)
@@ -166,7 +167,7 @@ def test_run_prints_tables_and_saves_recording_and_report(path: Path, tmp_path: 
     assert done.stderr == ""
     (folder,) = (tmp_path / "runs").iterdir()
     assert re.fullmatch(r"shop-7-[0-9a-f]{8}", folder.name)
-    assert f"recording  runs/{folder.name}\n" in done.stdout
+    assert f"recording  {Path('runs', folder.name)}\n" in done.stdout
     assert f"report     runs/{folder.name}/report.html\n" in done.stdout
     assert (folder / "report.html").stat().st_size > 10_000
     for word in ("Requests", "success", "p50", "p99", "web", "Services", "breaker", "pool", "met"):
@@ -203,7 +204,7 @@ def test_force_replaces_only_recordings(out: str, path: Path, tmp_path: Path) ->
     (here / "letter.txt").write_text("dear")
     done = command_line("run", path, "--until", 1, "--force", "--out", out, folder=here)
     assert "is not a recording, so it will not be replaced" in refused(done)
-    kept = sorted(str(each.relative_to(tmp_path)) for each in tmp_path.rglob("*"))
+    kept = sorted(each.relative_to(tmp_path).as_posix() for each in tmp_path.rglob("*"))
     assert kept == ["home", "home/letter.txt", "home/mine", "home/mine/letter.txt"]
 
 
@@ -219,7 +220,7 @@ def test_file_in_place_of_a_parent_folder_is_reported_before_the_run(
     (tmp_path / "letter").write_text("dear")
     long = ("run", path, "--until", 1e9)  # would never finish
     message = refused(command_line(*long, "--out", "letter/run", folder=tmp_path))
-    assert "letter is a file, so letter/run cannot be created" in message
+    assert f"letter is a file, so letter{os.sep}run cannot be created" in message
     message = refused(command_line(*long, "--out", "letter", "--force", folder=tmp_path))
     assert message.startswith("letter is not a recording")
     assert (tmp_path / "letter").read_text() == "dear"
@@ -235,6 +236,7 @@ def test_read_only_folder_is_reported_before_the_run(
     assert f"{tmp_path} cannot be written to; give --out another path" in refused(done)
 
 
+@not_on_windows("a name that is too long is refused only when the run is saved")
 def test_write_error_is_reported_in_one_message(path: Path, tmp_path: Path) -> None:
     name = "x" * 300
     done = command_line("run", path, "--until", 1, "--no-report", "--out", name, folder=tmp_path)
@@ -279,12 +281,12 @@ def test_full_disk_is_reported_and_the_summary_printed(
     assert done.returncode == 2
     assert "Throughput and latency" in done.stdout
     message = done.stderr.splitlines()[-1]
-    assert re.match(r"error: the disk of /.* is full: r is not written; the run is ", message)
+    assert re.match(r"error: the disk of .+ is full: r is not written; the run is ", message)
     if full == "all":
         assert message.endswith("the run is not saved")
         assert names(tmp_path / "temporary") == []
     else:
-        assert "recording  temporary/r\n" in done.stdout
+        assert f"recording  temporary{os.sep}r\n" in done.stdout
         assert Recording.load(tmp_path / "temporary" / "r").facts.until == 1
     assert names(tmp_path) == ["temporary"]
 
@@ -296,7 +298,7 @@ def test_full_disk_during_a_run_ends_it_and_keeps_its_rows(path: Path, tmp_path:
     ):
         done = command_line(*options, folder=tmp_path)
     assert done.returncode == 2
-    assert re.match(r"error: the simulation failed at .*: the disk of /.* is full", done.stderr)
+    assert re.match(r"error: the simulation failed at .*: the disk of .+ is full", done.stderr)
     assert len(Recording.load(tmp_path / "r")) >= 500
 
 
@@ -345,7 +347,7 @@ def test_json_output_is_a_single_document(path: Path, tmp_path: Path) -> None:
     assert summary["run"]["name"] == "shop"
     assert summary["requests"]["started"] > 100
     assert summary["objectives"][0]["met"] is True
-    assert (summary["recording"], summary["report"]) == ("r", "r/report.html")
+    assert (summary["recording"], summary["report"]) == ("r", f"r{os.sep}report.html")
 
 
 def test_output_to_a_pipe_has_no_colours(path: Path, tmp_path: Path) -> None:
@@ -427,7 +429,7 @@ def test_run_with_aggregates_prints_tables_and_saves_a_file(path: Path, tmp_path
     assert (done.returncode, done.stderr) == (0, "")
     (file,) = (tmp_path / "runs").iterdir()
     assert re.fullmatch(r"shop-7-[0-9a-f]{8}\.json", file.name)
-    assert f"aggregates  runs/{file.name}\n" in done.stdout
+    assert f"aggregates  runs{os.sep}{file.name}\n" in done.stdout
     for word in ("Requests", "success", "p99", "web", "Services", "Durations", "met", "served"):
         assert word in done.stdout
     assert "Run it with --keep events" in " ".join(done.stdout.split())
@@ -494,7 +496,7 @@ def test_force_replaces_only_aggregates_by_aggregates(path: Path, tmp_path: Path
     message = refused(command_line(*long, "mine", folder=tmp_path))
     assert message == "mine is a folder; give --out another file\n"
     message = refused(command_line(*long, "letter/run", folder=tmp_path))
-    assert "letter is a file, so letter/run cannot be created" in message
+    assert f"letter is a file, so letter{os.sep}run cannot be created" in message
     assert (tmp_path / "letter").read_text() == "dear"
 
 
@@ -592,7 +594,7 @@ def test_compare_reports_an_unwritable_figure_before_it_runs(varied: Path, tmp_p
     assert message == "pages is a folder; give --out another file\n"
     (tmp_path / "letter").write_text("dear")
     message = refused(command_line(*long, "letter/page.html", folder=tmp_path))
-    assert "letter is a file, so letter/page.html cannot be created; give --out another" in message
+    assert f"a file, so letter{os.sep}page.html cannot be created; give --out another" in message
 
 
 def test_help_lists_commands_in_order_of_use(tmp_path: Path) -> None:
@@ -934,12 +936,12 @@ def test_import_saves_a_recording_for_the_other_commands(tmp_path: Path) -> None
     log.write_text("at,svc,ms\n10,shop,250\n11,shop,-\n12,stock,7\n", encoding="utf-8")
     columns = ("--set", "time=at", "--set", "service=svc", "--set", "duration=ms")
     done = command_line("import", "access.csv", *columns, folder=tmp_path)
-    assert (done.returncode, done.stdout) == (0, "runs/access\n")
+    assert (done.returncode, done.stdout) == (0, f"runs{os.sep}access\n")
     assert done.stderr.startswith(
         "not read: access.csv: line 3: no time or duration in ['11', '-']\n"
     )
     done = command_line("export", "runs/access", "--format", "otlp", folder=tmp_path)
-    assert done.stdout == "runs/access/export-otlp\n"
+    assert done.stdout == f"{Path('runs/access/export-otlp')}\n"
     done = command_line("import", "runs/access/export-otlp/traces.jsonl", folder=tmp_path)
     assert len(Recording.load(tmp_path / "runs" / "traces").calls) == 2
 

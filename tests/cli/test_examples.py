@@ -109,14 +109,15 @@ def test_name_of_a_scenario_means_its_newest_recording(folder: Path) -> None:
     (folder / "first_run/first_run.yaml").touch()
     done = command_line("reproduce", "first_run", folder=folder)
     assert newest.digest in done.stdout
-    assert "runs/first_run-9-00000000" in done.stderr
-    assert "runs/first_run-7-1a2b3c4d" in refused(command_line("report", "first", folder=folder))
+    assert str(Path("runs/first_run-9-00000000")) in done.stderr
+    message = refused(command_line("report", "first", folder=folder))
+    assert str(Path("runs/first_run-7-1a2b3c4d")) in message
 
 
 def test_import_says_what_it_read_and_keeps_a_foreign_report(folder: Path) -> None:
     arguments = ("import", "access.csv", "--set", "time=timestamp", "--set", "duration=ms")
     done = command_line(*arguments, folder=folder)
-    assert done.stdout == "runs/access\n"
+    assert done.stdout == f"{Path('runs/access')}\n"
     assert re.search(r"2 calls of 2 services.*2026-01-31 12:00:00 to 12:00:03", done.stderr)
     page = folder / "runs/access/report.html"
     assert page.is_file()

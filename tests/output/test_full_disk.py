@@ -7,6 +7,7 @@ import pytest
 from foundation_lab import lab
 from foundation_lab.output.scratch import DiskFull, disk_named
 from foundation_lab.reporting.export import _WRITERS
+from tests.systems import only_on_linux
 
 FILES = {
     "parquet": "events.parquet",
@@ -16,7 +17,7 @@ FILES = {
 }
 
 
-@pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs a device that is always full")
+@only_on_linux("/dev/full, a device that is always full")
 @pytest.mark.parametrize("form", FILES)
 def test_error_of_each_writer_names_the_disk(tmp_path: Path, form: str) -> None:
     (tmp_path / FILES[form]).symlink_to("/dev/full")

@@ -3,6 +3,7 @@
 import errno
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -19,7 +20,7 @@ from foundation_lab.output.scratch import DiskFull, Scratch, disk_named
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import export, write_report
 from tests.recording.models import SEED, busy
-from tests.systems import link, needs
+from tests.systems import WINDOWS, link, needs
 
 ROOT = Path(__file__).parents[2]
 
@@ -161,7 +162,7 @@ def test_replacing_a_recording_removes_its_exports_and_keeps_other_files(saved: 
     write_report(recording, saved / "report.html")
     export(recording, saved / "export-csv", "csv")
     edited = export(recording, saved / "export-json", "json") / "events.ndjson"
-    os.utime(edited, ns=(0, edited.stat().st_mtime_ns + 1))
+    os.utime(edited, ns=(0, edited.stat().st_mtime_ns + 100))  # the smallest step of Windows
     (saved / "notes.md").write_text("mine")
     (saved / "figures").mkdir()
     (saved / "figures" / "one.svg").write_text("mine")
@@ -265,11 +266,11 @@ def test_tilde_expands_to_the_home_folder(tmp_path: Path, monkeypatch: pytest.Mo
     "error",
     [
         OSError(errno.ENOSPC, "No space left on device"),
-        pl.exceptions.ComputeError("No space left on device (os error 28)"),
+        pl.exceptions.ComputeError(f"No space left on device (os error {112 if WINDOWS else 28})"),
     ],
 )
 def test_full_disk_is_reported_for_every_library(error: Exception, tmp_path: Path) -> None:
-    disk = next(folder for folder in tmp_path.parents if folder.is_mount())
+    disk = re.escape(str(next(folder for folder in tmp_path.parents if folder.is_mount())))
     with (
         pytest.raises(DiskFull, match=f"^the disk of {disk} is full: .*run is not written$"),
         disk_named(tmp_path / "run"),
@@ -279,6 +280,6 @@ def test_full_disk_is_reported_for_every_library(error: Exception, tmp_path: Pat
 
 def test_other_file_errors_become_os_errors(tmp_path: Path) -> None:
     with pytest.raises(PermissionError, match="run"), disk_named(tmp_path / "run"):
-        raise pl.exceptions.ComputeError("Permission denied (os error 13)")
+        raise pl.exceptions.ComputeError(f"Permission denied (os error {5 if WINDOWS else 13})")
     with pytest.raises(pl.exceptions.ComputeError), disk_named(tmp_path / "run"):
         raise pl.exceptions.ComputeError("no column 'x'")

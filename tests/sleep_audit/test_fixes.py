@@ -9,6 +9,7 @@ import pytest
 from foundation_lab.errors import MissingExtra
 from foundation_lab.sleep_audit import changes
 from tests.sleep_audit.suites import suite
+from tests.systems import WINDOWS
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -191,7 +192,7 @@ def test_diff_writes_nothing_and_write_keeps_permissions_and_line_endings(tmp_pa
     assert b"sleep" in path.read_bytes()
     change.write()
     assert path.read_bytes().endswith(b"def test_it():\r\n    '\xfc'\r\n")
-    assert path.stat().st_mode & 0o777 == 0o640
+    assert path.stat().st_mode & 0o777 == (0o666 if WINDOWS else 0o640)
     assert list(tmp_path.iterdir()) == [path]
     assert changes([path]) == []
 

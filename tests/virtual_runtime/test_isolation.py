@@ -23,6 +23,7 @@ from foundation_lab.agents import Network
 from foundation_lab.simulation import streams
 from foundation_lab.testing import virtual_time
 from foundation_lab.testing.exploring.exploration import Exploration
+from tests.systems import not_under_wine
 from tests.testing.inner import run_pytest
 
 pytest.importorskip("greenlet")
@@ -261,6 +262,7 @@ def test_the_loop_class_of_a_policy_runs_in_virtual_time(monkeypatch):
         assert (asyncio.run(main()), sim.now) == (Loop, 3600)
 
 
+@not_under_wine("trio does not start")
 def test_anyio_runs_tests_on_trio_if_a_fixture_chooses_it(pytester):
     pytest.importorskip("trio")
     pytester.makepyfile("""

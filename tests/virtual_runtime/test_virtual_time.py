@@ -28,6 +28,7 @@ from foundation_lab.errors import DeadlockError, LivelockError
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.testing import virtual_time
 from foundation_lab.testing.exploring.exploration import Exploration
+from tests.systems import not_under_wine
 from tests.testing.inner import run_pytest
 
 if TYPE_CHECKING:
@@ -820,6 +821,7 @@ def test_explicit_executor_receives_the_original_function(virtual: Simulation) -
     assert given == [(abs, (-1,), {})]
 
 
+@not_under_wine("trio does not start")
 def test_trio_runs_in_real_time(pytester: Pytester) -> None:
     pytest.importorskip("trio")
     code = """
@@ -831,6 +833,7 @@ def test_trio_runs_in_real_time(pytester: Pytester) -> None:
     run(pytester, code, "--lab-virtual").assert_outcomes(passed=1)
 
 
+@not_under_wine("trio does not start")
 def test_trio_imported_first_by_a_test_has_real_locks(pytester: Pytester) -> None:
     pytest.importorskip("trio")
     pytester.makepyfile("import trio\n\ndef test_it():\n    trio.run(trio.sleep, 0.01)\n")

@@ -5,6 +5,7 @@ from unittest import mock
 
 import pytest
 
+from tests.systems import needs
 from tests.testing.inner import run_pytest
 
 pytest_plugins = ["pytester"]
@@ -277,6 +278,7 @@ def test_only_a_signal_in_a_thread_interrupts_the_run(pytester, handler, action,
     assert result.ret == (pytest.ExitCode.OK if passed else pytest.ExitCode.INTERRUPTED)
 
 
+@needs("signal.setitimer")
 def test_threads_run_while_the_main_program_spins(pytester):
     pytester.makepyfile("""
         import threading

@@ -12,6 +12,7 @@ import pytest
 from foundation_lab.errors import InvalidFile
 from foundation_lab.experiments import experiment
 from tests.experiments.models import queue, shop, sweep_here
+from tests.systems import only_on_linux
 
 
 def test_more_seeds_and_values_add_runs_and_a_changed_scenario_starts_anew(tmp_path):
@@ -174,7 +175,7 @@ def test_results_are_returned_if_their_table_does_not_fit_on_the_disk(tmp_path, 
         assert len(sweep_here(abs, seeds=2, out=tmp_path)) == 2
 
 
-@pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs a device that is always full")
+@only_on_linux("/dev/full, a device that is always full")
 def test_full_disk_is_named_when_a_run_is_saved(tmp_path, monkeypatch):
     sweep_here(abs, seeds=1, out=tmp_path)
     original = Path.open

@@ -13,6 +13,7 @@ from foundation_lab.recording.storage.columns import ColumnTypeError
 from foundation_lab.reporting import export, summarise, write_report
 from foundation_lab.telemetry.event import Count, Event, Metadata
 from tests.recording.models import busy
+from tests.systems import only_on_linux
 
 
 @pytest.fixture(params=["in memory", "spilled", "saved"])
@@ -162,7 +163,7 @@ def test_unknown_column_is_refused_with_the_nearest_name():
         busy(steps=1).recording.batches(columns=["servce"])
 
 
-@pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs /dev/full")
+@only_on_linux("/dev/full, a device that is always full")
 @pytest.mark.parametrize("steps", [2, 100])
 def test_full_disk_is_reported_while_batches_are_written(steps, monkeypatch):
     monkeypatch.setattr(batches, "ROWS", 16)

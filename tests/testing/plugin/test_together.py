@@ -13,6 +13,7 @@ import pytest
 
 from foundation_lab.errors import MissingExtra
 from foundation_lab.testing import lab_schedules
+from tests.systems import not_under_wine
 from tests.testing.inner import PLUGIN
 
 if TYPE_CHECKING:
@@ -153,6 +154,7 @@ def test_pytest_asyncio_tests_run_unchanged_in_virtual_time(
     assert "2 passed" in said, said
 
 
+@not_under_wine("trio does not start")
 def test_anyio_tests_on_trio_run_in_real_time(pytester: Pytester) -> None:
     pytester.makepyfile(
         test_suite="""

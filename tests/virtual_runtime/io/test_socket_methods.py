@@ -4,17 +4,18 @@
 
 import errno
 import socket
-import sys
 import time
 from contextlib import ExitStack, suppress
 
 import pytest
 
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
+from tests.systems import WINDOWS, needs, not_on_windows, only_on_linux
 from tests.virtual_runtime.blocks import later, started
 
 HERE = ("127.0.0.1", 0)
-ONLY_LINUX = pytest.mark.skipif(sys.platform != "linux", reason="the behaviour is that of Linux")
+ONLY_LINUX = only_on_linux("other systems behave differently")
+SENDS_IN_PARTS = not_on_windows("a socket with free space takes any amount of data at once")
 
 
 @pytest.fixture
@@ -44,6 +45,7 @@ RECEIVERS = {
 }
 
 
+@needs("socket.MSG_DONTWAIT")
 @pytest.mark.parametrize("name", RECEIVERS)
 def test_receiving_waits_for_data_unless_a_flag_forbids_it(virtual, pair, name):
     receive = RECEIVERS[name]
@@ -60,6 +62,7 @@ SENDERS = {
 }
 
 
+@needs("socket.MSG_DONTWAIT")
 @pytest.mark.parametrize("name", SENDERS)
 def test_sending_waits_for_space_unless_a_flag_forbids_it(virtual, pair, name):
     later(5, pair[1].recv, fill(pair[0]), socket.MSG_WAITALL)
@@ -72,6 +75,8 @@ def test_socket_that_does_not_block_raises_at_once(virtual, pair):
     pair[0].settimeout(0)
     with pytest.raises(BlockingIOError):
         pair[0].recv(1)
+    if WINDOWS:  # it takes the first message whole
+        pair[0].sendall(bytes(2**23))
     with pytest.raises(BlockingIOError):
         pair[0].sendall(bytes(2**23))
     assert virtual.now == 0
@@ -103,7 +108,10 @@ def test_wait_for_all_takes_no_more_than_the_size(pair, receive):
 
 
 @pytest.mark.parametrize("receive", [by_recv, by_recv_into])
-@pytest.mark.parametrize(("kind", "timeout"), [(socket.SOCK_DGRAM, None), (socket.SOCK_STREAM, 5)])
+@pytest.mark.parametrize(
+    ("kind", "timeout"),
+    [pytest.param(socket.SOCK_DGRAM, None, marks=needs("socket.AF_UNIX")), (socket.SOCK_STREAM, 5)],
+)
 def test_wait_for_all_has_no_effect_on_datagrams_or_with_a_timeout(virtual, receive, kind, timeout):
     one, other = socket.socketpair(type=kind)
     with one, other:
@@ -112,6 +120,7 @@ def test_wait_for_all_has_no_effect_on_datagrams_or_with_a_timeout(virtual, rece
         assert receive(one, 3) == b"a"
 
 
+@SENDS_IN_PARTS
 def test_send_with_a_timeout_returns_after_a_part(virtual, pair):
     pair[0].settimeout(5)
     assert 0 < pair[0].send(bytes(2**23)) < 2**23
@@ -122,6 +131,7 @@ def test_send_counts_bytes_and_not_items(pair):
     assert pair[0].send(memoryview(bytes(8)).cast("I")) == 8
 
 
+@SENDS_IN_PARTS
 def test_timeout_of_sendall_limits_the_whole_call(virtual, pair):
     pair[0].settimeout(5)
     later(3, pair[1].recv, 2**22)
@@ -130,6 +140,7 @@ def test_timeout_of_sendall_limits_the_whole_call(virtual, pair):
     assert virtual.now == 5
 
 
+@needs("socket.MSG_DONTWAIT")
 def test_sendfile_waits_for_a_late_reader(virtual, pair, tmp_path):
     path = tmp_path / "menu"
     path.write_bytes(b"green tea, milk")
@@ -185,7 +196,8 @@ def test_only_a_backlog_of_0_or_1_lets_connections_time_out(virtual, wall, backl
 def test_connect_of_a_socket_that_does_not_block_returns_at_once(virtual):
     with socket.create_server(HERE) as server, socket.socket() as client:
         client.settimeout(0)
-        assert client.connect_ex(server.getsockname()) == errno.EINPROGRESS
+        in_progress = errno.EWOULDBLOCK if WINDOWS else errno.EINPROGRESS
+        assert client.connect_ex(server.getsockname()) == in_progress
 
 
 # -- TLS -------------------------------------------------------------------------------------------
@@ -210,7 +222,7 @@ def encrypted(pair, tls):
 
 @pytest.mark.parametrize(
     ("name", "argument", "words"),
-    [("read", 1, "read"), ("write", bytes(2**20), "write"), ("sendall", bytes(2**20), "write")],
+    [("read", 1, "read"), ("write", bytes(2**23), "write"), ("sendall", bytes(2**23), "write")],
     ids=["read", "write", "sendall"],
 )
 def test_encrypted_operations_time_out_in_virtual_time(virtual, encrypted, name, argument, words):
@@ -245,7 +257,9 @@ def test_unwrap_waits_for_the_other_end(virtual, encrypted):
     ("use", "is_expected"),
     [
         (lambda sock: sock.sendall(b"tea"), True),
-        (lambda sock: sock.sendmsg([b"tea"]), True),
+        pytest.param(
+            lambda sock: sock.sendmsg([b"tea"]), True, marks=needs("socket.socket.sendmsg")
+        ),
         (lambda sock: sock.recv(1), False),
     ],
     ids=["sendall", "sendmsg", "recv"],

@@ -26,6 +26,7 @@ from foundation_lab.agents import ModelServer
 from foundation_lab.errors import DeadlockError
 from foundation_lab.simulation.asyncio_loop import poller
 from foundation_lab.virtual_runtime.clocks.dispatch import real
+from tests.systems import has, not_on_windows, only_on_linux
 
 pytest.importorskip("greenlet")
 
@@ -70,8 +71,9 @@ def test_timeouts_of_sockets_are_virtual(virtual_time, pair):
     pair[0].settimeout(600)
     with pytest.raises(TimeoutError, match="timed out"):
         pair[0].recv(1)
-    with pytest.raises(BlockingIOError):
-        pair[1].recv(1, socket.MSG_DONTWAIT)
+    if has("socket.MSG_DONTWAIT"):
+        with pytest.raises(BlockingIOError):
+            pair[1].recv(1, socket.MSG_DONTWAIT)
     assert (virtual_time.now, pair[0].gettimeout()) == (600, 600)
 
 
@@ -134,6 +136,7 @@ def by_selector(file, seconds):
         return selector.select(seconds)
 
 
+@not_on_windows("`select` takes only sockets")
 @pytest.mark.parametrize("wait", [by_select, by_poll, by_selector])
 def test_waits_for_a_pipe_are_virtual(virtual_time, wait):
     source, sink = os.pipe()
@@ -152,6 +155,7 @@ def test_a_socket_that_nothing_writes_to_is_a_deadlock(pair, monkeypatch):
         pair[0].recv(1)
 
 
+@only_on_linux("elsewhere, closing a socket fails the call that waits on it")
 def test_a_reader_sees_the_end_of_a_socket_that_is_shut_down_and_closed(pair):
     threading.Timer(1, lambda: (pair[0].shutdown(socket.SHUT_RDWR), pair[0].close())).start()
     assert (pair[0].recv(1), pair[0].fileno()) == (b"", -1)
@@ -160,7 +164,7 @@ def test_a_reader_sees_the_end_of_a_socket_that_is_shut_down_and_closed(pair):
 def test_closing_a_socket_ends_a_wait_with_a_timeout(pair):
     pair[0].settimeout(5)
     threading.Timer(1, pair[0].close).start()
-    with pytest.raises(OSError, match="Bad file descriptor"):
+    with pytest.raises(OSError, match=r"Bad file descriptor|WinError 10038"):
         pair[0].recv(1)
 
 
@@ -244,6 +248,7 @@ def test_the_clock_waits_for_a_child_process_that_answers_an_event_loop(virtual_
         assert (asyncio.run(ask(int(child.stdout.readline()))), virtual_time.now) == (b"TEA", 0)
 
 
+@not_on_windows("a socket cannot be the input of a process")
 def test_a_child_process_reaches_a_virtual_thread(pair):
     threading.Thread(target=lambda: pair[0].send(pair[0].recv(1).upper())).start()
     program = "import os; os.write(0, b'x'); print(os.read(0, 1))"

@@ -14,6 +14,7 @@ import pytest
 from foundation_lab import Workers
 from foundation_lab.agents import ModelServer
 from foundation_lab.simulation.asyncio_loop import poller, system
+from tests.systems import not_on_windows
 
 HERE = ("127.0.0.1", 0)
 
@@ -159,12 +160,15 @@ def test_sockets_are_served_while_a_real_worker_holds_the_clock(sim):
         one, other = socket.socketpair()
         with one, other:
             loop.add_reader(one, lambda: one.send(one.recv(1).upper()))
-            return await asyncio.to_thread(lambda: other.send(b"x") and other.recv(1))
+            answer = await asyncio.to_thread(lambda: other.send(b"x") and other.recv(1))
+            loop.remove_reader(one)
+            return answer
 
     loop = sim.event_loop(executor=Workers())
     assert sim.run_async(main()) == b"X"
 
 
+@not_on_windows("the virtual loop starts no subprocesses")
 def test_the_clock_stands_while_a_subprocess_works(sim, run):
     async def main():
         child = await asyncio.create_subprocess_shell("cat; exit 3", stdin=-1, stdout=-1)
@@ -174,6 +178,7 @@ def test_the_clock_stands_while_a_subprocess_works(sim, run):
     assert (run(main()), sim.now) == ((b"tea", 3), 0)
 
 
+@not_on_windows("the virtual loop starts no subprocesses")
 def test_a_timeout_ends_the_wait_for_a_subprocess_that_hangs(sim, run, monkeypatch):
     monkeypatch.setattr(system, "Hold", partial(poller.Hold, standstill=0.0))
 
@@ -187,6 +192,7 @@ def test_a_timeout_ends_the_wait_for_a_subprocess_that_hangs(sim, run, monkeypat
     assert (run(main()), sim.now) == (-signal.SIGKILL, pytest.approx(0.01))
 
 
+@not_on_windows("event loops have no signal handlers")
 def test_signal_handlers_run_in_the_loop_and_end_with_it(sim, run):
     async def main():
         loop, heard = asyncio.get_running_loop(), asyncio.Event()

@@ -18,7 +18,7 @@ import pytest
 from foundation_lab import Simulation
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.testing import virtual_time
-from tests.systems import CAT, WINDOWS, needs
+from tests.systems import CAT, WINDOWS, needs, not_on_windows
 from tests.virtual_runtime.blocks import in_a_real_thread, started
 
 START = "spawn" if WINDOWS else "fork"
@@ -72,14 +72,17 @@ def test_timeout_of_a_wait_for_a_child_is_real(silent_child, wall, virtual):
     "wait",
     [
         lambda child: child.wait(),
-        lambda child: os.waitstatus_to_exitcode(os.waitpid(child.pid, 0)[1]),
+        pytest.param(
+            lambda child: os.waitstatus_to_exitcode(os.waitpid(child.pid, 0)[1]),
+            marks=needs("os.waitid"),
+        ),
     ],
     ids=["Popen", "waitpid"],
 )
 def test_threads_run_during_a_wait_for_a_child(silent_child, virtual, wait):
-    assert os.waitpid(silent_child.pid, os.WNOHANG) == (0, 0)
+    assert WINDOWS or os.waitpid(silent_child.pid, os.WNOHANG) == (0, 0)
     started(silent_child.terminate)
-    assert (wait(silent_child), virtual.now) == (-signal.SIGTERM, 0)
+    assert (wait(silent_child), virtual.now) == (1 if WINDOWS else -signal.SIGTERM, 0)
 
 
 @pytest.mark.parametrize(
@@ -113,6 +116,7 @@ def test_wait_for_the_output_of_a_child_holds_the_clock_even_if_the_pipe_looks_l
         assert (child.stdout.read(), waited) == (b"", [30])
 
 
+@not_on_windows("reading an empty pipe that does not block raises an error")
 def test_output_that_does_not_block_is_read_at_once(wall, virtual):
     with cat(bufsize=0) as child:
         os.set_blocking(child.stdout.fileno(), False)
@@ -185,6 +189,14 @@ def test_executor_that_is_left_open_completes_its_work_at_the_end_of_the_block()
         future = pool.submit(abs, -1)
         (process,) = pool._processes.values()
     assert (future.result(0), process.exitcode) == (1, 0)
+
+
+def test_run_reads_both_outputs_of_a_child_and_keeps_its_timeout(virtual):
+    program = "import sys; sys.stderr.write('x' * 99_999); print('tea', end='')"
+    done = subprocess.run([sys.executable, "-Sc", program], capture_output=True, check=True)
+    assert (done.stdout, len(done.stderr)) == (b"tea", 99_999)
+    with cat() as child, pytest.raises(subprocess.TimeoutExpired):
+        subprocess.run(CAT, stdin=child.stdout, capture_output=True, timeout=0.05, check=False)
 
 
 def test_no_thread_runs_while_a_child_is_started(virtual):

@@ -20,6 +20,7 @@ from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.testing import virtual_time
 from foundation_lab.virtual_runtime.threads import event_loops, real_loops
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
+from tests.systems import not_on_windows
 from tests.virtual_runtime.blocks import in_a_real_thread, in_a_thread, started, suite
 
 
@@ -140,6 +141,7 @@ def test_short_sleeps_of_an_older_loop_end_on_time_after_months(older, wall, vir
     assert virtual.now - 9e6 == pytest.approx(2)
 
 
+@not_on_windows("`select` takes only sockets")
 def test_older_loop_waits_in_real_time_for_another_process(silent_child, older, wall, virtual):
     older.add_reader(silent_child.stdout, print)
     older.run_until_complete(asyncio.sleep(60))
@@ -160,8 +162,9 @@ def test_call_of_a_loop_in_a_virtual_thread_does_not_warn(older, wall, virtual):
 def positions(monkeypatch):
     """The instruction at which the only other real thread is, by its identifier."""
     frames = {7: SimpleNamespace(f_code=None, f_lasti=0)}
-    other = SimpleNamespace(ident=7, is_alive=lambda: 7 in frames)
+    other = SimpleNamespace(name="worker", ident=7, is_alive=lambda: 7 in frames)
     ignored = [SimpleNamespace(ident=ident) for ident in (None, threading.get_ident(), 2**48)]
+    ignored.append(SimpleNamespace(ident=1, name="pytest_timeout test_it"))
     threads = SimpleNamespace(enumerate=lambda: [other, *ignored])
     monkeypatch.setattr(real_loops, "threading", threads)
     monkeypatch.setattr(real_loops, "sys", SimpleNamespace(_current_frames=lambda: frames))
@@ -234,7 +237,8 @@ def test_answer_to_an_older_loop_ends_the_long_hold_of_its_request(older, wall, 
         other.send(b"tea")
         older.run_until_complete(asyncio.sleep(30))
         older.remove_reader(one)
-    assert wall.now == 1
+    delivery = 0 if sys.platform == "linux" else wall.step  # a pause for data in transit
+    assert wall.now == 1 + delivery
 
 
 @pytest.mark.skipif(sys.version_info >= (3, 14), reason="policies are deprecated")

@@ -261,7 +261,7 @@ def test_a_real_thread_gets_a_real_event_loop():
         older.submit(lambda: begin.wait() and answer.put(asyncio.run(main())))
         with virtual_time(Simulation()):
             begin.set()
-            assert issubclass(answer.get(), asyncio.SelectorEventLoop)
+            assert answer.get().__module__.startswith("asyncio.")
 
 
 def test_a_slow_answer_of_a_loop_in_an_older_thread_is_no_deadlock():
