@@ -6,16 +6,29 @@ MANUAL_TESTS = tests/manual tests/test_readme.py tests/cli/test_examples.py \
                tests/agents/recipes/test_recipes.py tests/collecting/test_real_sdk.py
 WITHOUT_MANUAL = $(addprefix --deselect ,$(MANUAL_TESTS))
 
+# The README's examples, and the tests that touch the system: child processes, signals, files,
+# encodings, sockets and the plugin. The first list is the short part that CI runs under Wine.
+WINDOWS_SHORT = tests/test_readme.py tests/virtual_runtime/threads/test_child_processes.py
+WINDOWS_TESTS = tests/test_readme.py tests/test_installation.py tests/cli tests/collecting tests/core tests/output \
+                tests/experiments/reuse tests/experiments/running tests/formats/test_pipes.py \
+                tests/formats/test_sources.py tests/recording/storage tests/sleep_audit tests/testing/plugin \
+                tests/virtual_runtime
+# Wine makes files and processes slow, and on Windows a test that times out ends the whole run.
+WINDOWS_PYTEST = .ci/windows -m pytest -q -m 'not special' --timeout 360
+
+ACTIONLINT = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/foundation_lab/actionlint
+
 # The workers of the two longest jobs of CI.
 WORKERS ?= auto
 
 .DEFAULT_GOAL := help
 .PHONY: help setup core run check static format format-check lint types contracts sleeps test test-special \
-        test-manual test-downloads test-newer test-internals search coverage coverage-report floors latest bench docs manual outputs gallery \
+        test-manual test-downloads test-newer test-internals test-windows test-windows-short workflows \
+        search coverage coverage-report floors latest bench docs manual outputs gallery \
         notebooks notebook-pages schema constraints clean
 
 help:  ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 setup:  ## make .venv with everything that the checks need
 	python3 -m venv .venv
@@ -51,6 +64,11 @@ contracts:  ## the architecture: who may import whom
 sleeps:  ## no test sleeps: the auditor finds none
 	$(BIN)foundation-lab audit-sleeps tests --max 0
 
+workflows:  ## check the workflows in .github with actionlint, which micromamba installs
+	@test -x $(ACTIONLINT)/bin/actionlint || \
+	    micromamba create --quiet --yes --prefix $(ACTIONLINT) --override-channels --channel conda-forge actionlint
+	$(ACTIONLINT)/bin/actionlint .github/workflows/*.yml
+
 test:  ## the tests, without those that need a browser, a server, a download or many trials
 	$(BIN)pytest -n auto
 
@@ -68,6 +86,12 @@ test-newer:  ## the tests of `make test`, with fewer cases, on the newest Python
 
 test-internals:  ## the tests of virtual time and of the compiled core on the newest Python
 	.ci/pythons internals 3.15
+
+test-windows:  ## the README's examples and the tests that touch the system, on Windows Python under Wine
+	$(WINDOWS_PYTEST) --all-are-grids $(WINDOWS_TESTS)
+
+test-windows-short:  ## a short part of them
+	$(WINDOWS_PYTEST) $(WINDOWS_SHORT)
 
 search:  ## search the services and the virtual runtime for races
 	$(BIN)pytest -q -n auto --lab-search=200 tests/races
