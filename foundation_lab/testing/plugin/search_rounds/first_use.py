@@ -56,7 +56,7 @@ SHORTEST_PATIENCE, PATIENCE_FACTOR = 30.0, 10
 """A fork is given up after these seconds, plus that multiple of the first round's duration."""
 
 SHARE_OF_BUDGET: Final = 0.1
-"""Within a budget, these seconds are at most this share of the time that is left."""
+"""Within a budget, it may exceed that duration only by this share of the time that is left."""
 
 MOST_NAMED: Final = 5
 """The files named in the summary, and the lines named of each."""
@@ -189,7 +189,7 @@ class FirstUse:
         duration = sum(report.duration for report in self.first.reports)
         pace = pace_of(self.item.config)
         within_budget = max(SHARE_OF_BUDGET * (pace.end - pace.now()), SHORTEST_GRACE)
-        patience = min(SHORTEST_PATIENCE, within_budget) + PATIENCE_FACTOR * duration
+        patience = min(SHORTEST_PATIENCE + PATIENCE_FACTOR * duration, within_budget + duration)
         deadline = pace.now() + patience
 
         def check() -> None:
