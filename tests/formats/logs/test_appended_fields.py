@@ -66,7 +66,7 @@ def test_only_field_is_doubted_if_it_has_the_lists_of_upstream_servers(read_line
 
 @pytest.mark.parametrize("rests", [["0.401, 0.404"] * 2, ["0.401 0.100", "0.100 0.404"]])
 def test_several_fields_that_may_be_the_duration_are_doubted(read_lines, rests):
-    with pytest.warns(formats.DoesNotFit, match=r"several fields.*--set format=.\[\{time\}"):
+    with pytest.warns(formats.DoesNotFit, match=r"several fields.*--set .format=\[\{time\}"):
         read_lines(lines(*rests))
     assert durations(read_lines(lines(*rests), duration="field_11"))[-1] == 0.404
 

@@ -506,7 +506,7 @@ def test_numbers_after_the_user_agent_are_not_taken_for_status_and_duration(read
 def test_access_log_in_an_unknown_format_gets_a_remedy(tmp_path, line, is_access_log):
     path = tmp_path / "shop.log"
     path.write_text("".join(f"2026-03-09T10:00:0{n}+01:00 {line}\n" for n in range(3)))
-    expected = pytest.warns(formats.DoesNotFit, match="did not become calls.*--set format=")
+    expected = pytest.warns(formats.DoesNotFit, match="did not become calls.*--set .?format=")
     with expected if is_access_log else nullcontext():
         assert formats.read(path).frame("log.record").height == 3
 

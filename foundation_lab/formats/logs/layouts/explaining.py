@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab._shell import quoted
 from foundation_lab.formats.logs.layouts.compiling import ANY_PREFIX, START_OF_WORD
 from foundation_lab.formats.logs.layouts.variables import NUMBER
 from foundation_lab.recording.texts.field_names import is_private
@@ -81,7 +82,7 @@ def propose_format(line: str) -> str:
 
     >>> print(propose_format("ann GET /cart -> 200 0.25"))  # doctest: +NORMALIZE_WHITESPACE
     A line seems to have method=GET | path=/cart | status=200 | number_1=0.25; to read it so, add
-    --set format='{method} {path} {} {status} {number_1}', and call a duration {duration_ms},
+    --set "format={method} {path} {} {status} {number_1}", and call a duration {duration_ms},
     {duration_us} or {duration_s}
     """
     # `without_secrets` would take the fields after a query string for a part of it.
@@ -90,10 +91,10 @@ def propose_format(line: str) -> str:
     if not fields:
         return (
             f"It begins with {line[:80]!r}. A pattern can describe its lines, as in "
-            "--set format='{time} {method} {path} {status} in {duration}ms'"
+            '--set "format={time} {method} {path} {status} in {duration}ms"'
         )
     pattern = pattern.replace("***", "{}")  # the log has the secret in this place
-    option = "--set format='" + pattern.replace("\t", " ").replace("'", "...") + "'"
+    option = "--set " + quoted("format=" + pattern.replace("\t", " ").replace("'", "..."))
     if "duration" not in fields:
         option += ", and call a duration {duration_ms}, {duration_us} or {duration_s}"
     return f"A line seems to have {show_fields(fields, fields)}; to read it so, add {option}"

@@ -3,6 +3,7 @@
 import polars as pl
 import pytest
 
+from foundation_lab._shell import quoted
 from foundation_lab.formats.logs.layouts.compiling import compile_expression, compile_format
 from foundation_lab.formats.logs.layouts.explaining import (
     explain_misfit,
@@ -54,8 +55,9 @@ def test_only_public_fields_and_measurements_are_shown():
 )
 def test_proposal_names_the_fields_that_their_forms_show(line, fields, pattern):
     rest = "" if "duration" in fields else ASKS_FOR_UNIT
+    option = quoted(f"format={pattern}")
     assert propose_format(line) == (
-        f"A line seems to have {fields}; to read it so, add --set format='{pattern}'{rest}"
+        f"A line seems to have {fields}; to read it so, add --set {option}{rest}"
     )
 
 
@@ -121,4 +123,4 @@ def test_private_number_is_not_proposed_as_a_duration():
 
 
 def test_proposed_pattern_skips_a_secret():
-    assert "format='{number_1} password={} b={number_2}'" in propose_format("a=1 password=3 b=4")
+    assert '"format={number_1} password={} b={number_2}"' in propose_format("a=1 password=3 b=4")

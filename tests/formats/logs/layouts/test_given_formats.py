@@ -3,6 +3,7 @@
 import io
 import json
 import pickle
+import re
 
 import pytest
 
@@ -313,7 +314,7 @@ def test_proposed_format_reads_the_log(read, line):
     except InvalidFile as error:
         message = str(error)
     assert "s3cret" not in message
-    proposed = message.rpartition("--set format='")[2].partition("'")[0]
+    proposed = proposal_in(message)
     assert calls(read(line, format=proposed)) == [PAY]
 
 
@@ -421,7 +422,14 @@ def test_layout_with_one_meaning_is_not_doubted(read, line):
     assert "does not fit" not in read(line, line).describe()
 
 
+def proposal_in(message):
+    """Return the last pattern that a message proposes, without the quotes for the shell."""
+    options = re.findall(r"""--set (?:'format=([^']*)'|"format=((?:[^"]|"")*)")""", message)
+    in_single_quotes, in_double_quotes = options[-1]
+    return in_single_quotes or in_double_quotes.replace('""', '"')
+
+
 def test_proposed_pattern_for_a_duration_alone_takes_no_other_number(read):
     lines = ["2026-03-02 12:00:00 INFO job 7 done in 0.5s"] * 2 + ["2026-03-02 12:00:01 INFO idle"]
-    proposed = read(*lines).describe().rpartition("--set format='")[2].partition("'")[0]
+    proposed = proposal_in(read(*lines).describe())
     assert read(*lines, format=proposed).calls["duration"].to_list() == [0.5, 0.5]
