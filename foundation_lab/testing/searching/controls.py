@@ -157,8 +157,7 @@ class Controls:
 
     def _may_nap_anywhere(self, failure: Failure, nap: Taken) -> bool:
         """Return whether a nap is between the test's own lines, or need not be where it is."""
-        file = str(nap.subject[1]).rpartition(":")[0]
-        if nap.actor == "main" and failure.line.startswith(f"{file}:"):
+        if nap.actor == "main" and _file_of(nap.subject[1]) == _file_of(failure.line):
             return True
         if self._needs_only_a_late_thread(failure, "nap"):
             return True
@@ -169,14 +168,16 @@ class Controls:
     def _is_only_the_limit(self, failure: Failure, expiry: Taken) -> bool:
         """Return whether a test that relies on a limit fails of its expiry, and of no bug.
 
-        An assertion after a limit that should not expire may also show what a cancellation has
-        left behind, so it stays a failure.
+        It must fail in the same way if the limited work does not even begin. Another assertion may
+        show what the cancellation has left behind.
         """
         line = expiry.subject[1]
         if line in self._plain.ran_out:
             return _is_a_complaint(failure)
         gives_up = failure.is_deliberate or failure.error == "Failed"
-        return gives_up and failure.function in self._plain.callers.get(line, ())
+        if gives_up and failure.function in self._plain.callers.get(line, ()):
+            return True
+        return _is_a_complaint(failure) and failure.is_like(self._without_work(expiry, 1).failure)
 
     def _reliance(self, failure: Failure, expiry: Taken) -> str | None:
         """Return the evidence that the test relies on when a limit expires, if there is any.
@@ -204,9 +205,12 @@ class Controls:
 
         If it passes, the harm of an expiry comes from the code that was cancelled.
         """
-        site = Site(SKIP, expiry.subject[1:], expiry.actor)
-        skipped = self._outcome_with(tuple(Point(site.name, nth + 1) for nth in range(times)))
+        skipped = self._without_work(expiry, times)
         return skipped.failure is not None or not skipped.taken
+
+    def _without_work(self, expiry: Taken, times: int) -> Outcome:
+        site = Site(SKIP, expiry.subject[1:], expiry.actor)
+        return self._outcome_with(tuple(Point(site.name, nth + 1) for nth in range(times)))
 
     def _needs_only_a_late_thread(self, failure: Failure, kind: str) -> bool:
         """Return whether the test also fails with a hold or a nap before a thread's first line."""
@@ -246,6 +250,10 @@ def _is_a_complaint(failure: Failure) -> bool:
     is_of_a_helper = failure.error == "AssertionError" and "test" in failure.line
     is_timeout = "timeout" in failure.error.lower() or failure.error == "Empty"
     return is_of_the_test or is_of_a_helper or is_timeout or failure.error == "Failed"
+
+
+def _file_of(line: object) -> str:
+    return str(line).rpartition(":")[0]
 
 
 def _repeated_limit(outcome: Outcome) -> object | None:

@@ -150,3 +150,29 @@ def test_an_assertion_of_the_code_is_a_crash(pytester):
     tests = "import asyncio, library\ndef test_it(): asyncio.run(library.in_time())"
 
     run(pytester, tests, options=["--lab-search=10"]).assert_outcomes(failed=1)
+
+
+def test_work_that_misses_the_limit_of_a_helper_is_a_warning(pytester):
+    pytester.makepyfile(
+        helpers="""
+        import asyncio, contextlib
+
+        async def settle(work):
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(5):
+                    await work
+        """
+    )
+    pytester.syspathinsert()
+    tests = """
+import asyncio, helpers
+
+async def main():
+    work = asyncio.create_task(asyncio.sleep(1))
+    await helpers.settle(work)
+    assert work.done() and not work.cancelled()
+
+def test_it():
+    asyncio.run(main())
+"""
+    run(pytester, tests, options=["--lab-search=10"]).assert_outcomes(passed=1, warnings=1)
