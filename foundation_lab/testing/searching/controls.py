@@ -168,8 +168,8 @@ class Controls:
     def _is_only_the_limit(self, failure: Failure, expiry: Taken) -> bool:
         """Return whether a test that relies on a limit fails of its expiry, and of no bug.
 
-        It must fail in the same way if the limited work does not even begin. Another assertion may
-        show what the cancellation has left behind.
+        It must fail in the same way if the limited work does not even begin, or else with the
+        timeout of a helper. Another assertion may show what the cancellation has left behind.
         """
         line = expiry.subject[1]
         if line in self._plain.ran_out:
@@ -177,7 +177,10 @@ class Controls:
         gives_up = failure.is_deliberate or failure.error == "Failed"
         if gives_up and failure.function in self._plain.callers.get(line, ()):
             return True
-        return _is_a_complaint(failure) and failure.is_like(self._without_work(expiry, 1).failure)
+        without = self._without_work(expiry, 1).failure
+        is_of_a_helper = _file_of(line) not in {"", _file_of(failure.line)}
+        is_uncaught = is_of_a_helper and without is not None and without.error == "TimeoutError"
+        return _is_a_complaint(failure) and (failure.is_like(without) or is_uncaught)
 
     def _reliance(self, failure: Failure, expiry: Taken) -> str | None:
         """Return the evidence that the test relies on when a limit expires, if there is any.
