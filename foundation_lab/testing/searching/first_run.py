@@ -34,7 +34,7 @@ def used_up(
     """
     offers = _offers(first)
     new = {situation for situation in offers - _offers(repeated) if situation[0] not in without}
-    return {*new}, offers.keys() - new
+    return {*new}, {*(offers.keys() - new)}
 
 
 def _offers(run: Survey) -> Counter[tuple[str, tuple[object, ...]]]:
