@@ -19,6 +19,7 @@ import pytest
 from foundation_lab import _installation, _shell
 from foundation_lab._installation import how_to_install, missing, program
 from foundation_lab.errors import MissingExtra
+from tests.systems import WINDOWS
 
 ROOT = Path(__file__).parents[1]
 EXTRAS = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"][
@@ -137,8 +138,8 @@ def test_no_message_or_page_asks_an_index_for_this_package():
 
 def test_command_installs_into_an_environment_without_pip_and_with_a_space(tmp_path):
     uv = pytest.importorskip("uv")
-    venv.create(tmp_path / "my env", symlinks=True)
-    python = tmp_path / "my env" / "bin" / "python"
+    venv.create(tmp_path / "my env", symlinks=not WINDOWS)
+    python = tmp_path / "my env" / ("Scripts/python.exe" if WINDOWS else "bin/python")
     with zipfile.ZipFile(tmp_path / "psutil-99-py3-none-any.whl", "w") as wheel:
         wheel.writestr("psutil.py", "print('installed')")
         about = "psutil-99.dist-info"
@@ -152,6 +153,8 @@ def test_command_installs_into_an_environment_without_pip_and_with_a_space(tmp_p
         "UV_OFFLINE": "1",
         "UV_NO_CACHE": "1",
     }
+    if WINDOWS:
+        variables |= {name: os.environ[name] for name in ("SYSTEMROOT", "TEMP", "PATHEXT")}
 
     def run(command, **options):
         return subprocess.check_output(command, env=variables, cwd=tmp_path, text=True, **options)
