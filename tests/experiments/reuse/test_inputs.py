@@ -198,7 +198,7 @@ def inputs_of(action):
 )
 def test_file_is_an_input_if_its_earlier_content_can_be_read(name, mode, is_input):
     write("1")
-    expected = {("file", name)} if is_input else set()
+    expected = {("file", str(Path(name)))} if is_input else set()
     assert inputs_of(lambda: Path(name).open(mode).close()) == expected
 
 
