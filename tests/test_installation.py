@@ -155,6 +155,7 @@ def test_command_installs_into_an_environment_without_pip_and_with_a_space(tmp_p
     }
     if WINDOWS:
         variables |= {name: os.environ[name] for name in ("SYSTEMROOT", "TEMP", "PATHEXT")}
+        variables["PATH"] += os.pathsep + os.environ["PATH"]  # where programs find their libraries
 
     def run(command, **options):
         return subprocess.check_output(command, env=variables, cwd=tmp_path, text=True, **options)
