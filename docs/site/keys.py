@@ -85,7 +85,14 @@ REQUIRED = "**required**"
 
 INDEX = """# Keys of scenario files
 
-[Scenario files](../../scenarios.md) explains the format. The default "—" stands for `null`.
+[Scenario files](../../scenarios.md) explains the format. In the tables of keys:
+
+- The default "—" stands for `null`, which has the same effect as leaving the key out.
+- A value in *seconds* can also be written with a unit, such as `200ms` or `1h30m`.
+- A *mapping* is a section with keys of its own. A *mapping to* numbers, for example, has keys that
+  you choose, and a number for each: `{db: 4, cache: 2}`.
+- A *simulated failure* is a `ServiceError`, a `ConnectionError` or a `TimeoutError`. Any other
+  exception counts as a bug in the model.
 """
 
 

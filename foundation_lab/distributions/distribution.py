@@ -339,8 +339,8 @@ def pareto(
 
     Args:
         smallest: Minimum in seconds.
-        shape: Exponent of the tail; larger values make it lighter. Above 1 unless `largest` is
-            given.
+        shape: Exponent of the tail; larger values make it lighter. It must be above 1 unless
+            `largest` is given.
         largest: Maximum in seconds: larger durations are drawn again; unlimited by default.
 
     Raises:

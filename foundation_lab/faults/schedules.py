@@ -186,7 +186,7 @@ class Recurring(When, frozen=True, kw_only=True):
 
     Attributes:
         times: Maximum number of occurrences; unlimited by default.
-        until: Time in seconds from which on no occurrence starts; unlimited by default.
+        until: No occurrence starts at or after this time, in seconds; by default there is no end.
     """
 
     times: Whole | None = None
@@ -265,7 +265,7 @@ class Poisson(Recurring, frozen=True, kw_only=True):
 
     Attributes:
         rate: Mean number of occurrences per second.
-        start: Time in seconds from which on occurrences can start.
+        start: Earliest time in seconds at which an occurrence can start.
 
     Examples:
         >>> from foundation_lab import Backend, Outage, Poisson, Simulation, inject

@@ -38,8 +38,7 @@ class Fallback(CountingService):
         call: Makes an alternative call: returns a generator, an event or a plain value. Its error
             is raised in the caller.
         on: Errors that lead to the alternative answer, including their subtypes; by default every
-            failure of the simulated world. In Python: exception types, or a predicate on the
-            exception.
+            simulated failure. In Python: exception types, or a predicate on the exception.
 
     Examples:
         >>> from foundation_lab import Backend, Fallback, Simulation

@@ -51,7 +51,7 @@ class ResourceManager(Service):
     Args:
         sim: The simulation.
         name: Name of the resource manager.
-        limits: Number of tokens by resource.
+        limits: The number of tokens of each resource, by its name.
 
     Raises:
         ValueError: A limit is not a whole number of at least 1.

@@ -68,8 +68,8 @@ class ClosedLoop(Sender):
         stages: Rows of [seconds, users]: the number of users changes linearly to `users` over that
             many seconds, or at once if the seconds are 0.
         node: Simulated node that the requests run on.
-        attributes: Labels of the requests, for `what_changed` and `with_attributes`: for each name,
-            a text, or weights by text from which each request draws one.
+        attributes: Labels of the requests, for `what_changed` and `with_attributes`: each name maps
+            to a value, or to a weight for each of several values, of which each request draws one.
 
     Raises:
         ValueError: A workload of this name exists, or a number is out of range.

@@ -55,8 +55,8 @@ class Sessions(Workload):
             its own.
         max_failures: Total number of failed requests at which a user gives up; null for never.
         node: Simulated node that the requests run on.
-        attributes: Labels of the requests, for `what_changed` and `with_attributes`: for each name,
-            a text, or weights by text from which each request draws one.
+        attributes: Labels of the requests, for `what_changed` and `with_attributes`: each name maps
+            to a value, or to a weight for each of several values, of which each request draws one.
 
     Raises:
         ValueError: A workload of this name exists, there are no steps, or `max_failures` is not a

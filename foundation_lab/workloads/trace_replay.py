@@ -66,7 +66,7 @@ class TraceReplay(Workload):
         origin: Recorded time in seconds at which the replay starts; by default that of the first
             request.
         speed: Factor by which the replay is faster than the recording.
-        repeat: Number of rounds; null for no end.
+        repeat: Number of rounds (replays of the whole trace); null for no end.
         period: Recorded seconds from the start of one round to the next. By default, the next round
             starts one mean gap after the last request.
         node: Simulated node that the requests run on.
@@ -77,8 +77,8 @@ class TraceReplay(Workload):
         bootstrap: Block length for resampling the trace, in recorded seconds. Each block is
             replaced by a random nearby block, so that each seed gives different traffic with
             similar bursts. By default the trace is not resampled.
-        attributes: Labels of the requests, for `what_changed` and `with_attributes`: for each name,
-            a text, or weights by text from which each request draws one.
+        attributes: Labels of the requests, for `what_changed` and `with_attributes`: each name maps
+            to a value, or to a weight for each of several values, of which each request draws one.
 
     Raises:
         ValueError: A workload of this name exists, there are no rows, a time is not a number or is

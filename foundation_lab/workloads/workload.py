@@ -50,8 +50,8 @@ class Workload(Sender):
         node: Simulated node that the requests run on.
         max_in_flight: Maximum number of concurrent requests; unlimited by default. Others wait at
             the client, first come, first served, and the wait is part of their latency.
-        attributes: Labels of the requests, for `what_changed` and `with_attributes`: for each name,
-            a text, or weights by text from which each request draws one.
+        attributes: Labels of the requests, for `what_changed` and `with_attributes`: each name maps
+            to a value, or to a weight for each of several values, of which each request draws one.
 
     Raises:
         ValueError: A workload of this name exists (the two would share a random stream), or
@@ -285,8 +285,8 @@ class PacedUsers(Workload):
         pinned: Whether request k uses connection k modulo `connections`, as in wrk2, where each
             connection has its own schedule. Otherwise it uses the first free one.
         node: Simulated node that the requests run on.
-        attributes: Labels of the requests, for `what_changed` and `with_attributes`: for each name,
-            a text, or weights by text from which each request draws one.
+        attributes: Labels of the requests, for `what_changed` and `with_attributes`: each name maps
+            to a value, or to a weight for each of several values, of which each request draws one.
 
     Raises:
         ValueError: A workload of this name exists, or `connections` is not a whole number from 1.

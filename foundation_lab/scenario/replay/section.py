@@ -40,9 +40,11 @@ class ReplaySpec(WorkloadSection, of=TraceReplay, without=("rows", "origin", "pe
     recording: FileName | None = None
     """Folder of a recording or file of telemetry, relative to the scenario file."""
     call: Call | None = None
-    """Services that all requests pass through; by default each goes where it went before."""
+    """Services that all requests pass through; by default each goes where it went when it was
+    recorded."""
     through: list[Name] | None = None
-    """Policies in front of the recorded endpoints, outermost first; instead of `call`."""
+    """Services, such as a retry, that each request passes through before it reaches its recorded
+    endpoint, outermost first. Give either this key or `call`."""
     client: str | None = None
     """The recorded client whose requests are replayed; all by default."""
     from_: Instant | None = Field(default=None, alias="from")
@@ -55,11 +57,13 @@ class ReplaySpec(WorkloadSection, of=TraceReplay, without=("rows", "origin", "pe
     A simulated recording supplies the keys that its caches, rate limiters and queues saw.
     """
     service_times: bool | dict[Name, str] = True
-    """Whether backends take the recorded times of their namesakes; or the source of each."""
+    """Whether each backend uses the service times that were recorded under its name. If the names
+    differ, map each backend to its name in the recording, as in `{db: postgres}`."""
     skip_unknown: bool = False
     """Whether to leave out requests to endpoints that the scenario lacks."""
     spread: bool = True
-    """Whether arrivals from a coarse clock, such as whole seconds, get times within its ticks."""
+    """Whether arrivals with coarse times, such as whole seconds, are spread within each second (or
+    other tick of the clock), so that they do not come in bursts."""
     requests: str | None = None
     """The requests as JSON, which replace `recording` when the file is loaded."""
 

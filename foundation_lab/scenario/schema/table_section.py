@@ -107,7 +107,8 @@ class TimesSection(TableSection):
     time_zone: str | None = None
     """Time zone of times without one, such as `Europe/Berlin`; by default UTC."""
     spread: bool = True
-    """Whether arrivals from a coarse clock, such as whole seconds, get times within its ticks."""
+    """Whether arrivals with coarse times, such as whole seconds, are spread within each second (or
+    other tick of the clock), so that they do not come in bursts."""
 
     @field_validator("time_zone")
     @classmethod

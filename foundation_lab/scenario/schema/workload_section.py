@@ -86,7 +86,8 @@ class WorkloadSection(Derived):
     node: Name = DEFAULT_NODE
     """Simulated node that the requests run on."""
     keys: AnyKeys | None = None
-    """Distribution of the request keys, for caches, rate limiters and load balancers."""
+    """Distribution of the request keys, for caches, rate limiters and load balancers: `{kind:
+    uniform, count: 100}`, or `{kind: zipf, count: 100, exponent: 1}` for a few popular keys."""
     priority: Annotated[int, Field(ge=-(10**9), le=10**9)] | None = None
     """Priority for queues and load shedders that support it; smaller numbers are more urgent."""
     deadline: PositiveSeconds | None = None

@@ -101,7 +101,7 @@ class RecordedArrivals(TableSection):
     file: FileName
     """The table of requests that `foundation-lab learn` wrote."""
     endpoint: str
-    """The endpoint in the table."""
+    """The endpoint whose requests are taken from the table."""
     period: PositiveSeconds | None = None
     """Seconds after which the arrivals begin again; by default they happen once."""
 

@@ -78,7 +78,7 @@ def name_of(spec: AnyAlgorithm) -> str:
 
 
 class OutlierSpec(Derived, of=classes.OutlierDetector, without=("failure_on",)):
-    """Outlier detection by Envoy's rules: hosts unlike the others leave the rotation for a time."""
+    """Outlier detection as in Envoy: a host that fails too often is ejected for a time."""
 
     @model_validator(mode="after")
     def _ejection_times_are_ordered(self) -> Self:
@@ -105,7 +105,9 @@ class BalancingSection(
     """Base class of services that distribute requests among several hosts."""
 
     algorithm: AnyAlgorithm = "round_robin"
-    """Algorithm that selects the host of a request: a name, or a mapping with options."""
+    """Algorithm that selects the host of a request: `round_robin`, `random`, `weighted`,
+    `least_loaded`, `power_of_two`, `peak_ewma`, `consistent_hash` or `maglev`. To give options to
+    one of the last three, write a mapping with its name as `kind`."""
     outliers: OutlierSpec | None = None
 
     @model_validator(mode="after")

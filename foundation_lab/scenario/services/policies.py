@@ -67,7 +67,8 @@ class RetrySpec(ServiceSection, of=classes.Retry):
 
     backoff: AnyBackoff = EXPONENTIAL(kind="exponential", base=0.1, cap=10.0)
     jitter: Literal["none", "full", "equal"] | AnyJitter = "none"
-    """Random variation of the delay between attempts."""
+    """Random variation of the delay between attempts. `full` draws a time between 0 and the delay,
+    and `equal` between half of the delay and the delay."""
 
 
 # -- Circuit breakers ------------------------------------------------------------------------------
@@ -124,14 +125,14 @@ class CircuitBreakerSpec(ServiceSection, of=classes.CircuitBreaker, without=("co
     """Window whose share of failed or slow calls opens the breaker, instead of `failure_threshold`
     failures in a row."""
     reset_timeout: PositiveSeconds = 30.0
-    """Seconds from opening to half-open."""
+    """Seconds that the breaker stays open before it becomes half-open and allows trial calls."""
     reset_backoff: AnyBackoff | None = None
     """Backoff, in seconds, that replaces `reset_timeout` and grows with consecutive openings."""
     use_retry_after: bool = False
     """Whether the `retry_after` time of the error that opened the breaker, if it has one, replaces
     `reset_timeout`."""
     max_retry_after: PositiveSeconds | None = None
-    """Maximum of this `retry_after` time in seconds; unlimited by default."""
+    """Maximum open time in seconds that `use_retry_after` can set; unlimited by default."""
     reset_jitter: Literal["none", "full", "equal"] = "none"
 
     @model_validator(mode="before")

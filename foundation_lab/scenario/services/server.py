@@ -30,14 +30,17 @@ class ServerSpec(ServiceSection, of=classes.Server):
     """Serves requests to its endpoints, which work and call other services."""
 
     endpoints: Annotated[dict[Name, Steps], Field(min_length=1)]
-    """The steps of each endpoint, by name: a number is own work in seconds, a name is a call."""
+    """The steps of each endpoint, by its name. A step that is a number is the server's own work in
+    seconds, and a step that is a name calls that service."""
     pools: dict[Name, Many] = Field(default_factory=dict)
-    """Sizes of pools for `hold`, by name, that belong to this server; each replica has its own.
-    A request waits for a place without a time limit. Events name a pool `server:pool`."""
+    """The server's own pools, which steps can name in `hold`, and the size of each. Each replica
+    has its own pools. If a pool is exhausted, a request waits without a time limit. Events name a
+    pool `server:pool`."""
     stratify: dict[Name, Many] = Field(default_factory=dict)
-    """The size of a block of requests, by endpoint. In each block, the random values of `chance`,
-    `choose`, `error_rate` steps and `quantiles` are spread evenly, in random order, so runs differ
-    less. Blocks far shorter than a run shorten the queues of a busy server."""
+    """Makes runs differ less, by stratified sampling. For each endpoint, give a number of requests.
+    Each block of that many requests then gets a representative mix, in random order, of the results
+    of `chance`, `choose`, `error_rate` steps and `quantiles`. If the blocks are far shorter than
+    the run, the queues of a busy server come out too short."""
 
     @model_validator(mode="after")
     def _stratifies_endpoints(self) -> Self:

@@ -37,9 +37,11 @@ class EndpointStep(Section):
     work: Duration | None = None
     """Own work in seconds: a number or a distribution."""
     delay: Duration | None = None
-    """Seconds of waiting that faults of the server do not slow down, such as for the network."""
+    """Seconds of waiting, such as for the network. Faults of the server slow down `work`, but not
+    this wait."""
     call: Name | NonEmpty[Name] | None = None
-    """An endpoint or a service; or a list as in workloads, with the outermost service first."""
+    """The endpoint or service to call. A list names the services that the call passes through,
+    outermost first."""
     parallel: Annotated[list[Steps], Field(min_length=1)] | None = None
     """Steps or lists of steps that run at the same time; the first failure cancels the others."""
     choose: Annotated[list[Alternative], Field(min_length=1)] | None = None
@@ -51,11 +53,11 @@ class EndpointStep(Section):
     error_rate: Share | None = None
     """Probability that the request fails at this point."""
     hold: Name | None = None
-    """A pool or lock of which the request holds one place during `steps`: a name in the server's
-    `pools`, or a service such as a `connection_manager` or a `bulkhead`."""
+    """A pool or lock. The request takes one of its slots, and holds it while `steps` run. Give a
+    name in the server's `pools`, or a service such as a `connection_manager` or a `bulkhead`."""
     handover: Seconds = 0.0
-    """For `hold`: seconds that pass before `steps` if the request had to wait for its place, as
-    when a full pool must replace a connection. The place is in use during that time."""
+    """For `hold`: seconds that pass before `steps` if the request had to wait for its slot, as when
+    a full pool must replace a connection. The slot is in use during that time."""
     chance: Share = 1.0
     """Probability that a request takes the step."""
     repeat: Many = 1
@@ -67,8 +69,9 @@ class EndpointStep(Section):
     background: bool = False
     """Whether the request continues without waiting for the step."""
     correlation: Share = 0.0
-    """For `work` or `delay` of the kind `quantiles`: its correlation with a factor that all steps
-    of a client's request share, so that a slow request is slow throughout."""
+    """Makes a request that is slow in one step slow in the others, too. Each request of a client
+    draws one random number for all its steps, and this is the correlation of the step's time with
+    that number. It applies to `work` or `delay` of the kind `quantiles`."""
 
     @model_validator(mode="after")
     def _has_one_action(self) -> Self:
@@ -99,16 +102,17 @@ class Alternative(Section):
     weight: NotNegative = 1.0
     """Relative frequency of the alternative."""
     steps: Steps
-    """Its steps; [] for none."""
+    """The steps of the alternative; write [] if it does nothing."""
 
 
 class RecordedSpec(TableSection):
     """Recorded requests, which an endpoint repeats."""
 
     endpoint: str
-    """The endpoint in the table."""
+    """The endpoint whose requests are taken from the table."""
     calls: dict[str, Steps] = Field(default_factory=dict)
-    """The steps that stand for each call in the table; add retries or time limits here."""
+    """For each call that the table names, the steps that make this call. Add retries or time limits
+    here."""
     requests: str | None = None
     """The requests as JSON text; filled in from `file`."""
 

@@ -32,7 +32,8 @@ class ChildSpec(Section):
     """Seconds for an orderly stop before the child is killed; by default 5, and infinity for a
     supervisor."""
     significant: bool = False
-    """Whether the end of this child can shut down the supervisor if no restart follows."""
+    """Whether the supervisor's `auto_shutdown` applies when this child ends and is not
+    restarted."""
 
     def build(self, service: Supervised) -> classes.Child:
         """Return the child specification for the supervisor."""

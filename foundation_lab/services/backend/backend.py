@@ -65,7 +65,7 @@ class Backend(QueueingResponder):
             out.
         warm_up: Slowdown after the start and after each restart; by default there is none.
         error_rate: Probability from 0 to 1 that a request fails after it was served.
-        abandoned: Treatment of a request whose caller gives up, because of a timeout or an
+        abandoned: What happens to a request whose caller gives up, because of a timeout or an
             interrupt. ``dropped``: the request leaves the queue or its slot at once, as if the
             cancellation reached the server. ``served``: the server does not notice and completes
             the request; each request then runs in its own process.

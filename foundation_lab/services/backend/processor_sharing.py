@@ -62,8 +62,8 @@ class ProcessorSharing(Backend):
             out.
         warm_up: Slowdown after the start and after each restart; by default there is none.
         error_rate: Probability from 0 to 1 that a request fails after it was served.
-        abandoned: Treatment of a request whose caller gives up: ``dropped`` at once, or ``served``
-            to the end.
+        abandoned: What happens to a request whose caller gives up: it is ``dropped`` at once, or
+            ``served`` to the end.
         health_interval: Seconds between health checks; by default there are none.
 
     Examples:

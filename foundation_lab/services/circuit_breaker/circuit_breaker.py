@@ -66,18 +66,19 @@ class CircuitBreaker(CountingService):
     Args:
         sim: The simulation.
         name: Name of the breaker; `service_id` in its events.
-        failure_threshold: Number of consecutive failures that opens the breaker; ignored if
-            `counting` is set.
+        failure_threshold: Number of consecutive failures that opens the breaker. It is ignored if
+            the breaker counts failures in a sliding window instead.
         counting: Sliding window whose failure and slow-call rates open the breaker: `CountWindow`
             or `TimeWindow`. By default, consecutive failures are counted.
-        slow_call_duration: Duration in seconds above which a counted call is slow, for the
-            slow-call rate of a window; by default no call is slow.
+        slow_call_duration: A call that takes longer than this many seconds counts as slow. A
+            sliding window can open the breaker if too many calls are slow. By default no call is
+            slow.
         reset_timeout: Seconds from opening to half-open, a backoff over consecutive openings, or a
             function of the `Opening`, such as `retry_after_or`.
         reset_jitter: Jitter of `reset_timeout`: ``none``, ``full`` or ``equal``.
         automatic_half_open: Whether the breaker becomes half-open when `reset_timeout` expires;
             otherwise the next call after that makes it half-open.
-        half_open_calls: Maximum number of probes while half-open.
+        half_open_calls: Maximum number of probes (trial calls) while the breaker is half-open.
         half_open_rule: ``every``: the breaker closes when all probes succeed and opens when one
             fails. ``rate``: the thresholds of the window apply to the probes.
         half_open_max_wait: Maximum seconds that the breaker stays half-open; then it opens again,

@@ -49,9 +49,9 @@ class AdaptiveLimiter(CallLimiter):
             again.
         max_wait: Maximum wait for a slot in seconds, first in, first out; 0 rejects a call at once
             if no slot is free, null (``None``) sets no limit. The wait does not count as latency.
-        drop_on: Errors that count as drops, including their subclasses; by default rejections and
-            timeouts, including timeouts of enclosing time limits. In Python: exception types, or a
-            predicate on the exception.
+        drop_on: Errors, including their subclasses, that count as drops, which the algorithm takes
+            as signs of overload. By default these are rejections and timeouts, including timeouts
+            of enclosing time limits. In Python: exception types, or a predicate on the exception.
 
     Examples:
         >>> from foundation_lab import AdaptiveLimiter, Backend, Simulation, VegasLimit, Workload

@@ -57,7 +57,7 @@ class ConcurrencyLimit(Protocol):
 
 
 class AIMDLimit:
-    """Additive increase, multiplicative decrease: + 1 per success, times `backoff` per drop.
+    """AIMD: adds 1 to the limit after a success, and multiplies it by `backoff` after a drop.
 
     The limit grows only if at least half of it was in use.
 
@@ -138,8 +138,8 @@ class VegasLimit:
         initial: Initial limit.
         most: Largest limit.
         smoothing: Weight of the new limit in the average of the old and the new one.
-        probe_multiplier: Maximum number of calls, as a multiple of the limit, between two
-            measurements of the shortest latency.
+        probe_multiplier: The shortest latency is measured anew after at most
+            ``probe_multiplier * limit`` calls.
 
     Examples:
         >>> from foundation_lab import Simulation, VegasLimit

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class WindowedLimit:
-    """Combines the calls of a time window into one sample for another limit.
+    """Passes the calls of each time window to another algorithm as a single sample.
 
     The sample has the calls' mean latency (or a percentile) and the maximum number of calls in
     flight. It is marked as dropped if any call was dropped. The initial window closes after one
@@ -34,7 +34,7 @@ class WindowedLimit:
     the mean to whole nanoseconds.
 
     Args:
-        inner: The limit that gets the samples.
+        inner: The algorithm that gets the samples and sets the limit.
         least: Shortest window in seconds.
         most: Longest window in seconds.
         size: Minimum number of calls in a window.

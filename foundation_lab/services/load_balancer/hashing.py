@@ -109,7 +109,7 @@ class Ring:
 
 
 class ConsistentHash(Algorithm):
-    """Picks the host whose point on the ring follows the key.
+    """Sends the same key to the same host: the one that follows the key on a hash ring.
 
     Requests without a key get a random position. Hosts out of rotation are not on the ring, so only
     their keys move to other hosts.

@@ -68,8 +68,8 @@ class LoadBalancer(Service):
             its full value.
         outliers: Ejects hosts whose requests fail too often; by default, no host is ejected for
             that. In Python: an `OutlierDetector`, to which the balancer adds its hosts.
-        panic_threshold: Minimum share of hosts in rotation, 0 to 1. Below it, requests go to all
-            hosts; 0 disables this.
+        panic_threshold: If less than this share of the hosts (0 to 1) is in rotation, requests go
+            to all hosts, including those that were ejected. 0 turns this off.
         health_check_interval: Seconds between two health checks of each host; no checks by default.
             A check takes no time and fails if the host is down or in an outage. Checks never stop,
             so the run needs an end.

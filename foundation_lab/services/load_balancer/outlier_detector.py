@@ -64,15 +64,16 @@ class OutlierDetector(Service):
         hosts: Names of the hosts; `add` and `remove` change them later. A `LoadBalancer` with this
             detector adds and removes its own hosts.
         consecutive_failures: Number of consecutive failures that eject a host.
-        interval: Seconds between two sweeps, which compare success rates and readmit hosts.
+        interval: Seconds between two sweeps. A sweep compares the success rates of the hosts, and
+            readmits hosts whose ejection has ended.
         base_ejection_time: Minimum duration of the first ejection in seconds.
         max_ejection_time: Maximum duration of an ejection in seconds, plus the wait for the next
             sweep.
         max_ejected: Maximum share of hosts out of rotation, 0 to 1; one host may always be ejected.
         stdev_factor: Number of standard deviations below the mean at which a success rate is too
             low.
-        minimum_hosts: Minimum number of hosts with `request_volume` calls for a comparison of
-            success rates.
+        minimum_hosts: Success rates are compared only if at least this many hosts had
+            `request_volume` calls or more.
         request_volume: Minimum number of calls per interval for a host to be compared.
         failure_on: Errors that count as failures: exception types, or a predicate on the exception;
             by default `Simulation.failures`. Calls that end with other errors are not counted.

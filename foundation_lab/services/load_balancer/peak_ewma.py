@@ -73,7 +73,7 @@ def cost(latency: float, active: int) -> float:
 
 
 class PeakEwma(PowerOfTwo):
-    """Picks the cheaper of two random hosts, by latency * (active requests + 1).
+    """Of two random hosts, picks the one with the lower latency * (active requests + 1).
 
     A latency above a host's estimate replaces the estimate at once. A lower one is averaged in with
     the weight ``1 - exp(-t / decay_time)``, where t is the seconds since the last update. Each

@@ -81,7 +81,7 @@ class RateMeter:
     Args:
         start: Virtual time in seconds, rounded down to a whole second, at which measuring begins.
         smoothing: Weight of the newest measurement in the moving average of the rate.
-        bucket: Length of a measurement in seconds.
+        bucket: Length in seconds of the intervals in which the rate is measured.
     """
 
     @converts_arguments

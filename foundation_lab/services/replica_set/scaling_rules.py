@@ -75,8 +75,9 @@ class ScalingRules(msgspec.Struct, frozen=True):
     Attributes:
         policies: Limits on the change; the one that allows the largest change applies. Without any,
             the number of replicas does not change in this direction.
-        stabilisation: Seconds for which each recommended number of replicas stays valid. Scaling
-            down stops at the highest valid recommendation, and scaling up stops at the lowest.
+        stabilisation: Seconds for which the autoscaler remembers the numbers of replicas that it
+            computed. It scales down only as far as the highest of them, and up only as far as the
+            lowest.
 
     Examples:
         >>> from foundation_lab import Autoscaler, Backend, ReplicaSet, ScalingPolicy, ScalingRules

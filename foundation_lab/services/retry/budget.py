@@ -301,7 +301,8 @@ class AdaptiveThrottle:
     The probability is ``max(0, (attempts - k * accepted) / (attempts + 1))``.
 
     Args:
-        k: Ratio of all attempts to accepted ones above which attempts are rejected; at least 1.
+        k: The throttle begins to reject attempts when there are more than `k` times as many
+            attempts as the server accepted. At least 1.
         window: Period in seconds over which attempts are counted.
         label: Name of the budget in events.
 

@@ -73,8 +73,8 @@ class Retry(CountingService):
             it.
         use_retry_after: Whether to wait at least for the `retry_after` of the error, which open
             circuit breakers and rate limiters set; `max_delay` does not shorten it.
-        retry_on: Errors to retry, including their subtypes; by default every failure of the
-            simulated world. In Python: exception types, or a predicate on the exception.
+        retry_on: Errors to retry, including their subtypes; by default every simulated failure. In
+            Python: exception types, or a predicate on the exception.
         never_on: Errors that are not retried, even if `retry_on` includes them.
         retry_if_result: Predicate on the returned value; if true, the call is retried. After the
             last attempt the value is returned.

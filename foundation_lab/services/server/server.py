@@ -74,8 +74,8 @@ class Server(QueueingResponder):
             out.
         warm_up: Slowdown of own work after the start and each restart; by default there is none.
         error_rate: Probability from 0 to 1 that a request fails after it was served.
-        abandoned: Treatment of a request whose caller gives up. ``dropped``: it ends at once, and
-            so do its calls. ``served``: the server does not notice and completes it.
+        abandoned: What happens to a request whose caller gives up. ``dropped``: it ends at once,
+            and so do its calls. ``served``: the server does not notice and completes it.
         health_interval: Seconds between health checks; by default there are none.
 
     Attributes:

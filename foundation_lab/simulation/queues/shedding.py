@@ -103,8 +103,8 @@ class CoDel(Shedding):
     Args:
         target: Acceptable persistent queue delay in seconds.
         interval: Seconds within which a burst should drain.
-        keep: No request is shed while at most this many are behind it; RFC 8289 keeps one packet of
-            full size.
+        keep: A request is shed only if more than this many requests wait behind it. RFC 8289
+            similarly keeps one packet of full size.
         order: Queue discipline that determines the order; by default first in, first out.
 
     Examples:
@@ -229,7 +229,8 @@ class DeadlineAware(Shedding):
     service time: with 0, an overloaded backend begins requests whose responses come too late.
 
     Args:
-        needs: Minimum service time of a request in seconds.
+        needs: Seconds that a request needs to be served. It is shed if less time than this is left
+            until its deadline.
         earliest_first: Whether to serve the earliest deadline first instead of the first arrival.
         order: Queue discipline that determines the order; by default first in, first out.
 
