@@ -30,8 +30,14 @@ MARKED_EXAMPLE = re.compile(
 EXAMPLES_SECTION = re.compile(r"^Examples?:\n((?:(?: .*)?\n)+)", re.MULTILINE)
 EVENTS_INTRODUCTION = """# Events
 
-Recordings store each name with the prefix `foundation.`; filters accept it with or without. Fields
-with a unit are measurements, the others are metadata. `foundation-lab events` prints the same list.
+These pages list the built-in events, with one page for each family. `foundation-lab events` prints
+the same list. To get the events of a run as a dataframe, pass a name or a family to
+`recording.frame`, as in `recording.frame("retry.backoff")`. A recording stores each name with the
+prefix `foundation.`, which you may leave out. The events of agents are in the family `mabeam`.
+
+A field with a unit in brackets is a measurement: `s` means seconds, `By` bytes, `1` a plain number,
+and `{time}` the unit of time of a SimPy model. The other fields are metadata, such as names and
+reasons. Each event also has the [fields that all events share](../../services/README.md#events).
 """
 
 

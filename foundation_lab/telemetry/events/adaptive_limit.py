@@ -33,7 +33,10 @@ class Permitted(Event, frozen=True):
 
 
 class Rejected(Event, frozen=True):
-    """A call was rejected: ``limit`` at once, ``timeout`` after `wait` seconds, or ``down``."""
+    """A call was rejected after waiting for `wait` seconds.
+
+    `reason` is ``limit`` (no slot was free), ``timeout`` (none became free in time) or ``down``.
+    """
 
     event_name: ClassVar[str] = "foundation.adaptive_limit.rejected"
     call_part: ClassVar = CALLS.whole("rejected", fields={"duration": "wait"}, since=2)
@@ -45,9 +48,9 @@ class Rejected(Event, frozen=True):
 
 
 class Changed(Event, frozen=True):
-    """The limit changed after a call with a round-trip time of `rtt` seconds.
+    """The limit changed from `previous` to `limit`, after a call that took `rtt` seconds.
 
-    It is emitted when the new limit applies, before the slot of the call is released.
+    The event is emitted before that call releases its slot.
     """
 
     event_name: ClassVar[str] = "foundation.adaptive_limit.changed"

@@ -77,7 +77,7 @@ class Escalated(Event, frozen=True):
 
 
 class Grouped(Event, frozen=True):
-    """A notification was about a group of alerts; its `Notified` event names the first one."""
+    """A notification covered several `alerts`; its ``alert.notified`` names only the first."""
 
     event_name: ClassVar[str] = "foundation.alert.grouped"
 

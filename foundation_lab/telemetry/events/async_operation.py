@@ -13,8 +13,7 @@ CALLS: Final = CallKind("async", "task")
 class Started(Event, frozen=True):
     """A background operation started.
 
-    It is emitted at the instant of the start. An operation in progress has no end with the same
-    `operation_id` yet.
+    It is in progress until a ``completed`` or ``failed`` event has the same `operation_id`.
     """
 
     event_name: ClassVar[str] = "foundation.async.started"

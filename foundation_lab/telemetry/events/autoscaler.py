@@ -10,9 +10,11 @@ from foundation_lab.telemetry.event import Count, Event, Label, Ratio
 
 
 class Evaluated(Event, frozen=True):
-    """An autoscaler evaluated its metric; `desired` is `recommended` after applying limits.
+    """An autoscaler computed from its metric how many replicas it needs.
 
-    `limited_by` is ``stabilisation``, ``policy``, ``minimum``, ``maximum`` or empty.
+    `recommended` is that number, and `desired` is the number after the limits on scaling.
+    `limited_by` names the limit that applied, if any: ``stabilisation``, ``policy``, ``minimum`` or
+    ``maximum``.
     """
 
     event_name: ClassVar[str] = "foundation.autoscaler.evaluated"

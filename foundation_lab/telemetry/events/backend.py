@@ -63,9 +63,9 @@ class Abandoned(Event, frozen=True):
 
 
 class HeldUp(Event, frozen=True):
-    """A fault delayed or lost a request or its answer, outside the backend.
+    """A fault delayed or lost a request or its answer on the way to or from the backend.
 
-    The caller waited for `duration` seconds, which are not part of `served`.
+    The caller waited for `duration` seconds, which ``backend.served`` does not include.
     """
 
     event_name: ClassVar[str] = "foundation.backend.held_up"

@@ -13,7 +13,7 @@ Refusal = Annotated[str, Metadata(("full", "timeout", "down"))]
 
 
 class Permitted(Event, frozen=True):
-    """A call was admitted after `wait` seconds; `in_use` slots include its own."""
+    """A call was admitted after `wait` seconds; `in_use` counts busy slots, including its own."""
 
     event_name: ClassVar[str] = "foundation.bulkhead.permitted"
     call_part: ClassVar = CALLS.start(wait="wait")
@@ -24,7 +24,10 @@ class Permitted(Event, frozen=True):
 
 
 class Rejected(Event, frozen=True):
-    """A call was rejected: ``full`` at once, ``timeout`` after `wait` seconds, or ``down``."""
+    """A call was rejected after waiting for `wait` seconds.
+
+    `reason` is ``full`` (no slot was free), ``timeout`` (none became free in time) or ``down``.
+    """
 
     event_name: ClassVar[str] = "foundation.bulkhead.rejected"
     call_part: ClassVar = CALLS.whole("rejected", fields={"duration": "wait"})

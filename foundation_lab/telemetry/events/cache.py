@@ -46,9 +46,9 @@ class Miss(Event, frozen=True):
 
 
 class Put(Event, frozen=True):
-    """A key was stored for `ttl` seconds; the cache now holds `size` keys.
+    """A key was stored for `ttl` seconds, by a load or by `put`; the cache holds `size` keys.
 
-    A load or `put` stored it. `ttl` includes the jitter. If `negative`, an error was stored.
+    `ttl` includes the jitter. If `negative` is true, the stored entry is an error.
     """
 
     event_name: ClassVar[str] = "foundation.cache.put"
@@ -61,9 +61,9 @@ class Put(Event, frozen=True):
 
 
 class Evicted(Event, frozen=True):
-    """A key was removed as ``expired``, ``invalidated``, ``flushed`` or the ``least_used``.
+    """A key was removed; `reason` is ``expired``, ``invalidated``, ``flushed`` or ``least_used``.
 
-    An eviction that makes room comes before the `put` that needs it.
+    If it makes room for another key, this event comes before that key's ``cache.put``.
     """
 
     event_name: ClassVar[str] = "foundation.cache.evicted"
@@ -75,7 +75,10 @@ class Evicted(Event, frozen=True):
 
 
 class Loaded(Event, frozen=True):
-    """A call that missed ended, after its own load or a shared one, with any outcome."""
+    """A call that missed the cache ended, with any outcome.
+
+    It loaded the value itself, or waited for the load of another call.
+    """
 
     event_name: ClassVar[str] = "foundation.cache.loaded"
     call_part: ClassVar = CALLS.end(since=2)

@@ -70,7 +70,8 @@ class CallTimeout(Event, frozen=True):
 class CallRejected(Event, frozen=True):
     """A circuit breaker rejected a call.
 
-    The call emits nothing else. `state` may also be ``down``.
+    The breaker emits no other event for this call. `state` is the breaker's state, or ``down`` if
+    it has crashed or stopped.
     """
 
     event_name: ClassVar[str] = "foundation.circuit_breaker.call_rejected"
@@ -103,7 +104,7 @@ class SlowCall(Event, frozen=True):
 
 
 class WouldOpen(Event, frozen=True):
-    """A circuit breaker in monitoring mode reached the condition that would open it."""
+    """A breaker in the state ``metrics_only`` reached the condition that would open it."""
 
     event_name: ClassVar[str] = "foundation.circuit_breaker.would_open"
 
@@ -114,8 +115,8 @@ class WouldOpen(Event, frozen=True):
 class StateChange(Event, frozen=True):
     """A circuit breaker changed its state.
 
-    It follows the end of the call that caused it, and comes before that call's `slow_call`. The
-    cause of ``half_open`` is the preceding opening.
+    If a call caused the change, this event comes after the call's success or failure, and before
+    its ``slow_call``. The `cause` of a change to ``half_open`` is the change to ``open`` before it.
     """
 
     event_name: ClassVar[str] = "foundation.circuit_breaker.state_change"

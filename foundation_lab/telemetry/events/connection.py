@@ -103,7 +103,10 @@ class PoolHealth(Event, frozen=True):
 
 
 class Opened(Event, frozen=True):
-    """A connection was opened after the creation of its pool, which took `duration` seconds."""
+    """A connection was opened, which took `duration` seconds.
+
+    Connections that are already open when the pool is created emit no such event.
+    """
 
     event_name: ClassVar[str] = "foundation.connection.opened"
 
@@ -128,9 +131,9 @@ class ConnectFailed(Event, frozen=True):
 class Evicted(Event, frozen=True):
     """A pool closed a connection that had been open for `age` seconds.
 
-    `reason` is ``overflow`` (returned while `size` were idle), ``max_lifetime``, ``recycled``,
-    ``idle_timeout``, ``invalid`` (found dead, or replaced by `invalidate_all`), ``resized`` or
-    ``drained``.
+    `reason` is ``overflow`` (it was returned while `size` connections were idle), ``max_lifetime``,
+    ``recycled``, ``idle_timeout``, ``invalid`` (it was found dead, or replaced because of
+    `invalidate_all`), ``resized`` or ``drained``.
     """
 
     event_name: ClassVar[str] = "foundation.connection.evicted"
@@ -142,9 +145,9 @@ class Evicted(Event, frozen=True):
 
 
 class LeakDetected(Event, frozen=True):
-    """A connection is checked out for longer than the leak threshold; it is not taken back.
+    """A connection has been checked out for longer than `leak_threshold`.
 
-    It is emitted once for each checkout.
+    The pool does not take it back, and reports each checkout only once.
     """
 
     event_name: ClassVar[str] = "foundation.connection.leak_detected"
@@ -175,7 +178,7 @@ class Draining(Event, frozen=True):
 
 
 class Refused(Event, frozen=True):
-    """A checkout failed after `duration` seconds, for another reason than its timeout."""
+    """A checkout failed after `duration` seconds, for a reason other than its timeout."""
 
     event_name: ClassVar[str] = "foundation.connection.refused"
     call_part: ClassVar = CALLS.whole()

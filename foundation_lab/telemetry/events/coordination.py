@@ -44,7 +44,7 @@ class Started(Event, frozen=True):
 
 
 class MessageSent(MessageFields, Event, frozen=True):
-    """A message was sent; `body` is the beginning of its content, `size` that of all of it."""
+    """A message was sent; `body` is the beginning of its content, and `size` is its full size."""
 
     event_name: ClassVar[str] = "foundation.mabeam.coordination.message_sent"
 
@@ -53,7 +53,10 @@ class MessageSent(MessageFields, Event, frozen=True):
 
 
 class MessageFalsified(MessageFields, Event, frozen=True):
-    """An agent that lies changed a message before sending it; `truth` begins the original body."""
+    """An agent that lies changed a message before sending it.
+
+    `truth` is the beginning of the original body.
+    """
 
     event_name: ClassVar[str] = "foundation.mabeam.coordination.message_falsified"
 
@@ -127,7 +130,7 @@ class Completed(Event, frozen=True):
 
 
 class Timeout(Event, frozen=True):
-    """A session timed out; a `failed` follows."""
+    """A session timed out; the event ``failed`` follows."""
 
     event_name: ClassVar[str] = "foundation.mabeam.coordination.timeout"
 

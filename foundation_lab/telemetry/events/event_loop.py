@@ -42,7 +42,10 @@ class Rejected(Event, frozen=True):
 
 
 class Abandoned(Event, frozen=True):
-    """The caller abandoned a request that was ``ready``, in ``cpu`` or in ``io``."""
+    """The caller abandoned a request.
+
+    `stage` is ``ready`` (it waited for a thread), ``cpu`` or ``io``.
+    """
 
     event_name: ClassVar[str] = "foundation.event_loop.abandoned"
     call_part: ClassVar = CALLS.whole("cancelled")
@@ -53,9 +56,9 @@ class Abandoned(Event, frozen=True):
 
 
 class Lagged(Event, frozen=True):
-    """A ready CPU burst started `lag` seconds late, which is at or above the threshold.
+    """A `Cpu` step waited `lag` seconds for a thread, which is `lag_threshold` or more.
 
-    `ready` is the number of steps that still wait.
+    `ready` is the number of steps that are still waiting.
     """
 
     event_name: ClassVar[str] = "foundation.event_loop.lagged"

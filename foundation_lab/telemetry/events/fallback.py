@@ -13,9 +13,9 @@ Source = Annotated[str, Metadata(("value", "function", "call"))]
 
 
 class Used(Event, frozen=True):
-    """A call failed and was replaced by a ``value``, a ``function`` of the error or a ``call``.
+    """A call failed, and gets a substitute from `source`: ``value``, ``function`` or ``call``.
 
-    It is emitted before the substitute is computed.
+    The event is emitted before the substitute is computed.
     """
 
     event_name: ClassVar[str] = "foundation.fallback.used"
@@ -26,7 +26,7 @@ class Used(Event, frozen=True):
 
 
 class Passed(Event, frozen=True):
-    """A call ended without a fallback: it succeeded, or failed with an error not covered."""
+    """A call needed no substitute, or failed with an error that the fallback does not replace."""
 
     event_name: ClassVar[str] = "foundation.fallback.passed"
 

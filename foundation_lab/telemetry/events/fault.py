@@ -10,7 +10,8 @@ from foundation_lab.telemetry.event import Details, Event, Label, Seconds
 class Injected(Event, frozen=True):
     """A fault started on a service, with these `parameters`.
 
-    `plan` is the id of the fault in the schedule; all its occurrences share it.
+    `fault_id` identifies this occurrence. `plan` is the id that `inject` returned, which all
+    occurrences of a repeating fault share.
     """
 
     event_name: ClassVar[str] = "foundation.fault.injected"
@@ -37,11 +38,11 @@ class Cleared(Event, frozen=True):
 
 
 class Struck(Event, frozen=True):
-    """A fault affected a request; emitted by the process of the request.
+    """A fault delayed, failed, dropped, slowed or stopped a request.
 
-    Each request that a fault delays, fails, drops, slows or stops emits it. An outage or a pause
-    affects the requests at the service and all that arrive during it; a crash affects only those at
-    the service. A loss of capacity emits none.
+    The process of the request emits the event. An outage or a pause strikes the requests that are
+    at the service, and all that arrive while it lasts. A crash strikes only those at the service. A
+    loss of capacity strikes no request.
     """
 
     event_name: ClassVar[str] = "foundation.fault.struck"

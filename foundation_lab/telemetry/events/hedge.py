@@ -11,9 +11,9 @@ CALLS: Final = CallKind("hedge", "wrapper", overlapping=True)
 
 
 class Started(Event, frozen=True):
-    """An attempt was sent in parallel to earlier ones; `total_attempts` is the maximum.
+    """An attempt started; `attempt` counts from 1, and `total_attempts` is the maximum.
 
-    Its class is `Hedge.AttemptStarted`.
+    The class of this event is `Hedge.AttemptStarted`.
     """
 
     event_name: ClassVar[str] = "foundation.hedge.started"
@@ -48,7 +48,10 @@ class Failed(Event, frozen=True):
 
 
 class Cancelled(Event, frozen=True):
-    """An attempt was cancelled, or ended at the same instant as the winner, after `duration`."""
+    """An attempt was cancelled after `duration` seconds.
+
+    An attempt that ends at the same instant as the winner also counts as cancelled.
+    """
 
     event_name: ClassVar[str] = "foundation.hedge.cancelled"
     call_part: ClassVar = CALLS.end("cancelled")
@@ -59,10 +62,7 @@ class Cancelled(Event, frozen=True):
 
 
 class BudgetExhausted(Event, frozen=True):
-    """The hedging budget allows no further attempt; `attempt` is the last one sent.
-
-    `attempt` is 0 if none was sent.
-    """
+    """The budget allows no further attempt; `attempt` is the last one sent, or 0 if none was."""
 
     event_name: ClassVar[str] = "foundation.hedge.budget_exhausted"
 

@@ -25,7 +25,7 @@ class Picked(Event, frozen=True):
 
 
 class Rejected(Event, frozen=True):
-    """A request was rejected: ``no_host`` is available, or the balancer is ``down``."""
+    """A request was rejected; `reason` is ``no_host`` (none is available) or ``down``."""
 
     event_name: ClassVar[str] = "foundation.load_balancer.rejected"
     call_part: ClassVar = CALLS.whole("rejected", since=2)
@@ -58,7 +58,10 @@ class Readmitted(Event, frozen=True):
 
 
 class PanicChanged(Event, frozen=True):
-    """Panic mode, in which all hosts are picked because too few are in rotation, began or ended."""
+    """Panic mode began or ended.
+
+    In panic mode too few hosts are in rotation, so the balancer picks from all hosts.
+    """
 
     event_name: ClassVar[str] = "foundation.load_balancer.panic_changed"
 

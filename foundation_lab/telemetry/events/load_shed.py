@@ -13,7 +13,7 @@ CALLS: Final = CallKind("load_shed", "wrapper")
 
 
 class Admitted(Event, frozen=True):
-    """A call was admitted after `wait` seconds; `in_use` slots include its own."""
+    """A call was admitted after `wait` seconds; `in_use` counts busy slots, including its own."""
 
     event_name: ClassVar[str] = "foundation.load_shed.admitted"
     call_part: ClassVar = CALLS.start(wait="wait")
@@ -25,7 +25,10 @@ class Admitted(Event, frozen=True):
 
 
 class Rejected(Event, frozen=True):
-    """A request was rejected on arrival: ``full``, ``priority``, ``deadline`` or ``down``."""
+    """A call was rejected on arrival.
+
+    `reason` is ``full``, ``priority``, ``deadline`` or ``down``.
+    """
 
     event_name: ClassVar[str] = "foundation.load_shed.rejected"
     call_part: ClassVar = CALLS.whole("rejected")

@@ -18,12 +18,14 @@ from foundation_lab.telemetry.event import (
 class Call(Event, frozen=True):
     """A request to a language model ended; `cost` is in US dollars.
 
-    `caller` is the node or agent of a framework that called, or else the same as `agent_id`.
-    `agent_id` is the `user` of the request, or else the agent with a mailbox, the caller, or the
-    task. `outcome` is ``ok``, ``rejected`` (status 429), ``error`` or ``cancelled`` (the caller
-    gave up). `reason` is the finish reason of an answer or the code of an error. `attempt` rises
-    while a caller repeats a request without success. `question` has the first 80 characters of the
-    last message, `answer` those of the answer or of the error message.
+    `caller` is the graph node or agent of the framework that made the request. If none is known, it
+    equals `agent_id`. `agent_id` is the first of these that is known: the request's `user`, the
+    name of the agent's mailbox, the caller, the name of the task.
+
+    `outcome` is ``ok``, ``rejected`` (status 429), ``error`` or ``cancelled`` (the caller gave up).
+    `reason` is the finish reason of an answer, or the code of an error. `attempt` rises while a
+    caller repeats a request without success. `question` has the first 80 characters of the last
+    message, and `answer` has those of the answer or of the error message.
     """
 
     event_name: ClassVar[str] = "foundation.model.call"

@@ -45,7 +45,7 @@ class Started(Event, frozen=True):
 
 
 class Finished(Event, frozen=True):
-    """A call over a link ended; `duration` includes both directions and the far end."""
+    """A call over a link ended; `duration` includes both directions and the called service."""
 
     event_name: ClassVar[str] = "foundation.network_link.finished"
     call_part: ClassVar = CALLS.end(since=2)

@@ -10,7 +10,7 @@ from foundation_lab.telemetry.event import Count, Event, Label, Seconds
 class Ejected(Event, frozen=True):
     """A host was taken out of rotation for at least `duration` seconds.
 
-    `ejected` is the number of ejected hosts, here and in the other events of the detector.
+    In all events of the detector, the field `ejected` is the number of ejected hosts.
     """
 
     event_name: ClassVar[str] = "foundation.outlier_detector.ejected"

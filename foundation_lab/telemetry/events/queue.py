@@ -37,7 +37,7 @@ Death = Annotated[str, Metadata(("rejected", "expired", "maxlen", "delivery_limi
 
 
 class Published(Event, frozen=True):
-    """A queue accepted a message after blocking its publisher for `wait` seconds."""
+    """A queue accepted a message; its publisher had to wait `wait` seconds for room."""
 
     event_name: ClassVar[str] = "foundation.queue.published"
     call_part: ClassVar = CALLS.whole(fields={"duration": "wait"}, since=2)
@@ -120,7 +120,7 @@ class Redelivered(Event, frozen=True):
 
 
 class Late(Event, frozen=True):
-    """A consumer responded after it had lost the message; the response was ignored."""
+    """A consumer answered a message that had been taken back from it; the answer was ignored."""
 
     event_name: ClassVar[str] = "foundation.queue.late"
     call_part: ClassVar = DELIVERIES.end("timeout", fields=_OF_CONSUMER, since=2)
@@ -160,7 +160,7 @@ class DeadLettered(Event, frozen=True):
 
 
 class Dropped(Event, frozen=True):
-    """A message was ``lost`` in a crash, or dropped because there is no dead-letter queue."""
+    """A message was lost in a crash, or was given up by a queue without a dead-letter queue."""
 
     event_name: ClassVar[str] = "foundation.queue.dropped"
 
@@ -190,9 +190,10 @@ class Resumed(Event, frozen=True):
 
 
 class RedriveStarted(Event, frozen=True):
-    """A redrive of dead letters started, to their original queues or to the queue `to`.
+    """A redrive began to move dead letters to their original queues, or to the queue `to`.
 
-    `messages` is their number, `rate` how many are moved per second; without it all move at once.
+    `messages` is their number, and `rate` is how many are moved per second. Without a rate, all
+    move at once.
     """
 
     event_name: ClassVar[str] = "foundation.queue.redrive_started"
@@ -206,7 +207,7 @@ class RedriveStarted(Event, frozen=True):
 class Redriven(Event, frozen=True):
     """A dead letter was moved to the queue `to`, where it counts as a new message.
 
-    It is the cause of the `published` or `full` that follows.
+    This event is the cause of the ``queue.published`` or ``queue.full`` that follows.
     """
 
     event_name: ClassVar[str] = "foundation.queue.redriven"
@@ -219,9 +220,10 @@ class Redriven(Event, frozen=True):
 
 
 class RedriveEnded(Event, frozen=True):
-    """A redrive is ``completed``, ``cancelled`` or ``failed``; `left` dead letters were not moved.
+    """A redrive ended with the `status` ``completed``, ``cancelled`` or ``failed``.
 
-    `reason` is ``no_source``, ``source_down``, ``destination_down`` or ``destination_full``.
+    `left` is the number of dead letters that it did not move. The `reason` of a failure is
+    ``no_source``, ``source_down``, ``destination_down`` or ``destination_full``.
     """
 
     event_name: ClassVar[str] = "foundation.queue.redrive_ended"
@@ -234,7 +236,7 @@ class RedriveEnded(Event, frozen=True):
 
 
 class Refused(Event, frozen=True):
-    """A message was not accepted: the queue is full or down, or its blocked publisher left."""
+    """A queue did not accept a message: it is full or down, or the publisher stopped waiting."""
 
     event_name: ClassVar[str] = "foundation.queue.refused"
     call_part: ClassVar = CALLS.whole(since=2)

@@ -20,7 +20,7 @@ CALLS: Final = CallKind("rate_limiter", "wrapper")
 class Allowed(Event, frozen=True):
     """A request got its permits; `remaining` permits are left for its key.
 
-    For a reservation, it is emitted when the cycle begins.
+    If the request reserved permits of a `CycleLimit`, the event is emitted when their cycle begins.
     """
 
     event_name: ClassVar[str] = "foundation.rate_limiter.allowed"
@@ -34,7 +34,8 @@ class Allowed(Event, frozen=True):
 class Denied(Event, frozen=True):
     """A request was denied for lack of permits; retry it after `retry_after` seconds.
 
-    `allow` or `call` was refused, or the `timeout` of `acquire` expired or would expire.
+    Either `allow` or `call` found too few permits, or they did not or could not come within the
+    time limit of the request.
     """
 
     event_name: ClassVar[str] = "foundation.rate_limiter.denied"

@@ -21,9 +21,10 @@ class Scaled(Event, frozen=True):
 
 
 class Started(Event, frozen=True):
-    """A new or crashed (``restart``) replica was started; it is not ready yet.
+    """A replica was started, but is not ready yet.
 
-    `reason` is ``begin``, ``scale``, ``deploy`` or ``restart: …``.
+    `reason` is ``begin``, ``scale`` or ``deploy`` for a new replica, and ``restart: …`` for one
+    that had crashed.
     """
 
     event_name: ClassVar[str] = "foundation.replica.started"
@@ -82,7 +83,11 @@ class DeployStarted(Event, frozen=True):
 
 
 class DeployFinished(Event, frozen=True):
-    """A deploy is ``complete``, was ``superseded`` by another, or ``cancelled`` by an exit."""
+    """A rolling deploy ended.
+
+    `reason` is ``complete``, ``superseded`` (another deploy began) or ``cancelled`` (the replica
+    set went down).
+    """
 
     event_name: ClassVar[str] = "foundation.replica.deploy_finished"
 

@@ -43,7 +43,7 @@ class Delayed(Event, frozen=True):
 class Finished(Event, frozen=True):
     """A request ended as ok, error, timeout, rejected or cancelled; `duration` is the latency.
 
-    Its time minus `duration` is the time of ``request.started``.
+    The request began `duration` seconds before this event, with ``request.started``.
     """
 
     event_name: ClassVar[str] = "foundation.request.finished"

@@ -40,9 +40,9 @@ class Released(Event, frozen=True):
 
 
 class Exhausted(Event, frozen=True):
-    """A resource has no free token.
+    """A resource has no free token, so a caller waits or is rejected.
 
-    The caller waits or is rejected. `waiting` includes it if it waits.
+    `waiting` counts the callers that wait, including this one if it does.
     """
 
     event_name: ClassVar[str] = "foundation.resource.exhausted"

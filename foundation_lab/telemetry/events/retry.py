@@ -80,7 +80,7 @@ class IgnoredError(Event, frozen=True):
 
 
 class BudgetExhausted(Event, frozen=True):
-    """The retry budget allows no further attempt; `attempt` is the last one made, from 0."""
+    """The budget allows no further attempt; `attempt` is the last one made, or 0 if none was."""
 
     event_name: ClassVar[str] = "foundation.retry.budget_exhausted"
 

@@ -31,9 +31,9 @@ class Called(Event, frozen=True):
 class Finished(Event, frozen=True):
     """A request to an endpoint ended, with any outcome.
 
-    It waited for a worker for `wait` seconds and held one for `busy` seconds. `work` is the time
-    of its own work, and `workers` the number of workers that the server was configured with; 0 if
-    it has no limit.
+    It waited `wait` seconds for a worker, and then held the worker for `busy` seconds. `work` is
+    the time of the server's own work on it. `workers` is the configured number of workers, or 0 if
+    there is no limit.
     """
 
     event_name: ClassVar[str] = "foundation.server.finished"
@@ -51,10 +51,11 @@ class Finished(Event, frozen=True):
 
 
 class Computed(Event, frozen=True):
-    """A step of own work ended on a server that has `cores` or serial work.
+    """A server that has `cores` or `serial` work finished one step of its own work.
 
-    It took `duration` seconds. Alone on a core, the work that was done would have taken `work`
-    seconds, `serial` of them holding the lock. `cores` is null if their number is not limited.
+    The step took `duration` seconds. With a core to itself, the same work would have taken `work`
+    seconds. `serial` is the part of `work` that only one request can do at a time. `cores` is null
+    if the number of cores is not limited.
     """
 
     event_name: ClassVar[str] = "foundation.server.computed"

@@ -8,7 +8,7 @@ from foundation_lab.telemetry.event import Count, Details, Event, HealthStatus, 
 
 
 class Started(Event, frozen=True):
-    """A service started and is ready; `pid` identifies this incarnation."""
+    """A service started and is ready; `pid` identifies it until it next stops or crashes."""
 
     event_name: ClassVar[str] = "foundation.service.started"
 
@@ -18,10 +18,7 @@ class Started(Event, frozen=True):
 
 
 class Stopped(Event, frozen=True):
-    """A service stopped.
-
-    It went down by `stop` or `kill`.
-    """
+    """A service went down, through `stop` or `kill`."""
 
     event_name: ClassVar[str] = "foundation.service.stopped"
 
@@ -44,7 +41,8 @@ class Restarted(Event, frozen=True):
 class HealthCheck(Event, frozen=True):
     """A service reported its health: ``healthy``, ``degraded``, ``unhealthy`` or ``unknown``.
 
-    Each call of `check_health` emits it, also those every `health_interval`.
+    Each call of `check_health` emits this event, including the periodic calls that
+    `health_interval` causes.
     """
 
     event_name: ClassVar[str] = "foundation.service.health_check"

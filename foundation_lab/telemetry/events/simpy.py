@@ -30,21 +30,25 @@ ModelTime = Annotated[float, Measurement("{time}")]
 
 
 class ResourceChanged(Event, frozen=True):
-    """A resource, store or container of a SimPy model changed.
+    """A resource, store or container of a SimPy model changed; `change` says how.
 
-    `change` is ``requested``, ``granted`` or ``withdrawn``, with the wait as `duration`; or
-    ``released`` or ``preempted``, with the time for which the slot was held. `action` is then
-    ``request``, ``put`` or ``get``, `owner` is the process that asked, and `request` numbers the
-    requests of the run from 1. ``returned`` undoes a withdrawal of the same instant: the request
-    has moved within its queue, or its process has asked again. ``merged`` undoes a new request,
-    which takes the place of one that its process withdraws. ``declined`` turns a grant into a
-    withdrawal: the process left in the same instant, before it learned of the grant.
+    Most changes concern a request. `action` is then ``request``, ``put`` or ``get``, `owner` is the
+    process that asked, and `request` numbers the requests of the run from 1. If the request was
+    ``requested``, ``granted`` or ``withdrawn``, `duration` is its wait so far. If it was
+    ``released`` or ``preempted``, `duration` is how long it held its slot.
 
-    The first change of a resource is ``created``, with its age as `duration` and its kind as
-    `action`. ``adjusted`` means that the model changed a capacity, a level or items. ``lost``
-    means that earlier changes were missed; `action` is ``level``, or ``all`` for requests, too.
+    Three changes correct an earlier one. ``returned`` undoes a withdrawal of the same instant,
+    because the request only moved within its queue, or its process asked again. ``merged`` undoes a
+    new request, because it only replaces one that its process withdraws. ``declined`` turns a grant
+    into a withdrawal, because the process left at the same instant, before it learned of the grant.
 
-    `level` (slots in use, items or amount), `waiting` and `capacity` hold after the change.
+    The first change of a resource is ``created``; `duration` is then its age, and `action` its
+    kind. ``adjusted`` means that the model changed a capacity, a level or the items. ``lost`` means
+    that earlier changes were missed: those of the level if `action` is ``level``, and also those of
+    requests if it is ``all``.
+
+    `level` (the slots in use, the items or the amount), `waiting` and `capacity` are the values
+    after the change.
     """
 
     event_name: ClassVar[str] = "foundation.simpy.resource"
@@ -86,7 +90,7 @@ class PriorityGiven(Event, frozen=True):
 
 
 class ProcessWaited(Event, frozen=True):
-    """A process waited until now for a plain event: no timeout, process, request, get or put."""
+    """A process ended its wait for a plain event (not a timeout, process, request, get or put)."""
 
     event_name: ClassVar[str] = "foundation.simpy.wait"
     added_in_revision: ClassVar[int] = 3

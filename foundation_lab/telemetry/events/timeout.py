@@ -35,7 +35,8 @@ class TimedOut(Event, frozen=True):
 class Finished(Event, frozen=True):
     """A call ended before its timeout, after `duration` seconds.
 
-    It had a result or an error, reached an outer limit, or its caller was interrupted.
+    It returned a result, raised an error, reached an enclosing time limit, or was interrupted
+    together with its caller.
     """
 
     event_name: ClassVar[str] = "foundation.timeout.finished"

@@ -22,7 +22,10 @@ class LoadChanged(Event, frozen=True):
 
 
 class UsersChanged(Event, frozen=True):
-    """A closed loop now has `users`; `leaving` others still wait for their last response."""
+    """The number of users of a closed loop changed to `users`.
+
+    `leaving` counts the users who were removed, but still wait for their last response.
+    """
 
     event_name: ClassVar[str] = "foundation.workload.users_changed"
 
@@ -42,7 +45,10 @@ class SessionStarted(Event, frozen=True):
 
 
 class SessionStep(Event, frozen=True):
-    """A step of a session, from 1; the next request with the same correlation id belongs to it."""
+    """A user began a step of a session; `step` counts from 1.
+
+    The request that the step makes has the same correlation id as this event.
+    """
 
     event_name: ClassVar[str] = "foundation.workload.session_step"
 
