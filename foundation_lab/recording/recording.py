@@ -322,6 +322,8 @@ class Recording:
 
         Without a coordinator, no event says that a session has failed. One that falls silent
         without a result has the error ``no_result``, the time of its last message, and no duration.
+        The silence must be longer than the session was active, and longer than any session of its
+        protocol needed for a result.
 
         Examples:
             >>> from foundation_lab import lab

@@ -39,7 +39,10 @@ class PublishingQueue(classes.Queue):
 
 
 class RepublishingConsumer(classes.Consumer):
-    """A consumer whose messages can return as new ones, which have the same correlation id."""
+    """A consumer whose messages can return as new ones, which have the same correlation id.
+
+    After 100 such rounds in which no time passes, the consumer pauses, so that time moves on.
+    """
 
     def _loop_key(self, message: Message) -> Hashable:
         return (message.correlation_id,)
