@@ -92,3 +92,9 @@ def test_key_that_several_kinds_share_is_described_once_and_named_by_each():
     assert "| `deadline` |" not in kinds
     assert kinds.count("`deadline`") == kinds.count("## kind:")
     assert "**required**" not in shared
+
+
+def test_values_of_keys_are_not_mistaken_for_seconds_names_or_alternatives():
+    assert "| `at_least` | number ≥ 0 |" in keys.page("objective")
+    assert "| `from` | seconds ≥ 0 or date and time |" in keys.page("workload")
+    assert "| `children` | list of (name or [child](child.md)) |" in keys.page("supervisor")

@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Any, get_args, get_origin
 from pydantic_core import PydanticUndefined
 
 from foundation_lab.scenario.model import Scenario
+from foundation_lab.scenario.replay.section import DATE
 from foundation_lab.scenario.schema.distributions import Duration
-from foundation_lab.scenario.schema.section import LENGTH_OF_TIME
+from foundation_lab.scenario.schema.section import LENGTH_OF_TIME, NAME
 from foundation_lab.scenario.sections.faults import LastingSection
 from foundation_lab.scenario.sections.objectives import ObjectiveSpec
 from foundation_lab.scenario.sections.workloads import OpenSpec, WorkloadSpec
@@ -83,12 +84,21 @@ TAGS = {
 Row = tuple[str, str, str, str]
 REQUIRED = "**required**"
 
+VALUES = {
+    (ObjectiveSpec, "at_least"): "number ≥ 0",
+    (ObjectiveSpec, "at_most"): "number ≥ 0",
+    (Scenario, "start"): "date and time",
+    (Scenario, "alerts"): "list of (mapping or file name)",
+}
+"""The values of the keys for which the JSON Schema alone would give a wrong description."""
+
 INDEX = """# Keys of scenario files
 
 [Scenario files](../../scenarios.md) explains the format. In the tables of keys:
 
 - The default "—" stands for `null`, which has the same effect as leaving the key out.
 - A value in *seconds* can also be written with a unit, such as `200ms` or `1h30m`.
+- A *duration* is either a number of seconds or a [distribution](duration.md).
 - A *mapping* is a section with keys of its own. A *mapping to* numbers, for example, has keys that
   you choose, and a number for each: `{db: 4, cache: 2}`.
 - A *simulated failure* is a `ServiceError`, a `ConnectionError` or a `TimeoutError`. Any other
@@ -150,7 +160,7 @@ def rows(model: type[Section]) -> Iterator[Row]:
         about = schema["properties"][written := field.alias or key]
         without = REQUIRED if field.is_required() else default(field)
         meaning = " ".join(about["description"].split())
-        yield f"`{written}`", value(about), without, meaning
+        yield f"`{written}`", VALUES.get((model, key)) or value(about), without, meaning
 
 
 def first_line(model: type[Section]) -> str:
@@ -166,7 +176,9 @@ def default(field: Any) -> str:
     if hasattr(given, "model_dump"):
         inner = given.model_dump(exclude_unset=True)
         return f"`{{{', '.join(f'{key}: {it}' for key, it in inner.items())}}}`"
-    return f"`{given:g}`" if isinstance(given, float) else f"`{json.dumps(given).strip(chr(34))}`"
+    return (
+        f"`{given:.10g}`" if isinstance(given, float) else f"`{json.dumps(given).strip(chr(34))}`"
+    )
 
 
 def value(about: dict[str, Any]) -> str:  # noqa: PLR0911  (one for each type)
@@ -195,11 +207,17 @@ def value(about: dict[str, Any]) -> str:  # noqa: PLR0911  (one for each type)
         return "[error](../../scenarios.md#values)" if is_error else _words(about["enum"])
     if about["type"] == "array":
         row = [value(each) for each in about.get("prefixItems", ())]
-        return f"[{', '.join(row)}]" if row else f"list of {value(about['items'])}"
+        return f"[{', '.join(row)}]" if row else f"list of {_entry(about['items'])}"
     if about["type"] == "object":
         entries = [*about.get("patternProperties", {}).values(), about.get("additionalProperties")]
-        return f"mapping to {value(entries[0])}"
+        return f"mapping to {_entry(entries[0])}"
     return _scalar(about)
+
+
+def _entry(about: dict[str, Any]) -> str:
+    """Return the value of an entry of a list or mapping, with any alternatives in parentheses."""
+    words = value(about)
+    return f"({words})" if "anyOf" in about and " or " in words else words
 
 
 def _file(name: str) -> str:
@@ -214,8 +232,9 @@ def _part(about: dict[str, Any]) -> str:
         return ""
     if names in NAMED:
         return NAMED[names]
-    is_short = names <= TAGS.keys() and len(names) < len(KINDS)
-    return " or ".join(TAGS[ref.rpartition("/")[2]] for ref in refs) if is_short else "mapping"
+    if names <= TAGS.keys() and len(names) < len(KINDS):
+        return "mapping of the kind " + " or ".join(TAGS[ref.rpartition("/")[2]] for ref in refs)
+    return "mapping"
 
 
 def _words(words: list[str]) -> str:
@@ -224,7 +243,8 @@ def _words(words: list[str]) -> str:
 
 def _scalar(about: dict[str, Any]) -> str:
     kinds = {"number": "number", "integer": "whole number", "boolean": "true or false"}
-    kinds |= {"string": "name" if "pattern" in about else "text", "null": "null"}
+    kinds |= {"string": "text", "null": "null"}
+    by_pattern = {LENGTH_OF_TIME: "seconds", NAME: "name", DATE: "date and time"}
     least, above = about.get("minimum"), about.get("exclusiveMinimum")
     most, below = about.get("maximum"), about.get("exclusiveMaximum")
     limits = [
@@ -235,6 +255,5 @@ def _scalar(about: dict[str, Any]) -> str:
     ]
     takes_units = isinstance(about["type"], list)
     kind = kinds["number" if takes_units else about["type"]]
-    if about.get("pattern") == LENGTH_OF_TIME:
-        kind = "seconds"
-    return " ".join([kind, ", ".join(limit for limit in limits if limit)]).strip()
+    kind = by_pattern.get(about.get("pattern", ""), kind)
+    return " ".join([kind, " and ".join(limit for limit in limits if limit)]).strip()

@@ -231,7 +231,8 @@ class Router:
     ) -> None:
         """Warn once for a rule whose alert would reach other notifiers as a ``warning``.
 
-        That was the severity of such a rule in an earlier release.
+        That was the severity of such a rule in an earlier release. There is no warning if the
+        routes come from an `alertmanager.yml`, or if one of them matches ``severity=""``.
         """
         if rule.name in self._warned or self._expects_no_severity:
             return

@@ -28,7 +28,8 @@ if TYPE_CHECKING:
     from foundation_lab.scenario.services.service import ServiceSection
     from foundation_lab.simulation.engine import Simulation
 
-Instant = Seconds | Annotated[str, Field(pattern=r"^\d{4}-\d\d-\d\d")]
+DATE = r"^\d{4}-\d\d-\d\d"
+Instant = Seconds | Annotated[str, Field(pattern=DATE)]
 
 
 class ReplaySpec(WorkloadSection, of=TraceReplay, without=("rows", "origin", "period")):

@@ -27,9 +27,11 @@ class ObjectiveSpec(Section):
     is the number of finished requests per second, whatever their outcome. `goodput` counts only the
     successful ones. All other metrics are latencies of successful requests."""
     at_least: Seconds | None = None
-    """Minimum, in the unit of the metric. An objective needs `at_least`, `at_most` or both."""
+    """Minimum of the metric. A latency is in seconds or has a unit, as in `200ms`. For the other
+    metrics, write a plain number, such as 0.99. An objective needs `at_least`, `at_most` or
+    both."""
     at_most: Seconds | None = None
-    """Maximum, in the unit of the metric."""
+    """Maximum of the metric, written like `at_least`."""
     from_: Seconds | None = Field(default=None, alias="from")
     """Only requests that finish at or after this time count; by default the start of the run."""
     until: PositiveSeconds | None = None
