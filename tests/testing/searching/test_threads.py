@@ -181,7 +181,7 @@ from foundation_lab.virtual_runtime import originals
 def test_it():
     stock, lock = Stock(), originals.new_lock()
     in_threads(stock.sell, stock.sell)
-    in_threads(*[lock.acquire] * stock.sold)
+    in_threads(*[lambda: originals.acquire_really(lock)] * stock.sold)
 """
     result = run(pytester, STOCK, tests, options=["--lab-search", "--lab-wall-limit=1"])
 
