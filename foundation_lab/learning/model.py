@@ -431,7 +431,7 @@ class Model:
     def _list_remedies(self) -> list[str]:
         """Return the edits that remove what all seeds have in common with the recording."""
         if self.form == "exact":
-            return ["use the readable form"]
+            return ["use the readable form", "follow the remark on this in its file"]
         services = self._sections["services"].values()
         workloads = self._system.load(None).values()
         remedies = []
