@@ -25,8 +25,8 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.event import Event
 
 FROM_PUBLISHING: Final = (
-    "Jobs are timed from publishing to their end; the times of a server include failed jobs, "
-    "but not a delay before its call."
+    "Jobs are timed from publishing to their end. For a server that is called in the background, "
+    "failed jobs count too, and a delay before the call does not."
 )
 
 

@@ -85,7 +85,8 @@ def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> li
             listed = ", ".join(low[:_MOST_LISTED]) + (", ..." if low[_MOST_LISTED:] else "")
             cautions.append(
                 f"Of the requests for {resource}, only {listed} were granted; the others gave up "
-                f"or still wait, and are missing from its waits. Limit {resource}{_SHARE}, too."
+                "or still wait, and are missing from its waiting times. Set a limit on "
+                f"{resource}{_SHARE}, too."
             )
     return cautions
 

@@ -184,14 +184,14 @@ class Found:
 
 def _range_text(name: str, faster: Any, slower: Any) -> str:
     if faster is None:
-        return "No value is enough even at the better end of the model's error."
+        return "No value is enough, even if the services are as fast as the model's error allows."
     if slower is None:
         values = f"{as_text(faster)} to beyond the last value"
     elif faster == slower:
         values = f"still {as_text(faster)}"
     else:
         values = f"{as_text(faster)} to {as_text(slower)}"
-    return f"With the error of the model, the answer for {name} is {values}."
+    return f"Allowing for the error of the model, the answer for {name} is {values}."
 
 
 def find(

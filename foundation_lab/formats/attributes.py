@@ -166,11 +166,18 @@ class AttributeFilter:
         """What was kept and what was left out, for the user."""
         headings = {
             "kept": "attributes kept",
-            "private": "left out as addresses, cookies or credentials (keep_fields keeps them)",
-            "detail": "left out as measurements or free text (keep_fields keeps them)",
-            "content": "left out as prompts and answers (keep_fields keeps them)",
+            "private": (
+                "left out as addresses, cookies or credentials (name them in keep_fields to keep "
+                "them)"
+            ),
+            "detail": (
+                "left out as measurements or free text (name them in keep_fields to keep them)"
+            ),
+            "content": "left out as prompts and answers (name them in keep_fields to keep them)",
             "dropped": "left out by drop_fields",
-            "surplus": "left out as there are too many fields (keep_fields keeps them)",
+            "surplus": (
+                "left out as there are too many fields (name them in keep_fields to keep them)"
+            ),
         }
         notes = []
         for verdict, heading in headings.items():

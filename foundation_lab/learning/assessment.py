@@ -81,9 +81,10 @@ def _misses(row: dict[str, Any], tolerance: Tolerance) -> Iterator[Misfit]:
         recorded, modelled = texts
         text = (
             f"The model misses its own recording: the {figure} of {row['endpoint']} is {modelled} "
-            f"in the model, but was {recorded}. Expect forecasts that are too "
-            f"{'good' if is_too_good else 'bad'}; their ranges are widened. Compare the model's "
-            "workers and pools with the real ones, or learn from a period without an incident."
+            f"in the model, but was {recorded} in the traces. Expect forecasts that are too "
+            f"{'optimistic' if is_too_good else 'pessimistic'}; their ranges are widened to allow "
+            "for this. Compare the model's workers and pools with the real ones, or learn from a "
+            "period without an incident."
         )
         return Misfit(round(factor, 2), text)
 

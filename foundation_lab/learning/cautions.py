@@ -48,12 +48,14 @@ so many requests, chance hardly explains that."""
 
 _ASSUMPTIONS: Final = {
     "served": (
-        "These services are assumed to complete abandoned requests: {}. If one cancels them, as Go "
-        "servers can, forecasts are too bad; set abandoned: dropped."
+        "These services are assumed to complete a request even after its caller has given up: {}. "
+        "If one of them cancels such requests, as Go servers can, forecasts are too pessimistic; "
+        "set `abandoned: dropped` for that service."
     ),
     "dropped": (
-        "These gRPC services are assumed to drop abandoned requests: {}. If one completes them, "
-        "forecasts are too good; set abandoned: served."
+        "These gRPC services are assumed to drop a request when its caller gives up: {}. If one "
+        "of them completes such requests, forecasts are too optimistic; set `abandoned: served` "
+        "for that service."
     ),
 }
 
@@ -94,9 +96,9 @@ def check_sample(sample: System, whole: System) -> Iterator[dict[str, Any]]:
         if has_other_p95 or has_other_errors:
             text = (
                 f"The sampled periods are not typical of {target}: p95 is "
-                f"{duration_text(sampled_p95)} and {share_text(sampled_errors)} fail, but "
-                f"{duration_text(real_p95)} and {share_text(real_errors)} in all requests. "
-                "Learn from a period without an incident, or raise max_requests."
+                f"{duration_text(sampled_p95)} and {share_text(sampled_errors)} fail in the "
+                f"sample, compared with {duration_text(real_p95)} and {share_text(real_errors)} in "
+                "all requests. Learn from a period without an incident, or raise max_requests."
             )
             yield {"when": "always", "text": text}
             return
@@ -202,7 +204,9 @@ def _collect_fixed_times(system: System) -> dict[str, list[tuple[int, int]]]:
             own.append((trace, sum(plan.works)))
             for call in plan.request.calls:
                 if call.holds is None and call.has_span and call.is_timed_by_caller:
-                    times[f"the way to {call.service}"].append((trace, _time_in_transit(call)))
+                    times[f"the transit time to {call.service}"].append(
+                        (trace, _time_in_transit(call))
+                    )
     return {name: rows for name, rows in times.items() if rows}
 
 
@@ -238,9 +242,9 @@ def _excess_when_busy(times: Numbers, recent_arrivals: Numbers) -> float:
 def _check_growing_times(system: System) -> Iterator[dict[str, Any]]:
     if names := find_growing_times(system):
         text = (
-            f"In busy moments, these times were longer: {_join_names(names, '; ')}. "
-            "The model treats them as fixed and lacks the queue behind them, so its forecasts for "
-            "more load are too good."
+            f"In busy moments, these times were longer: {_join_names(names, '; ')}. The model "
+            "treats them as fixed and lacks the queue that causes this, so its forecasts for more "
+            "load are too optimistic."
         )
         yield {"when": "busier", "text": text}
 
@@ -254,24 +258,32 @@ def _check_workers(system: System, deciding: list[str]) -> Iterator[dict[str, An
     for name in list_fixed_waits(system):
         text = (
             f"Calls took long to reach {name}, but the sample does not show whether they waited in "
-            "a queue. The model repeats these times, so it takes no workers there, and forecasts "
-            "for more load may be too good; learn from more traces."
+            "a queue. The model repeats these delays as they are, so you cannot set the workers of "
+            "this service, and forecasts for more load may be too optimistic. Learn from more "
+            "traces."
         )
         yield {"service": name, "when": "always", "text": text}
     for name in deciding:
         path = ".".join((*system.server_path(name), "workers"))
         if name in unknown:
             text = (
-                f"The traces do not show the workers of {name}, so the model has no limit there. "
-                f"If there is one, forecasts for more load are too good; enter it as {path}."
+                f"The traces do not show how many workers {name} has, so the model has no limit "
+                "there. If the real service has a limit, forecasts for more load are too "
+                f"optimistic; enter it as {path}."
             )
             yield {"service": name, "when": "busier", "unless": path, "text": text}
         elif system.workers[name].basis == "estimated":
-            text = f"The workers of {name} were estimated; compare {path} with the real number."
+            text = (
+                f"The number of workers of {name} was estimated; compare {path} with the real "
+                "number."
+            )
             yield {"service": name, "when": "busier", "text": text}
     named = set(deciding)
     if others := [name for name in unknown if name not in named]:
-        text = f"These less busy services showed no limit of workers: {_join_names(others, ', ')}."
+        text = (
+            "The traces do not show how many workers these less busy services have: "
+            f"{_join_names(others, ', ')}."
+        )
         yield {"when": "busier", "text": text}
 
 
@@ -280,7 +292,7 @@ def _check_pools(system: System) -> Iterator[dict[str, Any]]:
         if pool.size is None:
             text = (
                 f"The traces do not show the size of {name}. Unless you have entered it, the pool "
-                "is never full in the model, and forecasts for more load may be too good."
+                "is never full in the model, and forecasts for more load may be too optimistic."
             )
             yield {"service": pool.service, "when": "busier", "text": text}
 
@@ -288,8 +300,9 @@ def _check_pools(system: System) -> Iterator[dict[str, Any]]:
 def _check_cores(system: System) -> Iterator[dict[str, Any]]:
     for name, (key, _) in system.contention.items():
         text = (
-            f"`{key}` of {name} is an estimate, which lacks computation outside of spans. Near "
-            "full use of its cores, a small error there changes the latency a lot."
+            f"`{key}` of {name} is an estimate, which leaves out any computation outside of spans. "
+            "When the cores are nearly fully used, a small error in this estimate changes the "
+            "latency a lot."
         )
         yield {"service": name, "when": "busier", "text": text}
 
@@ -299,16 +312,18 @@ def _check_load(system: System) -> Iterator[dict[str, Any]]:
     if quality.sample_rate < 1:
         text = (
             "A sample of traces shows neither pools, locks and shared cores, nor a queue in front "
-            "of the entry, so forecasts for more load may be too good. A few minutes of complete "
-            "traces show them."
+            "of the first service, so forecasts for more load may be too optimistic. A few minutes "
+            "of complete traces would show them."
         )
         yield {"when": "busier", "text": text}
     if system.bursts is not None:
         name = system.bursts.service
         text = (
-            f"The bursts of the load were inferred from the sample's waits for {name}, with "
+            "The bursts of the load were inferred from how long the sampled requests waited for "
+            f"{name}, assuming that it has "
             f"{count_text(system.workers[name].number or 0, 'worker')}. If it really has more, "
-            "forecasts with the real number are too good; if fewer, too bad."
+            "forecasts with the real number are too optimistic; if it has fewer, they are too "
+            "pessimistic."
         )
         yield {"when": "always", "text": text}
     roots = [each for own in system.entries.values() for each in own]
@@ -316,8 +331,8 @@ def _check_load(system: System) -> Iterator[dict[str, Any]]:
     if quality.allows_counting and is_closed_loop(starts, ends):
         text = (
             "Nearly every request began as another one ended, as in a load test with a fixed "
-            "number of users or at an overloaded entry. The model sends them at the recorded rate "
-            "instead, and lacks any queue at the entry."
+            "number of users or when the first service is overloaded. The model sends the requests "
+            "at the recorded rate instead, and lacks any queue in front of that service."
         )
         yield {"when": "always", "text": text}
 
@@ -329,8 +344,8 @@ def _check_abandoned_work(system: System) -> Iterator[dict[str, Any]]:
             yield {"when": "abandoned", "text": sentences.format(_join_names(names, ", "))}
     if len(assumed) == len(system.services):
         text = (
-            "The traces show no call that was given up, so the model lacks what that costs, such "
-            "as new connections. Its forecasts of errors may be too good."
+            "The traces show no call that was given up, so the model lacks the costs of giving up, "
+            "such as opening a new connection. Its forecasts of errors may be too optimistic."
         )
         yield {"when": "abandoned", "text": text}
 

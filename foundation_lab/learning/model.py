@@ -98,21 +98,23 @@ _FORMAT: Final = 1
 """The number in the section `learned`. Files without that section have no holds or replicas."""
 
 _REPEATS: Final = (
-    "The model repeats the recorded times, so the first table does not test its forecasts; "
-    "`check` does, with traces of a busier period."
+    "The model repeats the recorded times, so the first table does not test its forecasts. To test "
+    "them, use `check` with traces of a busier period."
 )
 
-_NARROW: Final = "Seeds differ less than days do, so confidence intervals are too narrow."
+_NARROW: Final = (
+    "Runs with different seeds vary less than real days do, so confidence intervals are too narrow."
+)
 
-_ENTERED: Final = "entered; kept from the earlier file"
+_ENTERED: Final = "entered by you, and kept from the earlier file"
 
 _ASSUMED: Final = {
-    "served": "assumed; dropped if it cancels work",
-    "dropped": "assumed for gRPC; served if it completes work",
+    "served": "assumed; write dropped if the service cancels abandoned requests",
+    "dropped": ("assumed for gRPC; write served if the service completes abandoned requests"),
 }
 
 _BASIS_COMMENTS: Final = {
-    "observed": "observed: at times all were busy",
+    "observed": "observed: at times all workers were busy",
     "estimated": "estimated: the traces leave some doubt",
     "unknown": "at least {least}: the traces show no queue",
 }
@@ -352,7 +354,7 @@ class Model:
         """Return what to know before trusting a forecast, in sentences."""
         names = ", ".join(self.services.filter("decides")["service"])
         remarks = [] if self._misfit is None else [self._misfit.text]
-        remarks += [f"These services decide a forecast: {names}.", *self._shared_resources()]
+        remarks += [f"Forecasts depend most on these services: {names}.", *self._shared_resources()]
         if self.form == "exact":
             remarks.append(_REPEATS)
         remarks += [each["text"] for each in self._cautions]
@@ -361,7 +363,7 @@ class Model:
         if traces < _FEW_TRACES:
             remarks.append(
                 f"The model rests on only {count_text(traces, 'trace')}: it lacks the rare cases "
-                "that decide p99. If they are a sample, give the sample rate."
+                "that decide p99. If the traces are a sample, give the sample rate."
             )
 
         if remedies := self._list_remedies():
@@ -420,18 +422,20 @@ class Model:
                 sentences.append(f"Requests to {pool.service} waited for a lock, {name}.")
             elif pool.size is not None:
                 size = count_text(system.pool_size(name), "connection")
-                sentences.append(f"Requests to {pool.service} waited for {name}, of {size}.")
+                sentences.append(f"Requests to {pool.service} waited for {name}, a pool of {size}.")
         for name, (key, value) in system.contention.items():
             shared = f"they share {value:g} cores"
             if key == "serial":
-                shared = f"only one at a time can do {_whole_percent(value)} of its work"
+                shared = (
+                    f"{_whole_percent(value)} of the work can be done by only one request at a time"
+                )
             sentences.append(f"Requests to {name} slow each other down: {shared}.")
         return sentences
 
     def _list_remedies(self) -> list[str]:
         """Return the edits that remove what all seeds have in common with the recording."""
         if self.form == "exact":
-            return ["use the readable form", "follow the remark on this in its file"]
+            return ["learn the readable form of the model", "follow the advice that it prints"]
         services = self._sections["services"].values()
         workloads = self._system.load(None).values()
         remedies = []
@@ -524,14 +528,18 @@ class Model:
             of_replica = math.ceil(least / system.workers[name].replicas)
             comments[*server, "workers"] = _BASIS_COMMENTS[basis].format(least=of_replica)
             if name in system.on_demand:
-                comments[*server, "workers"] = "no limit: it starts on demand"
-            comments[*server, "stratify"] = "requests per repetition of the recorded mix"
+                comments[*server, "workers"] = "no limit: the service starts on demand"
+            comments[*server, "stratify"] = "the recorded mix repeats after this many requests"
             for key in ("serial", "cores"):
                 comments[*server, key] = "estimated: requests slowed each other down"
         for name, value in system.assumed.items():
             comments[*system.server_path(name), "abandoned"] = _ASSUMED[value]
         for name, pool in system.pools.items():
-            text = "unknown: the traces never show it full" if pool.size is None else "observed"
+            text = (
+                ("unknown: the traces never show the pool full")
+                if pool.size is None
+                else "observed"
+            )
             comments["services", name, "size"] = text
             comments[*system.server_path(pool.service), "pools", name] = text
 
@@ -571,7 +579,7 @@ def _choose_normal_period(recording: Recording) -> tuple[Recording, list[str]]:
     which = "the busiest time without an incident" if survey.periods else "the busiest time"
     used = recording.clock.period(start, end)
     return recording.between(start, end), [
-        f"Of {calls:,} spans, those of {which} were used: {used}."
+        f"Of {calls:,} spans, only those of {which} were used: {used}."
     ]
 
 
@@ -580,20 +588,24 @@ def _remove_flaws(imported: pl.DataFrame) -> tuple[pl.DataFrame, list[str], bool
     notes = []
     requests, streams = drop_streams(imported)
     if streams:
-        notes.append(f"Left out, as longer than all other traffic: {', '.join(streams)}.")
+        notes.append(
+            "These endpoints were left out, because their requests outlast the other traffic: "
+            f"{', '.join(streams)}."
+        )
 
     requests, tick = spread_within_ticks(requests)
     if tick is not None:
         resolution = resolution_text(tick)
         notes.append(
-            f"Times are {resolution}, which hide queues; arrivals were spread within them."
+            f"Times are {resolution}, which is too coarse to show queues. Arrivals with the same "
+            "time were spread out."
         )
 
     requests, gaps = close_gaps(requests)
     if gaps:
         length = duration_text(sum(gaps))
         number = count_text(len(gaps), "gap")
-        notes.append(f"Left out: {length} without requests, in {number}.")
+        notes.append(f"The model leaves out {number} without requests, {length} in all.")
     return requests, notes, tick is not None
 
 

@@ -95,10 +95,12 @@ def reasons(evidence: Evidence, summary: Summary) -> list[tuple[str, str]]:
     lines += [*of_agents.reasons(evidence.recording, summary), *_incidents(summary, clock)]
     share = f"one request in {evidence.weight:,}"
     if scope := evidence.found.scope:
-        exact = f" Calls between services are those of {share}; requests are all counted."
+        exact = f" All requests are counted, but the calls between services come from {share}."
         lines.append(("Sample", scope + exact * (evidence.weight > 1)))
     elif evidence.weight > 1:
-        lines.append(("Sample", f"Period, cause and calls between services are those of {share}."))
+        lines.append(
+            ("Sample", f"The period, the cause and the calls between services come from {share}.")
+        )
     return lines
 
 
@@ -326,7 +328,7 @@ def _course(evidence: Evidence) -> list[tuple[str, str]]:
         counts = sorted(errors.value_counts().rows(), key=lambda row: (-row[1], row[0]))
         lines.append(("Errors", f"{listed([f'{name} ({n:,})' for name, n in counts], ', ')}."))
     if (rows["time"] > found.end).sum() <= evidence.weight * _STRAGGLERS:
-        lines.append(("Recovery", "None before the end of the recording."))
+        lines.append(("Recovery", "The system did not recover before the end of the recording."))
     return lines
 
 

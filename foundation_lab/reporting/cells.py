@@ -98,8 +98,8 @@ def frame_cell(
 
     `sample` says which share of the traces the frame rests on. `hidden` columns are only counted.
     """
-    size = f"{len(frame):,} × {frame.width}"
-    size += f", of which {len(hidden)} columns are not shown" if hidden else ""
+    size = f"{len(frame):,} × {frame.width} (rows × columns)"
+    size += f"; {len(hidden)} columns are not shown" if hidden else ""
     frame = frame.drop(hidden)
     columns = [Column(name, _kind_of(name, dtype, kinds)) for name, dtype in frame.schema.items()]
     rows: list[Sequence[Any] | None] = [*frame.head(most_rows).rows()]
@@ -108,7 +108,7 @@ def frame_cell(
         rows = [*rows[:half], None, *frame.tail(half).rows()]
     held = {"seconds": "durations in seconds", "share": "shares from 0 to 1"}
     units = [text for kind, text in held.items() if any(each.kind == kind for each in columns)]
-    note = f"{size}; the frame holds {' and '.join(units)}" if units else size
+    note = f"{size}; the frame itself holds {' and '.join(units)}" if units else size
     note += f"; of {sample}" if sample else ""
     numeric = {name for name, dtype in frame.schema.items() if dtype.is_numeric()}
     table = [_grid(columns, rows, numeric), _note(note)] if rows else [_note("no rows")]

@@ -99,7 +99,7 @@ def busy() -> str:
         ("learner", ["limit ", "permitted", "on average"]),
         ("jobs", ["depth ", "published", "acknowledged", "dropped"]),
         ("hedge", ["calls", "hedged (", "won by a hedge", "attempts cancelled"]),
-        ("limit", ["calls", "timed out (", "of them kept running", "in time p99"]),
+        ("limit", ["calls", "timed out (", "of them kept running", "without timeouts"]),
         ("narrow", ["admitted", "rejected (", "at most 2 in use", "wait mean", "longest"]),
         ("instead", ["calls", "answered by the fallback ("]),
         ("front_cache", ["hits", "misses", "hit ratio", "evicted"]),

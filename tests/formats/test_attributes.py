@@ -102,8 +102,8 @@ def test_a_combined_log_keeps_its_user_agent_and_appended_labels(tmp_path):
         {},
     ]
     assert recording.calls.select("service", "duration").unique().rows() == [("shop", 0.25)]
-    assert "credentials (keep_fields keeps them): ip\n" in recording.describe()
-    assert "free text (keep_fields keeps them): urt" in recording.describe()
+    assert "credentials (name them in keep_fields to keep them): ip\n" in recording.describe()
+    assert "free text (name them in keep_fields to keep them): urt" in recording.describe()
 
 
 @pytest.mark.parametrize("count", [2, 9000])  # long files are decoded in another way
@@ -122,7 +122,7 @@ def test_a_log_in_json_keeps_its_labels_and_a_stated_route(tmp_path, count):
     rows, recording = attributes_of(tmp_path, "shop.jsonl", [json.dumps(line)] * count)
     labels = {"shard": 3, "app.release": "2.4", "request.headers.User-Agent": "curl"}
     assert rows == [{"route": "/u/:name", "http.route": "/u/:name", **labels}] * count
-    assert "free text (keep_fields keeps them): bytes, " in recording.describe()
+    assert "free text (name them in keep_fields to keep them): bytes, " in recording.describe()
 
 
 @pytest.mark.parametrize(
@@ -170,7 +170,7 @@ def test_addresses_in_a_column_of_clients_are_left_out_unless_it_is_named(tmp_pa
     lines = ["start,duration_s,client,via", "1,0.2,198.51.100.7,for=198.51.100.7"]
     rows, recording = attributes_of(tmp_path, "shop.csv", lines)
     assert (rows, recording.calls["client"].to_list()) == ([{}], ["shop"])
-    assert "(keep_fields keeps them): client, via" in str(recording)
+    assert "(name them in keep_fields to keep them): client, via" in str(recording)
     for options in ({"client": "client"}, {"keep_fields": "client"}):
         named = formats.read_calls(tmp_path / "shop.csv", **options)
         assert named.calls["client"].to_list() == ["198.51.100.7"]

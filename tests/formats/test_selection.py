@@ -133,7 +133,7 @@ def test_counts_and_rates_of_a_sample_are_marked(files):
     with pytest.warns(UserWarning, match="1 trace in 2"):
         sample.series("request_finished_total")
     assert "1 trace in 2" in summarise(sample.between(10, 50)).imported[-1]
-    assert "sample rates differ, 1 and 0.5" in repr(analytics.what_changed(whole, sample))
+    assert "sample rates differ: 1 and 0.5" in repr(analytics.what_changed(whole, sample))
     assert "sample at the rate 0.5" in repr(analytics.what_changed(sample, sample))
 
 

@@ -64,9 +64,11 @@ def test_difference_up_to_the_tolerance_is_no_miss(change):
 def test_miss_has_its_factor_and_both_figures(change, factor, figure, modelled, recorded, side):  # noqa: PLR0917
     found = misfit(change)
     assert found.factor == factor
+    direction = {"good": "optimistic", "bad": "pessimistic"}[side]
     assert found.text.startswith(
         f"The model misses its own recording: the {figure} is {modelled} in the model, but was "
-        f"{recorded}. Expect forecasts that are too {side}; their ranges are widened."
+        f"{recorded} in the traces. Expect forecasts that are too {direction}; their ranges are "
+        "widened to allow for this."
     )
 
 

@@ -59,7 +59,7 @@ def test_workers_are_found_for_random_and_constant_times(work, workers):
 def test_service_without_a_queue_gets_a_lower_bound_and_no_limit():
     model = lab.learn(run(api=server(WORK)))
     assert f"# at least {model.services['at_least'].item()}:" in model.text
-    assert "do not show the workers of api" in repr(model)
+    assert "do not show how many workers api has" in repr(model)
     assert lab.run(model).frame("server.finished")["wait"].max() == 0
 
 
@@ -201,7 +201,7 @@ def test_rate_that_changes_becomes_counts_that_repeat():
 @pytest.mark.parametrize(
     ("form", "work", "remedy"),
     [
-        ("exact", 0.1, "use the readable form"),
+        ("exact", 0.1, "learn the readable form"),
         ("readable", {"kind": "exponential", "mean": 0.1}, "delete `stratify`"),
         ("readable", 0.1, None),
     ],

@@ -190,7 +190,7 @@ def test_days_between_traces_are_not_taken_for_low_load(zipkin):
         span.update(start=span["start"] + days * 86_400, end=span["end"] + days * 86_400)
     model = lab.learn(zipkin(spans))
     assert model.scenario().horizon == pytest.approx(whole, rel=0.05)
-    assert "without requests, in 2 gaps" in repr(model)
+    assert "leaves out 2 gaps without requests" in repr(model)
 
 
 @pytest.mark.parametrize("form", ["exact", "readable"])
@@ -205,7 +205,7 @@ def test_stream_that_outlasts_the_traffic_does_not_lower_the_load(zipkin):
     stream = root | {"traceId": "f" * 32, "name": "events", "start": -600, "end": 5}
     model = lab.learn(zipkin([*spans, stream]))
     assert model.scenario().horizon < 5
-    assert "longer than all other traffic: web.events." in model.remarks()[-1]
+    assert "outlast the other traffic: web.events." in model.remarks()[-1]
 
 
 def test_messages_that_are_delivered_late_show_no_queue(zipkin):

@@ -58,9 +58,13 @@ def with_fit(model, **changes):
 @pytest.mark.parametrize(
     ("changes", "factor", "words"),
     [
-        ({"p95_model": 0.2}, 2, "p95 of api.get is 200 ms in the model, but was 100 ms.*too bad"),
-        ({"p50_model": 0.08, "p95_model": 0.089}, 1.25, "p50 of api.get is 80 ms.*too good"),
-        ({"error_rate": 0.03}, 1.25, "error rate of api.get is 0 % .* was 3 %.*too good"),
+        (
+            {"p95_model": 0.2},
+            2,
+            "p95 of api.get is 200 ms in the model, but was 100 ms.*too pessimistic",
+        ),
+        ({"p50_model": 0.08, "p95_model": 0.089}, 1.25, "p50 of api.get is 80 ms.*too optimistic"),
+        ({"error_rate": 0.03}, 1.25, "error rate of api.get is 0 % .* was 3 %.*too optimistic"),
     ],
 )
 def test_model_that_misses_its_recording_says_so_first(learn, changes, factor, words):
@@ -111,8 +115,10 @@ def test_remarks_name_only_deciding_services_with_unsure_workers(learn):
     others = request(0, 6000, "db.get"), request(0, 1, "idle.get")
     model = learn(*with_waits(bursts(20, 3, 1)), *others, notes=["A note."])
     deciding, _, unsure, *_, note = model.remarks()
-    assert deciding == "These services decide a forecast: db, api."
-    assert unsure.startswith("The traces do not show the workers of db, so the model has no limit")
+    assert deciding == "Forecasts depend most on these services: db, api."
+    assert unsure.startswith(
+        "The traces do not show how many workers db has, so the model has no limit"
+    )
     assert note == "A note."
     assert "workers: 1  # observed" in model.text
 
@@ -128,9 +134,15 @@ def test_only_imported_requests_are_spread_and_lose_streams_and_gaps(learn, file
     stream = request(0, 10**9, "api.events")
     model = learn(stream, *(request(each, each + 5) for each in starts), files=files)
     notes = [
-        "Left out, as longer than all other traffic: api.events.",
-        "Times are whole minutes, which hide queues; arrivals were spread within them.",
-        "Left out: 16.7 h without requests, in 1 gap.",
+        (
+            "These endpoints were left out, because their requests outlast the other traffic: "
+            "api.events."
+        ),
+        (
+            "Times are whole minutes, which is too coarse to show queues. Arrivals with the same "
+            "time were spread out."
+        ),
+        "The model leaves out 1 gap without requests, 16.7 h in all.",
     ]
     assert [each for each in model.remarks() if each in notes] == (notes if files else [])
 

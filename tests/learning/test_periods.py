@@ -114,7 +114,7 @@ def test_sample_that_is_not_typical_gets_a_caution(learn, monkeypatch):
     sampled = set(choose_sample(rows(traces(*steady())), 1000).rows["trace"])
     model = learn(*steady(outcome=lambda n: "ok" if n in sampled else "error"))
     (caution,) = (each for each in model.remarks() if "not typical of api.get" in each)
-    assert "0 % fail, but 4 ms and 79" in caution
+    assert "0 % fail in the sample, compared with 4 ms and 79" in caution
 
 
 def test_arrivals_behind_a_queue_at_the_entry_are_rates(learn):

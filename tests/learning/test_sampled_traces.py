@@ -92,7 +92,7 @@ def test_workers_are_refused_where_waits_may_be_in_the_recorded_times():
                 yield server.sleep(0.1)
 
     model = World(entry(far_away), rate=2, count=40).learned(sample_rate=0.5)
-    assert any("it takes no workers there" in each for each in model.remarks())
+    assert any("you cannot set the workers of this service" in each for each in model.remarks())
     with pytest.raises(InvalidFile, match=r"services.api.workers: workers cannot act here"):
         lab.run(model, overrides="services.api.workers=8")
     lab.run(model, overrides=["services.api.workers=8", "learned.fixed_waits=[]"], until=1)

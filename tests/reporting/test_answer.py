@@ -48,7 +48,7 @@ def test_evidence_names_the_errors_and_says_if_there_was_no_recovery():
     over, lasting = (dict(reasons(Evidence(r), summarise(r))) for r in (incident(), stuck))
     assert re.fullmatch(r"CircuitOpen \(\d+\), \w+ \(\d+\)\.", over["Errors"])
     assert "Recovery" not in over
-    assert lasting["Recovery"] == "None before the end of the recording."
+    assert lasting["Recovery"] == "The system did not recover before the end of the recording."
 
 
 def test_route_of_the_only_service_ends_the_answer_with_its_figures():
@@ -132,5 +132,5 @@ def test_long_run_is_explained_without_computing_all_its_calls(monkeypatch):
     known = Evidence(long)
     assert re.fullmatch(OUTAGE, answer(known, summarise(long)).sentence)
     assert known.examples[0].spent == slowest
-    assert "those of one request in 3." in render(long, evidence=known)
+    assert "come from one request in 3." in render(long, evidence=known)
     assert long._calls is None

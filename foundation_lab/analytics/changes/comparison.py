@@ -95,7 +95,10 @@ def what_changed(
         comparison.add(measure)
     found = comparison.result()
     if sides.noun == "request" and all(_has_sessions(each) for each in (before, after)):
-        note = "Not compared: the sessions of agents; give before.sessions and after.sessions."
+        note = (
+            "The sessions of agents were not compared; to compare them, give before.sessions and "
+            "after.sessions."
+        )
         return replace(found, notes=(*found.notes, note))
     return found
 
@@ -114,7 +117,7 @@ def _measures(given: str | Sequence[str]) -> list[Measure]:
 def _on_samples(before: float, after: float) -> list[str]:
     """Return a note if a side is a sample, given the sample rates."""
     if before != after:
-        return [f"Not compared: the rate; the sample rates differ, {before:g} and {after:g}."]
+        return [f"The rate was not compared; the sample rates differ: {before:g} and {after:g}."]
     return [f"Counts and rates are those of a sample at the rate {before:g}."] if before < 1 else []
 
 

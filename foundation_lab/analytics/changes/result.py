@@ -153,7 +153,7 @@ class Changes:
                 for each in self._doubtful
             ]
         else:
-            lines = ["No slice changed by more than it varies over time."]
+            lines = [f"No group of {self.noun}s changed by more than it varies over time."]
             lines += [
                 f"For all {self.noun}s: {each.summary}."
                 for each in self.overall
@@ -161,8 +161,8 @@ class Changes:
             ]
         before, after = self.requests
         by = f", by {', '.join(self.columns)}" if self.columns else ""
-        counts = f"{before:,} and {after:,} {self.noun}s"
-        basis = f"Compared {', '.join(self.measures)} of {counts}{by}."
+        counts = f"{before:,} {self.noun}s before and {after:,} after"
+        basis = f"The comparison covers {counts}{by}. Its measures are: {', '.join(self.measures)}."
         return [*lines, *self.notes, basis]
 
     def __repr__(self) -> str:

@@ -95,7 +95,7 @@ def investigate(
     | an endpoint skips usual calls | its service; less to the last and the next callee |
     | an endpoint makes new calls, or many more | its service, with a low weight |
     | a queue | what raised its load most: a slower callee, a cache, or a caller's added calls |
-    | more calls right after those of a cache | the cache, which seems to have lost hits |
+    | more calls right after those of a cache | the cache, whose hit ratio seems to have fallen |
     | a client's span never has a server's span | its peer: ``db.system``, ``server.address``, ... |
     | messages wait longer between producer and consumer | the consumer |
     | a new or more frequent error in a log | its service; half if a callee logs errors, too |
@@ -191,7 +191,7 @@ def _investigate_excerpt(
     """Investigate the period that is asked for, or the worst incident of the `Survey`."""
     survey = Survey(recording)
     excerpt = survey.load_around(asked or next(iter(survey.periods), None))
-    scope = f"The details are those of {recording.clock.period(*excerpt.horizon)}."
+    scope = f"The details cover only {recording.clock.period(*excerpt.horizon)}."
     if asked is None:
         weight = _weight_of(recording)
         found = _report_search(Inquiry(excerpt), survey.table, survey.changes, weight, most=1)

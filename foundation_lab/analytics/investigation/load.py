@@ -73,7 +73,7 @@ class _MoreCalls(NamedTuple):
         if self.cache is None:
             return Cause(self.caller, factor, f"it called {self.callee} {self.often}")
         missed = f"after asking it, {self.caller} called {self.callee} {self.often}"
-        return Cause(self.cache, factor, f"it seems to have lost hits: {missed}")
+        return Cause(self.cache, factor, f"its hit ratio seems to have fallen: {missed}")
 
 
 class Load:

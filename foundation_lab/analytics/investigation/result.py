@@ -183,7 +183,10 @@ class Investigation:
             return [*lines, *self._list_other_changes(), *self._basis()]
         lines = [f"From {self.clock.period(self.start, self.end)}, {self._symptom()}."]
         if self.confidence == "low":
-            lines.append("This is only a little beyond chance, so it may be no incident.")
+            lines.append(
+                "This change is only a little larger than chance variation, so it may not be an "
+                "incident."
+            )
         lines += [*self._causes(), *self._clue_lines()]
         for time, event, subject, detail in self.events.head(_SHOWN).iter_rows():
             lines.append(f"{self.clock.text(time)}: {event} {subject} ({detail})")
@@ -224,7 +227,7 @@ class Investigation:
         longest_first = self.other_changes.sort(pl.col("start") - pl.col("end"), "start")
         examples = longest_first.unique("kind", keep="first").sort("start", "kind")
         return [
-            f"No incident: from {self.clock.period(start, end)}, {text}."
+            f"Not an incident: from {self.clock.period(start, end)}, {text}."
             for start, end, _, text in examples.iter_rows()
         ]
 
@@ -259,7 +262,10 @@ class Investigation:
                 f"{count}. For the sessions of agents, give recording.sessions; for a SimPy model, "
                 "see analytics.resource_usage."
             )
-        return f"{count}. Ruling out a change takes {ENOUGH_REQUESTS} to one service."
+        return (
+            f"{count}. Ruling out a change takes at least {ENOUGH_REQUESTS} requests to one "
+            "service."
+        )
 
     def _symptom(self) -> str:
         if self.is_silence:
@@ -323,7 +329,10 @@ class Investigation:
         ):
             usual = "" if before is None else f" instead of {duration_text(before)}"
             each = f"{duration_text(now)} per call{usual}"
-            lines.append(f"The longest self time is that of {name}: {each}.")
+            lines.append(
+                f"The service with the longest self time (without its calls of others) is {name}: "
+                f"{each}."
+            )
         return lines
 
 

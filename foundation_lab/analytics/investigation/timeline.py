@@ -49,7 +49,7 @@ _MEANINGS: Final = {
     "warm-up": "this is a warm-up, or began before the recording",
     "drift": "this came and went gradually, as with the daily load",
     "mix": "the mix of requests changed",
-    "queue": "a queue grew as it does by chance at this load",
+    "queue": "a queue grew, which can happen by chance at this load",
 }
 
 
@@ -158,7 +158,7 @@ def _meaning_of(change: Change) -> str:
     if change.kind != "shift":
         return _MEANINGS[change.kind]
     if change.is_at_start:
-        return "the system then became better for good"
+        return "the system then improved and stayed that way"
     return "this is a lasting shift, as after a release"
 
 

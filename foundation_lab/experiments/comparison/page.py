@@ -175,12 +175,15 @@ def _method(results: Results, *, has_rows: bool) -> str:
     if any(each.collapsed for each in results.trusts):
         start += f" {COLLAPSE_MEANS}"
     if all(len(runs.outcomes) <= 1 for runs in results.runs):
-        return f"{start} With one seed, a difference may be chance. Marked: {LARGE_DIFFERENCE}."
+        return (
+            f"{start} With one seed, a difference may be chance. A difference is marked if it is "
+            f"{LARGE_DIFFERENCE}."
+        )
     if has_rows and not results.trusts:
         start += " Below a value in a row is its range over the seeds."
     return (
         f"{start} Marked differences are significant at 95 %, allowing for the number of "
-        "comparisons; more seeds find smaller ones."
+        "comparisons; more seeds can reveal smaller differences."
     )
 
 

@@ -159,7 +159,7 @@ class Sliders:
         notes = ["The curves follow the slider that was used last; each dot is a setting."]
         every_run = [outcome for runs in self._results.runs for outcome in runs.finished]
         if any(len(runs.outcomes) > 1 for runs in self._results.runs):
-            notes.append("In brackets and as vertical lines: 95 % intervals.")
+            notes.append("Brackets and vertical lines show 95 % confidence intervals.")
         if self._results.clients and not any(outcome.windows for outcome in every_run):
             notes.append('For requests over time, give the sweep keep="events".')
         if self._left_out:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.search import Found
 
 _ONE_SEED: Final = "One seed gives no interval, so a difference may be chance; give {option}."
-_MARKED_BY_SIZE: Final = f"* differs from the first row by {LARGE_DIFFERENCE}."
+_MARKED_BY_SIZE: Final = f"A * marks a value that differs from the first row by {LARGE_DIFFERENCE}."
 
 
 def of_summary(results: Results, names: Sequence[str] = (), *, cli: bool = False) -> Tables:
@@ -40,17 +40,23 @@ def of_summary(results: Results, names: Sequence[str] = (), *, cli: bool = False
         tables.append(Table.of(metric.name, texts))
 
     if any(len(each.outcomes) > 1 for each in results.runs):
-        notes = ["In brackets: 95 % intervals."]
-        mark = "* differs from the first row, with Holm's correction for all comparisons."
+        notes = ["The brackets hold 95 % confidence intervals."]
+        mark = (
+            "A * marks a significant difference from the first row, with Holm's correction for the "
+            "number of comparisons."
+        )
     else:
         notes = [_ONE_SEED.format(option="--seeds 20" if cli else "seeds=20")]
         mark = _MARKED_BY_SIZE
     if any(row.get("difference", "").endswith("*") for table in tables for row in table.rows):
         notes.append(mark)
     if summary["met"].count():
-        notes.append("met: runs that met all objectives and limits.")
+        notes.append("The column 'met' counts the runs that met all objectives and limits.")
     if summary["missing"].sum():
-        notes.append("no value: runs without one, or with NaN in a list; estimates use the rest.")
+        notes.append(
+            "The column 'no value' counts the runs that gave no value, or a list with NaN. The "
+            "estimates use the remaining values."
+        )
     if any(metric.is_latency for metric in metrics):
         notes.append(ONLY_SUCCESSFUL)
     if any(metric.name.rpartition(".")[0] in results.consumers for metric in metrics):
@@ -98,7 +104,10 @@ def of_search(found: Found, *, cli: bool = False) -> Tables:
         for row in found.steps.to_dicts()
         for metric in found.results.metrics(row["metric"])
     ]
-    notes = [*found.remarks, "The search assumes that no later value is worse."]
+    notes = [
+        *found.remarks,
+        "The search assumes that no value gives a worse result than the values before it.",
+    ]
     if found.too_close:
         notes.append(f"A larger {'--max-runs' if cli else 'max_runs'} may decide the close cases.")
     if found.results.trusts:
@@ -119,7 +128,10 @@ def of_effects(effects: pl.DataFrame) -> Tables:
         for (name,), part in effects.group_by("metric", maintain_order=True)
     ]
     notes = [
-        "effect: the mean size of the change over a setting's range, with its 95 % interval.",
+        (
+            "The effect is the mean size of the change over a setting's range, with its 95 % "
+            "interval."
+        ),
         "Latencies are in seconds, shares from 0 to 1.",
     ]
     return Tables(tables, notes=notes)

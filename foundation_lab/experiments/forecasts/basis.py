@@ -16,7 +16,8 @@ _EARLIER_DESCRIPTION: Final = re.compile(r"[\d,]+ services? with [\d,]+ endpoint
 
 _EARLIER_CAUTION: Final = (
     "The model has no section `learned`, so an earlier version wrote it. That version missed most "
-    "limits of real systems, which makes forecasts for more load too good; learn the model again."
+    "limits of real systems, which makes forecasts for more load too optimistic; learn the model "
+    "again."
 )
 
 

@@ -152,8 +152,8 @@ class Checked:
         if share < _NOTICEABLE_LOAD:
             return self.results.cautions
         caution = (
-            f"Caution: {share_text(round(share, 2))} of the requests were not played, because the "
-            f"model lacks their workloads: {', '.join(self.unknown)}."
+            f"Caution: {share_text(round(share, 2))} of the requests were not simulated, because "
+            f"the model lacks their workloads: {', '.join(self.unknown)}."
         )
         return [printable(caution), *self.results.cautions]
 

@@ -42,8 +42,8 @@ _MOST_NAMED: Final = 4
 """The settings that a caution names; it counts the others."""
 
 COLLAPSE_MEANS: Final = (
-    f"collapsed: runs, also those at the ends of the range, in which over {share_text(_COLLAPSE)} "
-    "of the requests or jobs failed or were left waiting."
+    f"A run has collapsed if over {share_text(_COLLAPSE)} of its requests or jobs failed or were "
+    "left waiting. The additional runs for the range count, too."
 )
 
 _FAR_BUSIER_CAUTION: Final = (
@@ -53,8 +53,9 @@ _FAR_BUSIER_CAUTION: Final = (
 )
 
 _NO_LIMIT_CAUTION: Final = (
-    "No time limit expires in the model, and traces show only those that did. If real callers give "
-    "up, more requests fail, and the others are faster; set what_if.time_limit.SERVICE."
+    "No call times out in the model, but traces reveal only the time limits that expired. If real "
+    "callers give up, more requests fail and the others are faster than forecast. To add a time "
+    "limit, set what_if.time_limit.SERVICE."
 )
 
 

@@ -231,7 +231,7 @@ class Verdicts:
         if self and (missed := self._misses_with_slower_work()):
             runs = count_text(missed, "run")
             of_range = meaning(self.results.runs[0].basis)
-            notes.append(f"{of_range} At the slower end, {runs} would not pass.")
+            notes.append(f"{of_range} With the slower services, {runs} would not pass.")
         return [*notes, *self.results.cautions]
 
     def tables(self) -> Tables:

@@ -96,7 +96,11 @@ def _read(path: Path, observations: Iterable[tuple[str, Any]], contents: Content
             contents.skip(path, position, error)
     for own in roots.values():
         if len(own) > 1:
-            contents.count(path, "traces without one outermost observation, which got one", 1)
+            contents.count(
+                path,
+                "traces with several outermost observations, which were given a common parent",
+                1,
+            )
             whole = _around([span for _, span in own])
             add(own[0][0], whole)
             own[:] = [(at, msgspec.structs.replace(span, parent=whole.span)) for at, span in own]

@@ -57,7 +57,10 @@ def completed(times: pl.Series, path: Path, zone: str | None, contents: Contents
         if lacks.any():
             whole = complete(times.filter(lacks), reference)
             times = times.scatter(lacks.arg_true(), whole)
-            guess = f"that of the last was guessed as {whole[-1][:digits]}, from {reference.source}"
+            guess = (
+                f"the {what} of the last one was guessed as {whole[-1][:digits]}, from "
+                f"{reference.source}"
+            )
             contents.note(path, f"lines have no {what}; {guess}")
     return times
 

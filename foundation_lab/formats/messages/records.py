@@ -78,7 +78,9 @@ def read_records(table: Table, time: str, contents: Contents) -> None:
     chosen = ", ".join(f"{role}={each}" for role, each in {"time": time, **found}.items())
     contents.note(table.path, f"log records; columns: {chosen}", *table.notes)
     if "service" not in found:
-        contents.note(table.path, "the records name no service, so it is the name of the file")
+        contents.note(
+            table.path, "the records name no service, so the service is named after the file"
+        )
     contents.add(rows.with_columns(event=pl.lit(LOG)), dated=dated, nested=False)
 
 

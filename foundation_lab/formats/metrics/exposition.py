@@ -71,7 +71,9 @@ def read_exposition(path: Path, text: bytes, contents: Contents) -> None:
     untimed = sum(map(len, samples.values())) - len(stated)
     default = max(stated, default=0)
     if stated:
-        contents.count(path, "samples without a time, which get the latest of the others", untimed)
+        contents.count(
+            path, "samples without a time, which were given the latest time in the file", untimed
+        )
     else:
         contents.note(path, "one scrape without a time; for rates, save an answer of query_range")
     for (answer, series), own in samples.items():

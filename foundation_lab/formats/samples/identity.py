@@ -74,7 +74,7 @@ def _named_by_file(parts: Sequence[Part], contents: Contents) -> list[Part]:
         return list(parts)
     names = _names_of(answers)
     for source, name in names.items():
-        contents.note(source.path, f"an answer without a metric name is the metric {name}")
+        contents.note(source.path, f"an answer without a metric name was given the name {name}")
     return [
         _with_key(part, metric=names[part.key.source], alias=UNNAMED)
         if part.key.metric == UNNAMED and part.key.source in names

@@ -25,8 +25,13 @@ _AT_MISSING_STEP: Final = "series that end or pause, and are stale from their fi
 _AFTER_INTERVAL: Final = (
     "series that end or pause; without markers, they are taken as stale one interval later"
 )
-_OWN_INTERVAL: Final = "series with a longer interval than the others, not stale between samples"
-_IRREGULAR: Final = "series without a regular interval, stale only five minutes after a sample"
+_OWN_INTERVAL: Final = (
+    "series with a longer interval than the others, which are not taken as stale between their "
+    "samples"
+)
+_IRREGULAR: Final = (
+    "series without a regular interval, which become stale five minutes after a sample"
+)
 _CUT_OFF: Final = (
     "series that stop a little before the other files, perhaps only because they were downloaded "
     "earlier; they are not taken as stale"

@@ -78,7 +78,7 @@ def _trend_of_requests(evidence: Evidence) -> tuple[str, Chart | None]:
     sentence, chart = _trend(drift, evidence.recording, subject, has_periods=has_periods)
     further = [f"The {name} {drift_text(each)}." for name, each in others if each]
     if evidence.hidden_drifts:
-        further.append("The mix of all requests hides this.")
+        further.append("This does not show when all requests are taken together.")
         chart = chart and replace(chart, title=f"Trend of the {subject}")
     return " ".join([sentence, *further]), chart
 
@@ -88,7 +88,7 @@ def _of_sessions(recording: Recording, clock: Clock) -> list[tuple[str, Chart | 
     subject = f"the duration of {noun_for(sessions['protocol'].unique())}s"
     trend = _trend(of_agents.drift(recording), recording, subject, has_periods=len(periods) > 0)
     if len(sessions) < FEWEST_VALUES:
-        too_few = "There are too few sessions to find one.", None
+        too_few = "There are too few sessions to tell.", None
         return [trend, too_few, too_few]
 
     pairs = analytics.correlations(sessions, ["duration", "lost"], max_lag=0)
@@ -144,12 +144,17 @@ def _correlations(evidence: Evidence) -> tuple[str, Chart | None]:
         calls = calls.filter(~pl.col("kind").is_in(kinds_with_role(recording, "client", "wrapper")))
     counts = calls.group_by("service").len().sort("len", "service", descending=[True, False])
     if len(counts) <= 1:
-        return "There are no two services to compare, apart from clients and wrappers.", None
+        return (
+            "Apart from clients and wrappers, there are fewer than two services to compare."
+        ), None
     busiest = counts["service"].head(_MOST_SERVICES).implode()
     rows = calls.filter(pl.col("service").is_in(busiest)).select("time", "service", "duration")
     pairs = analytics.correlations(rows, "duration", by="service", max_lag=0)
     if not pairs["correlation"].count():
-        return "The services have too few calls, or too even durations, to compare them.", None
+        return (
+            "The services cannot be compared: they have too few calls, or their durations hardly "
+            "vary."
+        ), None
     strength = pl.col("correlation").abs()
     strong = pairs.filter(strength >= _STRONG, pl.col("p_value") < _CHANCE)
     scope = f", among the {_MOST_SERVICES} busiest of {len(counts):,}" * (
@@ -172,7 +177,7 @@ def _pair_text(first: str, second: str, correlation: float) -> str:
 def _periods(evidence: Evidence, clock: Clock) -> tuple[str, Chart | None]:
     found = evidence.found
     if found.status == "too few":
-        return "There are too few requests to find one.", None
+        return "There are too few requests to find an unusual period.", None
     spans = list(evidence.bursts)
     for start, end, service, strength in evidence.periods.select(
         "start", "end", "service", "evidence"

@@ -136,7 +136,7 @@ def alert_settings(found: Assessment) -> Chart:
     rows = found.by_rule.drop_nulls("time_to_detect")
     if rows.is_empty():
         return empty_chart(title, "No rule found an incident.")
-    notes = ["lower left is better", "an open circle misses incidents"]
+    notes = ["lower left is better", "an open circle is a rule that missed incidents"]
     if missing := found.by_rule.height - rows.height:
         notes.append(f"not drawn: {missing} of {found.by_rule.height} that found no incident")
     unit = unit_of(max(rows["time_to_detect"]))

@@ -41,7 +41,7 @@ def changes(result: Changes) -> Chart:
     )
     canvas = Canvas(_TITLE, time, headings=[""] * len(shown), panel_height=150, gap=55)
     if not changed:
-        canvas.notes.append("no slice changed by more than it varies")
+        canvas.notes.append("no group changed by more than it varies over time")
     canvas.notes.append(f"each side in {half:g} blocks of time")
     if len(changed) > MAX_PANELS:
         canvas.notes.append(f"the first {MAX_PANELS} of {len(changed)} findings")

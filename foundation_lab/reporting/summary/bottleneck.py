@@ -81,7 +81,10 @@ def basis(summary: Summary) -> str:
     """Return the period and the unit of the figures."""
     run = summary.run
     warm_up = "" if run.warm_up is None else f", after a warm-up until {number_text(run.warm_up)}"
-    return f"One run{warm_up}; lab.sweep gives intervals over several. {OWN_UNIT}"
+    return (
+        f"The figures come from one run{warm_up}; lab.sweep gives intervals over several runs. "
+        f"{OWN_UNIT}"
+    )
 
 
 def _of_slots(summary: Summary) -> str:

@@ -27,7 +27,8 @@ class ModelResource(msgspec.Struct, frozen=True):
         "Resources of the model",
         "resource, kind, capacity, requests, utilisation, mean_level, mean_queue, max_queue, "
         "mean_wait, p95_wait, mean_hold, withdrawn, preempted, still_waiting",
-        note=f"{OWN_UNIT} Waits are those of granted requests, or of gets.",
+        note=f"{OWN_UNIT} Waiting times are those of granted requests, or of the gets of a store "
+        "or container.",
     )
 
     resource: str

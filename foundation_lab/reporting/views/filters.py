@@ -101,7 +101,10 @@ def filters_of(recording: Recording, requests: pl.DataFrame) -> Filters:
         name for name in grouping if name not in columns and _of_column(rows[name], weights)
     ]:
         named = ", ".join(hidden[:_NAMED]) + (" and others" if hidden[_NAMED:] else "")
-        notes.append(f"No filter shows {named}, which may be private; keep_fields adds one.")
+        notes.append(
+            f"There is no filter for {named}, whose values may be private; to get one, import with "
+            "keep_fields."
+        )
     if is_small:
         ranked.insert(0, _of_callees(recording.calls, rows, weights))
     else:

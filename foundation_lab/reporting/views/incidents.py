@@ -48,7 +48,7 @@ def timeline(evidence: Evidence, clock: Clock) -> View | None:
         parts.append(_list(_HEADINGS, rows, len(incidents), "incidents"))
     if harmless:
         rows = [_row(each, windows, [safe(each["text"])]) for each in harmless]
-        parts.append("<p><b>Changes that are no incidents</b></p>")
+        parts.append("<p><b>Changes that are not incidents</b></p>")
         parts.append(_list((*_HEADINGS[:2], "what changed"), rows, len(others), "other_changes"))
     lists = [min(_ROW_HEIGHT * len(each), _LIST_HEIGHT) for each in (serious, harmless) if each]
     height = _STRIP_HEIGHT + _HEADING_HEIGHT * len(lists) + sum(lists)

@@ -194,7 +194,7 @@ def explore_of(
         '<div class="heading"><span>ended</span><span>took</span><span>outcome</span>'
         f"<span>where the time went</span></div>{rows.html}</div>"
         '<p class="soft">Thick bars are the critical path: what the request waited for. '
-        f"The list chooses from {len(listed):,} slow or failed examples. {filters.note}"
+        f"The list is drawn from {len(listed):,} slow or failed examples. {filters.note}"
         f"{f' Counts are those of {sample}.' if sample else ''}</p>"
     )
     return View(title, body, rows.height + height, data | rows.data)
@@ -309,7 +309,7 @@ def _chart(counts: _Counts, windows: Windows, faults: list[Row]) -> str:
     total, failed = counts.totals(counts.every)
     top_text, failures = _failures(total, failed)
     keys = [
-        ("var(--busy)", "latency of successful requests (stronger: more)"),
+        ("var(--busy)", "latency of successful requests (stronger colour: more requests)"),
         ("var(--bad)", "share that failed" if failed.any() else "none failed"),
         *fault_legend(faults),
     ]

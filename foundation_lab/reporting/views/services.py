@@ -369,23 +369,29 @@ def _keys(found: Activity) -> list[tuple[str, str]]:
     """Return the entries of the legend. Imported calls have no queues."""
     has_queues = any(each.waiting.any() for each in found.services)
     queue = [("var(--wait)", "in a queue")] if has_queues else []
-    return [("var(--busy)", "in progress"), *queue, ("var(--bad)", "failed calls (stronger: more)")]
+    return [
+        ("var(--busy)", "in progress"),
+        *queue,
+        ("var(--bad)", "failed calls (stronger colour: more failures)"),
+    ]
 
 
 def _note(found: Activity, shown: _Shown, windows: Windows) -> str:
-    note = f"Means over {duration_text(windows.width)}."
+    note = f"Values are means over {duration_text(windows.width)}."
     if shown.arrows:
         note += (
-            " Callers come first; a line is wider with more calls, "
-            f"and dashed if over {100 * _FAILING:g} % fail."
+            " Callers come before the services that they call. A wider line means more calls, and "
+            f"a line is dashed if over {100 * _FAILING:g} % of them fail."
         )
     if len(shown.boxes) < found.total:
         note += f" The map has the {len(shown.boxes)} most affected of {found.total:,} services"
         if len(shown.lanes) < found.total:
-            note += f", the list {len(shown.lanes)}"
+            note += f", and the list has {len(shown.lanes)}"
         note += "."
     if any(map(_ends_with_a_queue, found.services)):
-        note += " Near the end, queues lack some calls that had not ended."
+        note += (
+            " Near the end, queues look too short, because calls that had not ended are missing."
+        )
     return note
 
 

@@ -139,7 +139,7 @@ def test_failures_in_one_burst_are_called_undecided():
 def test_a_very_slow_spell_is_called_undecided():
     result = what_changed(BEFORE, slower(AFTER, 20, pl.col("time").is_between(800, 900)))
     assert [(each.measure, each.slice) for each in result.undecided] == [("tail", "all requests")]
-    assert "No slice changed" not in str(result)
+    assert "No group of requests changed" not in str(result)
 
 
 def test_a_burst_like_an_earlier_one_is_not_undecided():
@@ -209,7 +209,8 @@ def test_the_result_says_what_it_could_not_compare():
     assert what_changed(BEFORE.drop("duration"), AFTER).notes[0].startswith("Not compared: latency")
     few = what_changed(BEFORE, AFTER.head(5))
     assert not few.measures
-    assert "No slice changed" not in str(few)
+    assert "No group of requests changed" not in str(few)
+    assert "No group of requests changed" in str(what_changed(BEFORE, AFTER))
     renamed = AFTER.with_columns(pl.col("route").replace("/pay", "/v2/pay"))
     assert "routes have no earlier durations" in str(what_changed(BEFORE, renamed))
 

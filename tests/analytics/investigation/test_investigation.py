@@ -156,7 +156,9 @@ def test_pool_has_its_own_row_and_is_named_only_if_nothing_behind_it_is_worse(ca
     during = self_times(recording.calls).filter(pl.col("time").is_between(found.start, found.end))
     expected = dict(during.group_by("service").agg(pl.col("self_time").mean()).rows())
     assert dict(found.services.select("service", "self_time").rows()) == pytest.approx(expected)
-    assert ("The longest self time is that of pool" in repr(found)) == (cause == "db")
+    assert ("longest self time (without its calls of others) is pool" in repr(found)) == (
+        cause == "db"
+    )
 
 
 def test_red_metrics_do_not_count_the_waits_for_a_pool_as_its_calls():

@@ -37,7 +37,7 @@ def shop(fault, *, waits_in_span=False, workers=2, rate=10, seconds=50):
             yield from visit.call("tax", 0.1)
 
     def web(visit):
-        misses = 0.98 if has(visit, "lost hits") else 0.5
+        misses = 0.98 if has(visit, "hit ratio") else 0.5
         for _ in range(3 if has(visit, "more lookups") else 1):
             with visit.span("GET", CLIENT, **{"db.system.name": "redis"}):
                 yield visit.sleep(0.001)
@@ -61,10 +61,10 @@ def blame(recording):
     [
         ("store stalls", True, "store", "it kept api waiting for"),
         (
-            "lost hits",
+            "hit ratio",
             False,
             "redis",
-            "it seems to have lost hits: after asking it, web called api",
+            "its hit ratio seems to have fallen: after asking it, web called api",
         ),
         ("loop", True, "web", "times per request instead of 0."),
         ("more lookups", False, "web", "it called api"),
@@ -83,7 +83,7 @@ def test_service_that_filled_its_own_queue_keeps_the_blame(fault):
 
 
 def test_lost_hits_are_named_without_a_queue():
-    named, reason = blame(shop("lost hits", workers=50))
+    named, reason = blame(shop("hit ratio", workers=50))
     shares = [float(each) for each in re.findall(r"([\d.]+) %", reason)]
     assert (named, shares) == ("redis", pytest.approx([98, 50], abs=6))
     assert "queued" not in reason

@@ -99,8 +99,8 @@ def test_retries_are_no_added_calls():
 def test_lost_hits_prolong_the_requests_and_fill_both_queues():
     made = load([[CACHE, DB], [CACHE], [CACHE], [CACHE]], [[CACHE, DB]], count=16)
     reason = (
-        "it seems to have lost hits: after asking it, web called db in 100 % of the requests "
-        "instead of 25 %"
+        "its hit ratio seems to have fallen: after asking it, web called db in 100 % of the "
+        "requests instead of 25 %"
     )
     assert made.find_lost_hits() == [("redis", pytest.approx(0.25 / (0.125 * 1.25)), reason)]
     assert made.explain_queue("db", 0) == ("redis", 4, f"{reason}, so requests queued at db")

@@ -122,9 +122,9 @@ def test_other_changes_are_in_the_order_of_time_and_say_what_they_mean():
     early = episode(factor=2, is_at_start=True)
     changes = [change(), change(kind="shift", start=7), change(early, kind="shift", start=0)]
     assert timeline.list_other_changes([*changes, change(kind="queue")], 1, None).rows() == [
-        (0, 4, "shift", f"{SLOWER}; the system then became better for good"),
+        (0, 4, "shift", f"{SLOWER}; the system then improved and stayed that way"),
         (7, 11, "shift", f"{SLOWER}; this is a lasting shift, as after a release"),
-        (10, 14, "queue", f"{SLOWER}; a queue grew as it does by chance at this load"),
+        (10, 14, "queue", f"{SLOWER}; a queue grew, which can happen by chance at this load"),
     ]
 
 

@@ -25,7 +25,9 @@ def test_cell_of_a_sweep_has_units_and_marks():
         ["n=1", "14 ms", "-1.3 s *"],
     ]
     assert "give seeds=20" in shown
-    assert "* differs from the first row by more than 5 percentage points" in shown
+    assert (
+        "A * marks a value that differs from the first row by more than 5 percentage points"
+    ) in shown
 
 
 def test_single_runs_have_their_exact_percentile_and_not_that_of_the_sketch():

@@ -126,7 +126,7 @@ def test_a_model_without_observations_gives_its_own_unchanged_latency(model):
 
 def test_requests_that_the_model_lacks_get_a_caution(model):
     checked = check(model, traces(8, names=("db", "cache")))
-    assert "of the requests were not played" in checked.cautions[0]
+    assert "of the requests were not simulated" in checked.cautions[0]
 
 
 def test_a_workload_that_the_other_period_lacks_is_not_played():

@@ -231,7 +231,7 @@ def test_a_tile_of_the_sliders_has_the_range(model):
 def test_a_gate_says_if_it_passes_only_without_the_error_of_the_model(model, limit, is_close):
     verdicts = lab.gate(model(), seeds=1, at_most={"mean": limit}, keep="aggregates", workers=0)
     assert verdicts
-    assert ("At the slower end, 1 run would not pass." in str(verdicts)) == is_close
+    assert ("With the slower services, 1 run would not pass." in str(verdicts)) == is_close
 
 
 def test_the_final_success_on_the_page_has_a_range(model):

@@ -214,7 +214,7 @@ def test_missing_year_is_guessed_across_new_year_and_stated(read):
     lines = ("Dec 31 23:59:59 web-1 cron[7]: one", "Jan  1 00:00:01 web-1 cron[7]: two")
     recording = read(*lines)
     assert instants(recording) == ["2025-12-31 23:59:59", "2026-01-01 00:00:01"]
-    assert "no year; that of the last was guessed as 2026" in str(recording)
+    assert "no year; the year of the last one was guessed as 2026" in str(recording)
     assert "read as UTC" in str(recording)
     dated = pl.DataFrame({"time": ["2019-12-31T23:00:00Z"], "message": ["before"]})
     assert instants(read(*lines, before=[dated]))[-1] == "2020-01-01 00:00:01"
@@ -227,7 +227,7 @@ def test_missing_date_is_guessed_across_midnight(read):
     assert instants(recording) == [
         f"2026-03-01 {t}" for t in ("22:59:58", "22:59:59", "23:00:01", "23:00:02")
     ]
-    assert "no date; that of the last was guessed as 2026-03-02" in str(recording)
+    assert "no date; the date of the last one was guessed as 2026-03-02" in str(recording)
 
 
 def test_log_without_times_is_refused_with_a_remedy(read):

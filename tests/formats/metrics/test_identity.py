@@ -22,7 +22,9 @@ def test_two_expressions_are_named_after_their_files(tmp_path, delay):
     errors = save(tmp_path / "errors.json", constant(2, delay, 60), constant(1, 0, 60, "up"))
     recording = formats.read(requests, errors)
     assert values_by_metric(recording) == {("all_requests", 7), ("errors", 2), ("up", 1)}
-    assert "errors.json: an answer without a metric name is the metric errors" in notes(recording)
+    assert ("errors.json: an answer without a metric name was given the name errors") in notes(
+        recording
+    )
     assert len(list(formats.ImportedSeries(recording).select("value", 0, 60))) == 2
 
 

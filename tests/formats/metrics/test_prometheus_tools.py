@@ -79,7 +79,9 @@ def test_small_times_have_the_unit_of_the_format(read, last, seconds):
 def test_sample_without_a_time_gets_the_latest(read):
     recording = read(f"a_b 1 {T0}000", f"a_b 2 {T0 + 5}000", "c 3")
     assert samples(recording)[2] == (5, "c", {}, 3)
-    assert "samples without a time, which get the latest of the others: 1" in notes(recording)
+    assert ("samples without a time, which were given the latest time in the file: 1") in notes(
+        recording
+    )
 
 
 @pytest.mark.parametrize(

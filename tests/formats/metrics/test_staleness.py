@@ -53,9 +53,10 @@ def test_expression_that_is_true_at_every_other_step_ends_between_them(read):
 def test_series_with_a_longer_interval_on_the_same_steps_does_not_flicker(read):
     recording = read(UP, series("slow", range(0, 301, 60)))
     assert markers(recording, "slow") == [360]
-    assert "with a longer interval than the others, not stale between samples: 1" in notes(
-        recording
-    )
+    assert (
+        "with a longer interval than the others, which are not taken as stale between their "
+        "samples: 1"
+    ) in notes(recording)
 
 
 def test_raw_series_ends_one_scrape_after_its_last_sample(read):
@@ -98,7 +99,7 @@ def test_series_without_a_regular_interval_gets_a_note_instead(read):
     regular = series("up", scrapes(0, 600), job="shop")
     recording = read(regular, series("pushed", [7.2, 10, 31, 44, 90, 91], job="shop"))
     assert markers(recording, "pushed") == []
-    assert "without a regular interval, stale only five minutes after a sample: 1" in notes(
+    assert "without a regular interval, which become stale five minutes after a sample: 1" in notes(
         recording
     )
 

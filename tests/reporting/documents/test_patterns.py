@@ -135,7 +135,7 @@ def test_incident_does_not_hide_failed_votes_or_an_open_breaker():
     assert "of the requests failed" in first
     assert "of agents failed" in also
     assert "open at the end: guard" in also
-    assert "apart from clients and wrappers" in page.select_one("#correlations").text
+    assert "Apart from clients and wrappers" in page.select_one("#correlations").text
     assert page.select_one("#unusual-periods svg") is not None
 
 

@@ -104,7 +104,7 @@ def test_script_gets_the_counts_of_each_window(explored):
     assert view.data["edges"] == [n / 100 for n in range(76)]
     assert (view.data["clock"][30], view.data["shown"], view.height) == ("0.3 s", 8, 460)
     assert heights(of_class(parsed(view.body), "bad")[0])[10::20] == [28, 100, 0, 0]
-    assert "chooses from 2 slow" in view.body
+    assert "drawn from 2 slow" in view.body
     assert "--time:8ch" in view.body
 
 

@@ -156,7 +156,7 @@ def test_arrows_are_wider_with_more_calls_and_dashed_if_over_5_percent_fail(play
     drawn = [(text_of(a), a.get("stroke-width"), a.get("class")) for a in parts(view, "arrow")]
     assert drawn == [("a calls b", "4", "arrow failing"), ("a calls c", "1", "arrow")]
     assert [each["width"][:2] for each in view.data["arrows"]] == [[1, 4], [7, 1]]
-    assert "dashed if over 5 % fail" in view.body
+    assert "dashed if over 5 % of them fail" in view.body
     assert "dashed" not in play(service()).body
 
 
@@ -219,14 +219,14 @@ def test_playback_opens_at_the_worst_window_of_its_period(play, period, now):
         (12, ""),
         (13, " The map has the 12 most affected of 13 services."),
         (32, " The map has the 12 most affected of 32 services."),
-        (33, " The map has the 12 most affected of 33 services, the list 32."),
+        (33, " The map has the 12 most affected of 33 services, and the list has 32."),
     ],
 )
 def test_map_and_list_have_the_most_affected_services(play, count, note):
     view = play(*(service(str(n), errors=n / 100) for n in range(count)))
     assert [int(each[0]) for each in texts(view)] == list(range(count))[-12:]
     assert list(map(int, lane_names(view))) == list(range(count))[-32:]
-    assert parts(view, "soft")[0].text == f"Means over 1 s.{note}"
+    assert parts(view, "soft")[0].text == f"Values are means over 1 s.{note}"
     assert sum("rate" in each for each in view.data["services"].values()) == 12
 
 

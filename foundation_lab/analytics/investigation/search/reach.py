@@ -53,7 +53,7 @@ def describe_reach(table: Table) -> str | None:
                 examples.append(f"{fault_name} for {length_text(_round_up(length))}")
     if not examples:
         return None
-    return f"The search would have found {', or '.join(examples)}; it can miss what is shorter."
+    return f"The search would have found {', or '.join(examples)}; it can miss shorter incidents."
 
 
 def _round_up(seconds: float) -> float:

@@ -95,7 +95,9 @@ class Syntax(NamedTuple):
 
 
 def _duration(name: str, pattern: str, unit: str, rank: int = 0, part: str = "") -> Variable:
-    remark = part and f"the duration is {name}, which is only {part}; log that of the whole request"
+    remark = part and (
+        f"the duration is {name}, which is only {part}; log the duration of the whole request"
+    )
     return Variable(name, pattern, "duration", unit, rank, rare=f"{pattern}|-?", remark=remark)
 
 

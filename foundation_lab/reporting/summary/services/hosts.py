@@ -136,8 +136,8 @@ class Server(ServiceSummary, frozen=True):
         "duration p99 {duration.p99}, [all workers busy for {all_busy}], "
         "[{waiting} waiting for {waits_for}]",
         kind="server",
-        note="Own work and waiting are shares of the workers' time while all were busy, or of all "
-        "their busy time if they never were.",
+        note="Own work and waiting are shares of the time in which all workers were busy. If that "
+        "never happened, they are shares of the workers' whole busy time.",
     )
 
     requests: int = count(e.server.Finished)

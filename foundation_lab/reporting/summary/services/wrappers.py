@@ -179,8 +179,8 @@ class Timeout(ServiceSummary, frozen=True):
         "Timeouts",
         "timeout = name, calls, timed_out, timed_out_share, ghosts, duration.mean, duration.p95, "
         "duration.p99, duration.max",
-        "{calls} calls, {timed_out} timed out ({timed_out_share}), "
-        "[{ghosts} of them kept running], in time p99 {duration.p99}",
+        "{calls} calls, {timed_out} timed out ({timed_out_share}), [{ghosts} of them kept "
+        "running], p99 {duration.p99} without timeouts",
         kind="timeout",
     )
 

@@ -21,8 +21,8 @@ def test_sentence_has_the_first_two_faults():
     # Twice the latency has the size 1.7, so it must last for 0.6 of the unit, which is 50 s.
     made = table(calm(LATENCY_METRIC), calm(LATENCY), calm(FAILURES), seconds=1_000)
     assert describe_reach(made) == (
-        "The search would have found an outage for 20 s, or twice the latency for 40 s; "
-        "it can miss what is shorter."
+        "The search would have found an outage for 20 s, or twice the latency for 40 s; it can "
+        "miss shorter incidents."
     )
     assert not any(each.totals.any() for each in made.series)
 

@@ -222,6 +222,6 @@ def test_remark_is_made_only_if_a_partial_duration_is_read():
     remarks = [compile_format(each, HAPROXY, "log").dialect.remark for each in ("%Tr %Ta", "%Tr")]
     assert remarks[0] == ""
     assert remarks[1] == (
-        "the duration is response_time, which is only the time of the upstream server; log that "
-        "of the whole request"
+        "the duration is response_time, which is only the time of the upstream server; log the "
+        "duration of the whole request"
     )
