@@ -86,7 +86,7 @@ def _gaps(verdicts: dict[str, Verdict], most: int | None) -> Iterator[str]:
     if used:
         yield (
             f"{counted(len(used), 'test')} not fully searched for races at first use, because "
-            "earlier tests may have made that use; search each alone:"
+            "earlier tests may already have filled their caches and singletons; search each alone:"
         )
         yield from _first([f"  {test}" for test in used], most)
     problems = [(test, one.problem) for test, one in verdicts.items() if one.problem]

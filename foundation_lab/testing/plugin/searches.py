@@ -57,8 +57,8 @@ ONLY_A_WARNING: Final = "This is only a warning; with --lab-search-strict, it fa
 NOT_TOLD: Final = "The search has found a failure, but ended before it could show what happened: {}"
 
 NOT_REACHED: Final = (
-    "The run has not reached {points}, so it is not the one that failed. Points are named after "
-    "source lines: if the code has changed, search again with --lab-search"
+    "The run has not reached {points}, so it is not the one that failed. A replay code refers to "
+    "source lines: if these have changed, search again with --lab-search"
 )
 
 NOT_REPEATED: Final = "The test failed twice with these disturbances, but not a third time: {}"

@@ -37,8 +37,8 @@ SLOW_MACHINE: Final = (
 )
 
 BUSY_MACHINE: Final = (
-    "This failure needs a pause, as on a busy machine, but more goes wrong than a missed time. If "
-    "the test must never be paused, mark it @pytest.mark.lab(without={kinds})"
+    "This failure needs a pause, as on a busy machine. It is more than a missed time limit, so it "
+    "is probably a bug. If the test must never be paused, mark it @pytest.mark.lab(without={kinds})"
 )
 
 LATE_THREAD: Final = (

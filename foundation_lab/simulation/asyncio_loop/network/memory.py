@@ -39,8 +39,9 @@ CONNECT_TIMEOUT: Final = 127.0
 """Seconds after which Linux stops connecting: 1 + 2 + 4 + … + 64, with tcp_syn_retries = 6."""
 
 NO_SERVER: Final = (
-    "no server listens there. asyncio connections in virtual time are made in memory or on the "
-    "loopback interface; other machines are not reached"
+    "no server listens there. asyncio connections in virtual time are made in memory. Another "
+    "process on localhost needs the fixture virtual_time or --lab-virtual; other machines are not "
+    "reached"
 )
 """Reason for refusing a connection."""
 

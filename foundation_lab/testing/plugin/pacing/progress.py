@@ -80,7 +80,7 @@ class Progress:
         of_budget = "" if self._budget == inf else f" of {self._budget:g}"
         return (
             f"searching for races: {now - self._began:.0f}{of_budget} s, "
-            f"{counted(self.runs, 'run')}, {self.failed} found; now {test}"
+            f"{counted(self.runs, 'run')}, {self.failed} failed; now at {test}"
         )
 
     def _overwrite(self, line: str) -> None:

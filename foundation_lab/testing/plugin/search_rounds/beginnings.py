@@ -125,7 +125,7 @@ class Beginnings:
         with suppress(AttributeError, OSError):  # or each fork would create, or empty, that folder
             self._session.config._tmp_path_factory.getbasetemp()  # type: ignore[attr-defined]
         if len(self._snapshots) >= MOST_SNAPSHOTS:
-            snapshot = SnapshotError(f"{MOST_SNAPSHOTS} forks already wait for other tests")
+            snapshot = SnapshotError(f"other tests use all {MOST_SNAPSHOTS} forks; search it alone")
         else:
             try:
                 self._snapshots.add(snapshot := Snapshot(self, _load_the_runtime))

@@ -63,7 +63,7 @@ MOST_NAMED: Final = 5
 
 ONLY_IN_THE_FIRST_RUN: Final = (
     "no later run has reached them, so the first one may have changed something outside the "
-    "process, such as a file; create that in the test or a fixture"
+    "process, such as a file; reset it in the test or a fixture"
 )
 
 
@@ -116,8 +116,8 @@ class FirstUse:
             return None
         if cold.outcome.failure is not None:
             self._obstacle = (
-                f"it fails with {cold.outcome.failure} in a fork, which has neither the files, "
-                "connections and real threads of pytest, nor what earlier tests have set up"
+                f"it fails with {cold.outcome.failure} in a fork of pytest. A fork lacks open "
+                "files, connections and real threads, and whatever earlier tests have set up"
             )
             return None
         self._cold_lines, self._has_searched = cold.lines, True
@@ -141,7 +141,7 @@ class FirstUse:
             reason = self._obstacle or ONLY_IN_THE_FIRST_RUN
             return f"only its first run reached {_listed(lines)}, which were not searched: {reason}"
         if self._obstacle and not self._watch.is_complete:
-            return f"what only its first run does was not searched: {self._obstacle}"
+            return f"code that runs only at first use was not searched: {self._obstacle}"
         return ""
 
     @property

@@ -269,7 +269,9 @@ def test_an_invalid_budget_is_refused(pytester, options, message):
 def test_a_log_gets_a_few_lines_of_progress(pytester, clock):
     result = within("10m", pytester, 'def test_it(): busy("it", 10)')
 
-    pattern = r"^searching for races: (\d+) of 600 s, \d+ runs?, 0 found; now test_it.py::test_it$"
+    pattern = (
+        r"^searching for races: (\d+) of 600 s, \d+ runs?, 0 failed; now at test_it.py::test_it$"
+    )
     times = [int(time) for time in re.findall(pattern, result.stdout.str(), re.MULTILINE)]
     assert 10 <= len(times) <= 20
     assert max(later - earlier for earlier, later in pairwise(times)) <= 60
