@@ -90,8 +90,8 @@ test-internals:  ## the tests of virtual time and of the compiled core on the ne
 test-windows:  ## the README's examples and the tests that touch the system, on Windows Python under Wine
 	$(WINDOWS_PYTEST) --all-are-grids $(WINDOWS_TESTS)
 
-test-windows-short:  ## a short part of them
-	$(WINDOWS_PYTEST) $(WINDOWS_SHORT)
+test-windows-short:  ## a short part of them; it is skipped, with a warning, if Wine cannot be set up
+	if .ci/windows --version; then $(WINDOWS_PYTEST) $(WINDOWS_SHORT); else echo 'NO TEST RAN UNDER WINE' >&2; fi
 
 search:  ## search the services and the virtual runtime for races
 	$(BIN)pytest -q -n auto --lab-search=200 tests/races
