@@ -9,6 +9,7 @@ from __future__ import annotations
 import builtins
 import dis
 from collections import defaultdict, deque
+from contextlib import suppress
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -63,6 +64,20 @@ class Traits(NamedTuple):
 def access_of(code: CodeType, number: int) -> Access:
     """Return what a line of a function uses and changes."""
     return _accesses(code).get(number, Access())
+
+
+def size_of(owner: object, name: str) -> int | None:
+    """Return the size of an attribute, if it is a container that must not change during a loop.
+
+    No code of the program runs for this.
+    """
+    with suppress(AttributeError):
+        attributes = object.__getattribute__(owner, "__dict__")
+        container = attributes if name == "__dict__" else attributes.get(name)
+        for kind in (dict, set, deque):
+            if issubclass(type(container), kind):
+                return kind.__len__(container)
+    return None
 
 
 def contested_lines(lines: Collection[tuple[object, CodeType, int]]) -> set[tuple[CodeType, int]]:

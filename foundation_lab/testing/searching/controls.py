@@ -134,7 +134,8 @@ class Controls:
                 if taken.point.kind == "expire" and (reliance := self._reliance(failure, taken)):
                     note = ASSUMED_LIMIT.format(line=taken.subject[1], how=reliance)
                     return Doubt(note, self._is_only_the_limit(failure, taken))
-            if kinds <= PAUSES | {"hold"} and self._needs_only_a_late_thread(failure, "hold"):
+            may_be_late = kinds <= PAUSES | {"hold"} and not self._has_waited_in_vain(outcome)
+            if may_be_late and self._needs_only_a_late_thread(failure, "hold"):
                 return Doubt(LATE_THREAD, _is_a_complaint(failure))
         if outcome.beyond_the_gil:
             return Doubt(FREE_THREADING.format(lines=" and ".join(outcome.beyond_the_gil)))
@@ -149,11 +150,14 @@ class Controls:
         """
         if failure.error in STUCK or not (failure.is_hang or _is_a_complaint(failure)):
             return False
-        delay = outcome.elapsed - self._plain.outcome.elapsed
-        if failure.is_hang and delay > LONGEST_DELAY:
+        if failure.is_hang and self._has_waited_in_vain(outcome):
             return False
         naps = [taken for taken in outcome.taken if taken.point.kind == "nap"]
         return all(self._may_nap_anywhere(failure, nap) for nap in naps)
+
+    def _has_waited_in_vain(self, outcome: Outcome) -> bool:
+        """Return whether a run took longer than its pauses explain, as after a lost wake-up."""
+        return outcome.elapsed - self._plain.outcome.elapsed > LONGEST_DELAY
 
     def _may_nap_anywhere(self, failure: Failure, nap: Taken) -> bool:
         """Return whether a nap is between the test's own lines, or need not be where it is."""

@@ -24,7 +24,7 @@ class Death:
         is_logged: Whether asyncio has passed the exception to the loop's exception handler.
     """
 
-    error: Exception
+    error: BaseException
     task: Callable[[], Any]
     step: int
     is_logged: bool = False
@@ -75,7 +75,8 @@ class Deaths:
         if error is None:
             return
         step = self._tell(actor, f"ends with {type(error).__name__}")
-        if isinstance(error, Exception) and not _is_shutting_down():
+        # A task that was cancelled has no exception, but `result` raises one in its done-callback.
+        if isinstance(error, Exception | asyncio.CancelledError) and not _is_shutting_down():
             self._deaths.append(Death(error, task, step))
 
 

@@ -34,6 +34,10 @@ LOOP: Final = 0.3
 """The same factor for a loop over something that another thread changes. A dict or a set that
 changes its size raises an error there, and the GIL does switch threads in loops."""
 
+FRAGILE: Final = 0.05
+"""The weight of an offer in such a loop if its container has really changed its size later. A
+line may loop over hundreds of objects, of which only one is ever changed; these come first."""
+
 ORDINARY: Final = 2.0
 """The same factor for a situation that another search of the test tries, too."""
 
@@ -60,6 +64,9 @@ MOST_OPTIONS: Final = 32
 
 _ANY: Final = "any"
 """The name of the group with the weight `ANY_OVERLAP`."""
+
+_FRAGILE: Final = "fragile"
+"""The name of the group with the weight `FRAGILE`, which shares its runs with the overlaps."""
 
 _UNREAD: Final = Traits(is_contested=True)
 """Stands for a line that only later runs have reached, and for places that are no lines."""
@@ -187,8 +194,12 @@ class Guidance:
         is_ordinary = (site.kind, site.place) in self._ordinary
         weight = self._weight(site) * (ORDINARY if is_ordinary else 1.0)
         known = self._situations.get((site.kind, site.place, None))
-        if first <= site.offers:
-            self._add(site, _Option(earlier, site.name, range(first, site.offers + 1)), weight)
+        offers: range | list[int] = range(first, site.offers + 1)
+        if fragile := set(site.fragile):
+            self._add(site, _Option(earlier, site.name, sorted(fragile)), FRAGILE, _FRAGILE)
+            offers = [nth for nth in offers if nth not in fragile]
+        if offers:
+            self._add(site, _Option(earlier, site.name, offers), weight)
         elif known is not None and weight < known.weight:
             known.weight = weight
             self._set_price(known)

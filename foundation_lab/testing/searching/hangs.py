@@ -152,7 +152,7 @@ def waits_of_tasks(loop: VirtualLoop) -> list[Wait]:
     return [Wait.of(task.get_name(), waiting_frames(task)) for task in loop.pending_tasks()]
 
 
-def waits_of_threads() -> list[Wait]:
+def waits_of_threads(*, only_daemons: bool = False) -> list[Wait]:
     """Return where the virtual threads wait, except for those outside of the code under test."""
     scheduler = VirtualLock.scheduler
     waits = []
@@ -161,7 +161,7 @@ def waits_of_threads() -> list[Wait]:
         innermost = body._green.gr_frame if process.is_alive else None
         stack = [] if innermost is None else [frame for frame, _ in walk_stack(innermost)]
         frames = [frame for frame in reversed(stack) if is_under_test(frame.f_code.co_filename)]
-        if frames:
+        if frames and (process.daemon or not only_daemons):
             waits.append(Wait.of(process.name, frames))
     return waits
 
@@ -170,10 +170,10 @@ def waits_at(error: BaseException, hang: Hang | None) -> list[Wait]:
     """Return the waits that may explain the exception of a test that has just failed.
 
     These are the waits of tasks at the last limit if the test has timed out or never ends, and
-    those of the threads. A `DeadlockError` lists the waits itself.
+    those of the threads. A `DeadlockError` lists the waits itself, except those of daemons.
     """
     if isinstance(error, DeadlockError):
-        return []
+        return waits_of_threads(only_daemons=True)
     has_hung = has_timed_out(error) or isinstance(error, LivelockError)
     return [*(hang.waits if hang is not None and has_hung else ()), *waits_of_threads()]
 

@@ -87,9 +87,19 @@ class Site:
             can be added to it, because an earlier one would change what follows.
         overlap_until: How many came before the thread that it has held continued.
         is_shared: False for a line of a thread whose object no other thread uses.
+        fragile: The last offer in each loop over a container whose size has changed afterwards.
     """
 
-    __slots__ = ("is_shared", "kind", "name", "offers", "open_after", "overlap_until", "place")
+    __slots__ = (
+        "fragile",
+        "is_shared",
+        "kind",
+        "name",
+        "offers",
+        "open_after",
+        "overlap_until",
+        "place",
+    )
 
     def __init__(self, kind: str, place: tuple[object, ...], actor: str) -> None:
         self.kind = kind
@@ -97,6 +107,7 @@ class Site:
         self.name = _name(kind, place, actor)
         self.offers = self.open_after = self.overlap_until = 0
         self.is_shared = True
+        self.fragile: tuple[int, ...] = ()
 
     @property
     def subject(self) -> tuple[object, ...]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import math
 import threading
 from contextlib import contextmanager, nullcontext
@@ -39,6 +40,9 @@ CALLBACK_STEPS: Final = 5
 
 UNSEEN: Final = ", which no code handles; asyncio only logs it"
 """Continues the step of a story in which a task or a callback dies."""
+
+_LOG_OF_FUTURES: Final = logging.getLogger("concurrent.futures")
+"""The only witness of an exception in a done-callback, or in the initializer of a pool."""
 
 
 class Taken(NamedTuple):
@@ -208,7 +212,8 @@ class Run(HangWatch):
         """Disturb the simulation in the block, which is the test function; fixtures run plainly.
 
         Raises:
-            Exception: The exception that has ended a thread, which pytest would only warn of.
+            Exception: The exception that has ended a thread or the done-callback of a pool's
+                future, which would else only be logged.
         """
         __tracebackhide__ = True
         self._sim, self.began = sim, sim.now
@@ -219,7 +224,14 @@ class Run(HangWatch):
                 self._thread_errors.append(arguments.exc_value)
             excepthook(arguments)
 
+        def note_callback_error(record: logging.LogRecord) -> bool:
+            error = record.exc_info[1] if record.exc_info else None
+            if isinstance(error, Exception) and not self._is_excused(error):
+                self._thread_errors.append(error)
+            return True
+
         threading.excepthook = note_thread_error
+        _LOG_OF_FUTURES.addFilter(note_callback_error)
         try:
             with nullcontext() if tracer is None else tracer.reporting_to(self.thread_points):
                 if self.has_threads or sim._living:  # a fixture may have started threads
@@ -227,12 +239,13 @@ class Run(HangWatch):
                 yield
         finally:
             threading.excepthook = excepthook
+            _LOG_OF_FUTURES.removeFilter(note_callback_error)
             self._sim, self.elapsed = None, sim.now - self.began
             self.deaths.keep_tasks()
         for error in filter(self._is_unusual, self._thread_errors):
             raise error
 
-    def fail_with_a_death(self) -> Exception | None:
+    def fail_with_a_death(self) -> BaseException | None:
         """Fail a run that has passed if a task or callback has died of a bug; return the exception.
 
         Only after the teardown is it certain that no code retrieves an exception. An injected error
@@ -254,7 +267,7 @@ class Run(HangWatch):
         errors = [*self._thread_errors, *(death.error for death in self.deaths.unhandled())]
         return frozenset(type(error).__name__ for error in errors)
 
-    def _is_unusual(self, error: Exception) -> bool:
+    def _is_unusual(self, error: BaseException) -> bool:
         usual = self._conditions.usual_deaths
         return usual is not None and type(error).__name__ not in usual
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import dis
+import linecache
 import weakref
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import count, islice, takewhile
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final
 
@@ -13,7 +14,7 @@ from foundation_lab.simulation.asyncio_loop.places import file_name
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.disturbances import TURN
 from foundation_lab.simulation.kernel.timer import Timer
-from foundation_lab.testing.searching.accesses import Traits, access_of, contested_lines
+from foundation_lab.testing.searching.accesses import Traits, access_of, contested_lines, size_of
 from foundation_lab.testing.searching.hangs import source_of
 from foundation_lab.testing.searching.story import ThreadLine
 from foundation_lab.testing.searching.tracing import is_importing, is_under_test, outside_tracing
@@ -36,6 +37,9 @@ NAP: Final = 0.05
 LONGEST_TURN: Final = 5000
 """Lines after which a thread yields to a held one, for which it may be spinning."""
 
+MOST_LOOPS: Final = 200
+"""Loops whose containers are measured at each switch of threads; it bounds the cost of one."""
+
 _GIL_SWITCHES: Final = ("CALL", "JUMP_BACKWARD", "WITH", "FOR_ITER", "RESUME", "SEND")
 """Parts of the names of the instructions during which Python with the GIL can switch threads."""
 
@@ -48,6 +52,7 @@ class _Line:
     number: int
     hold: Site
     nap: Site | None
+    iterates: bool
     count: int = 0
     before: _Line | None = None
 
@@ -81,7 +86,9 @@ class ThreadDisturbances:
         self._lines: dict[tuple[int, int, object], _Line] = {}
         self._owners: dict[int, _Owner] = {}
         self._owners_of_frames: dict[int, _Owner] = {}
+        self._loops: dict[tuple[Site, int, str, int], tuple[_Owner, int]] = {}
         self._previous: _Line | None = None
+        self._running: object = None
         self._held = self._turn = 0
 
     def follow(self) -> None:
@@ -105,15 +112,18 @@ class ThreadDisturbances:
             owner = self._new_owner(subject)
         owner.threads.add(scheduler.running_body)
         owner.methods.add(id(code))
-        if self._run.story is not None:
-            self._owners_of_frames[id(frame)] = owner
+        self._owners_of_frames[id(frame)] = owner
 
     def on_line(self, frame: FrameType, number: int) -> None:
         """Offer to hold the running thread before a line, if another could run meanwhile."""
         scheduler = scheduler_of_a_race(frame)
+        body = None if scheduler is None else scheduler.running_body
+        if body is not self._running:
+            self._running = body
+            self._mark_fragile_loops()
         if scheduler is None:
             return
-        key = id(frame.f_code), number, scheduler.running_body
+        key = id(frame.f_code), number, body
         line = self._lines.get(key) or self._new_line(key, frame.f_code)
         line.count += 1
         previous, self._previous = self._previous, line
@@ -124,6 +134,8 @@ class ThreadDisturbances:
         due_in = sim._later[0][0] - sim._now if sim._later else NAP * 2
         has_rivals = can_switch(sim)
         self.has_short_waits |= 0 < due_in <= NAP
+        if line.iterates and has_rivals and not run.points:
+            self._note_loop(frame, line)
         if has_rivals and run.offer(line.hold):
             self._hold(scheduler, frame, line, previous)
         elif line.nap is not None and (has_rivals or due_in <= NAP) and run.offer(line.nap):
@@ -179,6 +191,25 @@ class ThreadDisturbances:
             seen.add(place)
         return repeated, by_several
 
+    def _note_loop(self, frame: FrameType, line: _Line) -> None:
+        """Note the coming offer as the last one in a loop over each attribute that a line names."""
+        frame = _outside_a_comprehension(frame)
+        owner = self._owners_of_frames.get(id(frame))
+        if owner is None:
+            return
+        for name in access_of(frame.f_code, frame.f_lineno).used:
+            size = size_of(owner.reference(), name)
+            if size is not None:
+                self._loops[line.hold, id(owner), name, size] = owner, line.hold.offers + 1
+
+    def _mark_fragile_loops(self) -> None:
+        """Set `Site.fragile` for the latest loops whose container has changed its size since."""
+        for key, (owner, offer) in list(islice(reversed(self._loops.items()), MOST_LOOPS)):
+            site, _, name, size = key
+            if size_of(owner.reference(), name) not in {None, size}:
+                site.fragile += (offer,)
+                del self._loops[key]
+
     def _new_owner(self, subject: object) -> _Owner:
         """Return the record of an object without keeping the object alive."""
         try:
@@ -196,9 +227,9 @@ class ThreadDisturbances:
         actor, place = self._actors[body], (f"{file_name(code.co_filename)}:{number}",)
         hold = self._run.site("hold", place, actor)
         nap = self._run.site("nap", place, actor) if self._offers_naps else None
-        if is_new_thread:
+        if is_new_thread and not _is_cached(code):
             self.first_lines.append(hold)
-        line = self._lines[key] = _Line(code, number, hold, nap)
+        line = self._lines[key] = _Line(code, number, hold, nap, access_of(code, number).iterates)
         return line
 
     def _hold(
@@ -244,10 +275,10 @@ class ThreadDisturbances:
         if self._run.story is not None:
             body = scheduler.running_body
             name = "MainThread" if body is None else scheduler.names[body.ident]
-            owners = self._owners_of_frames
-            stack = (one for one, _ in walk_stack(frame) if is_under_test(one.f_code.co_filename))
+            owners, outer = self._owners_of_frames, _outside_a_comprehension(frame)
+            stack = (one for one, _ in walk_stack(outer) if is_under_test(one.f_code.co_filename))
             owner, *callers = (owners.get(id(one), one.f_code) for one in islice(stack, 2))
-            line = ThreadLine(frame.f_code, frame.f_lineno, owner, next(iter(callers), None))
+            line = ThreadLine(outer.f_code, outer.f_lineno, owner, next(iter(callers), None))
             self._run.tell(name, words, source=source_of(frame), mark=mark, line=line)
 
 
@@ -263,6 +294,24 @@ def can_switch(sim: Simulation) -> bool:
     """Return whether anything could run at this instant if the running thread were held."""
     is_due = sim._later and sim._later[0][0] <= sim._now
     return bool(sim._ready or sim._urgent or is_due or poller_of(sim)._watches)
+
+
+def _outside_a_comprehension(frame: FrameType) -> FrameType:
+    """Return the frame that names what a comprehension loops over, or else the frame itself."""
+    caller = frame.f_back
+    if ".0" not in frame.f_code.co_varnames or caller is None:
+        return frame
+    return caller if frame.f_code in caller.f_code.co_consts else frame
+
+
+def _is_cached(code: CodeType) -> bool:
+    """Return whether a function has a decorator such as `functools.cache`.
+
+    A thread at its first line is not just late: it has already found the cache empty.
+    """
+    numbers = count(code.co_firstlineno)
+    lines = (linecache.getline(code.co_filename, number).strip() for number in numbers)
+    return any("cache" in line for line in takewhile(lambda line: line.startswith("@"), lines))
 
 
 def _gil_switches_in(line: _Line) -> bool:

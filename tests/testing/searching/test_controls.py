@@ -176,3 +176,41 @@ def test_it():
     asyncio.run(main())
 """
     run(pytester, tests, options=["--lab-search=10"]).assert_outcomes(passed=1, warnings=1)
+
+
+def test_a_thread_that_has_missed_a_cache_is_not_merely_late(pytester):
+    tests = """
+import functools
+from concurrent.futures import ThreadPoolExecutor
+
+def test_it():
+    @functools.cache
+    def only_stock():
+        return object()
+    with ThreadPoolExecutor(2) as pool:
+        one, other = pool.submit(only_stock), pool.submit(only_stock)
+    assert one.result() is other.result()
+"""
+    result = run(pytester, tests)
+
+    result.assert_outcomes(failed=1)
+    result.stdout.no_fnmatch_line("*starts late*")
+
+
+def test_a_wake_up_that_a_late_thread_misses_is_no_matter_of_speed(pytester):
+    tests = """
+def test_it():
+    bell, served = threading.Condition(), threading.Event()
+    def serve():
+        with bell:
+            bell.wait()
+        served.set()
+    threading.Thread(target=serve, daemon=True).start()
+    with bell:
+        bell.notify()
+    assert served.wait(5)
+"""
+    result = run(pytester, STOCK, tests)
+
+    result.assert_outcomes(failed=1)
+    result.stdout.no_fnmatch_line("*machine*")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.testing.searching.programs import replay_of, run, story_of
+from tests.testing.searching.programs import STOCK, replay_of, run, story_of
 
 pytest_plugins = ["pytester"]
 
@@ -98,3 +98,44 @@ def test_shutdown():
     result.assert_outcomes(passed=5)
     result.stdout.fnmatch_lines(["5 tests searched in *"])
     result.stdout.no_fnmatch_line("not fully searched*")
+
+
+def test_a_done_callback_that_does_not_expect_a_cancelled_task_is_found(pytester):
+    tests = """
+def test_it():
+    async def main():
+        task = asyncio.create_task(asyncio.sleep(1))
+        task.add_done_callback(lambda task: task.result())
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(5):
+                await task
+        await asyncio.sleep(1)
+    asyncio.run(main())
+"""
+    found = run(pytester, ANSWER, tests)
+
+    found.assert_outcomes(failed=1)
+    found.stdout.fnmatch_lines(["! *a callback *ends with CancelledError, which no code handles*"])
+
+
+@pytest.mark.parametrize(("is_mended", "failed"), [(False, 1), (True, 0)])
+def test_the_done_callback_of_a_pool_dies_like_a_thread(pytester, is_mended, failed):
+    tests = """
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+def test_it():
+    stock = Stock()
+    def sell(_):
+        stock.sell()
+        1 / (stock.left + 1)
+    with ThreadPoolExecutor(2) as pool:
+        for _ in range(2):
+            future = pool.submit(time.sleep, 1)
+            future.add_done_callback(sell)
+            future.add_done_callback(lambda _: {}["usual"])
+"""
+    result = run(pytester, STOCK, tests, options=["--lab-search=20"], is_mended=is_mended)
+
+    result.assert_outcomes(failed=failed, passed=1 - failed)
+    assert ("ended with ZeroDivisionError" in result.stdout.str()) == bool(failed)

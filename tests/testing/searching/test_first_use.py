@@ -190,7 +190,7 @@ def store():
         (OPEN_DATABASE, "is open for reading and writing"),
         (DIES_IN_A_FORK, "the forked process has died"),
         (HANGS_IN_A_FORK, "has not ended in"),
-        (ASKED_FOR_LATE, "it fails with SnapshotError"),
+        (ASKED_FOR_LATE, "the session fixture 'database' by getfixturevalue; name"),
         (STORED_IN_A_FILE, "outside the process"),
     ],
     ids=["database", "crash", "hang", "fixture", "file"],

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import sys
 
+import pytest
+
 from tests.testing.searching.programs import RUN_STOCK, STOCK, place_of, replay_of, run, story_of
 
 pytest_plugins = ["pytester"]
@@ -266,3 +268,45 @@ def test_it():
 
     result.stdout.fnmatch_lines(["*ended with AttributeError*"])
     assert replay_of(result).count("+hold.") == 3
+
+
+@pytest.mark.parametrize(
+    "loop", ["[key for key in self.table]", "for key in self.table:\n            pass"]
+)
+def test_a_loop_is_soon_held_over_the_one_container_that_changes(pytester, loop):
+    tests = f"""
+class Shelf:
+    def __init__(self):
+        self.table = dict.fromkeys("ab")
+
+    def read(self):
+        {loop}
+
+    def add(self):
+        self.table["c"] = 1
+
+def test_it():
+    shelves = [Shelf() for _ in range(100)]
+    in_threads(lambda: list(map(Shelf.read, shelves)), shelves[70].add)
+"""
+    result = run(pytester, STOCK, tests, options=["--lab-search=3"])
+
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["E * dictionary changed size*", '*runs *self.table?"c"? = 1'])
+
+
+def test_the_story_of_a_deadlock_shows_where_a_daemon_waits(pytester):
+    tests = """
+def test_it():
+    stock = Stock()
+    seller = threading.Timer(0.01, stock.sell)
+    seller.daemon = True
+    seller.start()
+    with stock.lock:
+        seller.cancel()
+        seller.join()
+"""
+    result = run(pytester, STOCK, tests, is_mended=True)
+
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["E * - only daemons", "These still waited:", "*with self.lock:"])

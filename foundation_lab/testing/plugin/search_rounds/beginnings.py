@@ -108,7 +108,10 @@ class Beginnings:
         """Count the setups of wider fixtures, and refuse them in a fork."""
         if _is_wider(fixturedef):
             if self._is_in_a_fork:  # the test has asked for it by `getfixturevalue`
-                message = f"a fork must not set up the fixture {fixturedef.argname!r}"
+                message = (
+                    f"it requests the {fixturedef.scope} fixture {fixturedef.argname!r} by "
+                    "getfixturevalue; name that fixture in the test's arguments or in usefixtures"
+                )
                 raise SnapshotError(message)
             self._setups[fixturedef] = self._setups.get(fixturedef, 0) + 1
         return (yield)

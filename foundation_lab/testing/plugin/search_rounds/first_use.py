@@ -115,7 +115,8 @@ class FirstUse:
             self._obstacle = str(lost)
             return None
         if cold.outcome.failure is not None:
-            self._obstacle = (
+            refusal = cold.outcome.message.partition(f"{SnapshotError.__name__}: ")[2].strip()
+            self._obstacle = refusal or (
                 f"it fails with {cold.outcome.failure} in a fork of pytest. A fork lacks open "
                 "files, connections and real threads, and whatever earlier tests have set up"
             )

@@ -197,7 +197,7 @@ def _quiet_at_exit() -> Iterator[None]:
         atexit.register(begin_silence)
 
 
-def _raise(error: Exception) -> None:
+def _raise(error: BaseException) -> None:
     __tracebackhide__ = True
     raise error
 
