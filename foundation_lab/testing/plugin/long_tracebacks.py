@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import traceback
+from itertools import pairwise
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Any, Final
 
@@ -25,11 +26,11 @@ def put_reason_first(report: pytest.TestReport, failure: BaseException) -> None:
     first: Any = chain[0][0] if chain else getattr(report.longrepr, "reprtraceback", None)
     errors = list(_with_causes(failure, set()))
     paths = [
-        set(PurePath(frame.f_code.co_filename).parts)
+        PurePath(frame.f_code.co_filename)
         for error in errors
         for frame, _ in traceback.walk_tb(error.__traceback__)
     ]
-    frames = sum("site-packages" in parts and not parts & _RUNNERS for parts in paths)
+    frames = sum(map(_is_of_a_framework, paths))
     if first is None or frames < FEWEST_FRAMES:
         return
     reasons = ("".join(traceback.format_exception_only(error)) for error in errors)
@@ -37,6 +38,12 @@ def put_reason_first(report: pytest.TestReport, failure: BaseException) -> None:
     parts += [f"\n{text}\n" for title, text in report.sections if title == "virtual time"]
     report.sections[:] = [each for each in report.sections if each[0] != "virtual time"]
     first.reprentries = [ReprEntryNative([*parts, "\nThe traceback:\n"]), *first.reprentries]
+
+
+def _is_of_a_framework(file: PurePath) -> bool:
+    """Return whether a file belongs to an installed package that does not merely run the test."""
+    pairs = pairwise(file.parts)
+    return any(folder == "site-packages" and name not in _RUNNERS for folder, name in pairs)
 
 
 def _with_causes(error: BaseException | None, seen: set[int]) -> Iterator[BaseException]:

@@ -10,6 +10,7 @@ import sys
 import sysconfig
 from contextlib import contextmanager
 from functools import cache
+from itertools import pairwise
 from pathlib import Path, PurePath
 from traceback import walk_stack
 from typing import TYPE_CHECKING, Any, Final, Protocol
@@ -53,9 +54,10 @@ def is_under_test(file: str) -> bool:
     path = PurePath(file)
     if file.startswith("<") or path.is_relative_to(_OURS):
         return False
-    if {"site-packages", "dist-packages"}.isdisjoint(path.parts):
-        return not path.is_relative_to(sysconfig.get_paths()["stdlib"])
-    return _TOOLS.isdisjoint(path.parts)
+    for folder, package in pairwise(path.parts):
+        if folder in {"site-packages", "dist-packages"}:
+            return package not in _TOOLS
+    return not path.is_relative_to(sysconfig.get_paths()["stdlib"])
 
 
 def is_importing(frame: FrameType) -> bool:

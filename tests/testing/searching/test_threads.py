@@ -6,6 +6,8 @@ import sys
 
 import pytest
 
+from foundation_lab.testing.searching.tracing import is_under_test
+from tests.systems import not_on_windows
 from tests.testing.searching.programs import RUN_STOCK, STOCK, place_of, replay_of, run, story_of
 
 pytest_plugins = ["pytester"]
@@ -25,6 +27,11 @@ def test_a_check_and_act_is_found_told_and_replayed(pytester):
     found.stdout.no_fnmatch_line("This *")  # no note
     assert story_of(run(pytester, STOCK, RUN_STOCK, options=[replay_of(found)])) == story
     assert sys.gettrace() is tracer
+
+
+def test_the_name_of_the_project_does_not_hide_a_library():
+    assert is_under_test("/simpy/.venv/site-packages/redis/lock.py")
+    assert not is_under_test("/shop/.venv/site-packages/simpy/core.py")
 
 
 def test_the_stock_with_a_lock_passes(pytester):
@@ -176,6 +183,7 @@ def test_it():
     result.stdout.fnmatch_lines(["*waits at the failure*", "  stuck in <lambda> (test_it.py:4):*"])
 
 
+@not_on_windows("there is no watchdog")
 def test_a_wait_in_c_code_ends_the_search_without_a_finding(pytester):
     tests = """
 from foundation_lab.virtual_runtime import originals
