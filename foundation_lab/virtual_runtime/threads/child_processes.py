@@ -44,11 +44,13 @@ def process_patches() -> Iterator[Patch]:
     yield cooperative(Popen, "_execute_child", _start)
     yield cooperative(Popen, "_wait", _wait)
     yield cooperative(multiprocessing.process.BaseProcess, "start", _start)
+    for name in ("fork", "system", "posix_spawn"):
+        if hasattr(os, name):
+            yield cooperative(os, name, _spawn)
     if sys.platform == "win32":
         yield from windows.patches()
     if hasattr(os, "waitid"):
         yield cooperative(os, "waitpid", _waitpid)
-        yield from (cooperative(os, name, _spawn) for name in ("fork", "system", "posix_spawn"))
         yield cooperative(multiprocessing.connection.Connection, "_recv_bytes", _receive)
     for cls in (SemLock, Condition):
         yield cls, "acquire", StoredMethod(cls, "acquire", _cooperative_acquire)

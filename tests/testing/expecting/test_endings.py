@@ -26,7 +26,7 @@ from foundation_lab.testing import (
 from foundation_lab.testing.expecting.instant_hooks import Window
 from foundation_lab.testing.wall_clock import Watch
 from foundation_lab.virtual_runtime.virtual_time import virtual_time
-from tests.systems import WINDOWS
+from tests.systems import WINDOWS, not_on_windows
 from tests.testing.world import Ping, says
 
 if TYPE_CHECKING:
@@ -212,6 +212,13 @@ def test_a_suppressed_interrupt_is_repeated(sim: Simulation) -> None:
     assert len(swallowed) == 1
 
 
+def test_a_real_sleep_is_interrupted(sim: Simulation) -> None:
+    sim.call_in(1.0, lambda: time.sleep(1e5))  # lab: allow-sleep it is interrupted
+    with settings(wall=0.01), pytest.raises(AssertionError, match="real time ran out at t=1;"):
+        assert_event(sim, Ping, block=list)
+
+
+@not_on_windows("no signal interrupts a wait for a lock")
 @pytest.mark.parametrize(
     "stuck",
     [

@@ -29,7 +29,7 @@ def test_files():
     assert age() < 0
 
 def test_process():
-    assert os.system("true")
+    assert os.system("exit 0")
 
 def test_clock():
     async def main():
