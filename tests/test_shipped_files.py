@@ -66,7 +66,7 @@ def test_list_shows_only_local_scenarios_if_there_is_a_scenarios_folder(elsewher
     (elsewhere / "scenarios").mkdir()
     (elsewhere / "scenarios" / "mine.yaml").touch()
     done = command_line("list", folder=elsewhere)
-    assert done.stdout.startswith("scenarios/mine.yaml\n")
+    assert done.stdout.startswith(f"{Path('scenarios/mine.yaml')}\n")
     assert "first_run" not in done.stdout
 
 

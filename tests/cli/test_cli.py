@@ -168,7 +168,7 @@ def test_run_prints_tables_and_saves_recording_and_report(path: Path, tmp_path: 
     (folder,) = (tmp_path / "runs").iterdir()
     assert re.fullmatch(r"shop-7-[0-9a-f]{8}", folder.name)
     assert f"recording  {Path('runs', folder.name)}\n" in done.stdout
-    assert f"report     runs/{folder.name}/report.html\n" in done.stdout
+    assert f"report     {Path('runs', folder.name, 'report.html')}\n" in done.stdout
     assert (folder / "report.html").stat().st_size > 10_000
     for word in ("Requests", "success", "p50", "p99", "web", "Services", "breaker", "pool", "met"):
         assert word in done.stdout

@@ -21,6 +21,7 @@ RUN = ("run", "first_run", "--until", "1", "-q", "--no-report")
 @pytest.fixture(autouse=True)
 def _kernel_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("foundation_lab.output.memory.ROOT", tmp_path)
+    monkeypatch.setattr("foundation_lab.output.memory._available_on_windows", lambda: None)
     for folder in ("proc/self", "sys/fs/cgroup"):
         (tmp_path / folder).mkdir(parents=True)
 

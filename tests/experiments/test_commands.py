@@ -3,6 +3,7 @@
 import json
 import re
 import sys
+from pathlib import Path
 
 import polars as pl
 import pytest
@@ -33,7 +34,7 @@ def test_sweep_shows_intervals_and_resumes_with_the_table_of_python(run, tmp_pat
     again = run(f"{command} --json")
     expected = sweep_here(shop(tmp_path), {SLOTS: [1, 2]}, variants=True, seeds=range(4))
     assert json.loads(again.stdout)["digest"] == expected.digest
-    assert "runs/shop-sweep; 16 were there already" in again.stderr
+    assert f"{Path('runs/shop-sweep')}; 16 were there already" in again.stderr
 
 
 def test_compare_has_intervals_only_with_several_seeds(run, tmp_path):

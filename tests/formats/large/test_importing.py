@@ -4,6 +4,7 @@ import gc
 import gzip
 import json
 import random
+import re
 import warnings
 from concurrent.futures import ThreadPoolExecutor
 
@@ -121,7 +122,7 @@ def test_a_refusal_names_the_line_of_the_whole_file(tmp_path, in_parts, monkeypa
     rows = [f"2026-03-02T12:{n // 60:02}:{n % 60:02}.5,{n},200" for n in range(900)]
     rows[700] = "2026-03-02T12:11:40.5,1,soon"
     path = write_lines(tmp_path / "shop.csv", "time,duration_ms,status", *rows)
-    with pytest.raises(InvalidFile, match=rf"^{path}\b.* line 702\b"):
+    with pytest.raises(InvalidFile, match=rf"^{re.escape(str(path))}\b.* line 702\b"):
         in_parts(path, memory=36_000, unknown_outcome="refuse")
 
 
@@ -187,7 +188,7 @@ def test_an_import_that_cannot_fit_is_refused_before_it_is_read(tmp_path, monkey
 def test_a_disk_that_is_too_small_is_named(tmp_path, monkeypatch):
     usage = importing.shutil.disk_usage(tmp_path)._replace(free=1_000)
     monkeypatch.setattr(importing.shutil, "disk_usage", lambda _: usage)
-    with pytest.raises(TooLarge, match=f"in {tmp_path}, .* use another disk"):
+    with pytest.raises(TooLarge, match=f"in {re.escape(str(tmp_path))}, .* use another disk"):
         formats.read(traces(tmp_path, 0), workers=1, scratch=tmp_path)
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import sys
 from importlib.util import find_spec
 from itertools import pairwise
 
@@ -11,6 +10,7 @@ import pytest
 
 from foundation_lab.testing import watchdog
 from foundation_lab.testing.plugin.pacing import pace
+from tests.systems import has, needs, not_on_windows
 from tests.testing.searching.programs import POOL, STOCK, replay_of, run
 
 pytest_plugins = ["pytester"]
@@ -73,7 +73,8 @@ def test_late(): busy("late", seconds=2)
     assert clock.runs.count("idle") == 10
     assert abs(clock.runs.count("early") - 2 * clock.runs.count("late")) <= 4
     assert runs_of(result)["early"] == clock.runs.count("early") - 2  # the two plain runs
-    result.stdout.fnmatch_lines(["*::test_short (complete)", "10 tests with nothing to disturb*"])
+    short = "*::test_short (complete)" if has("os.fork") else "*::test_short"  # its first use
+    result.stdout.fnmatch_lines([short, "10 tests with nothing to disturb*"])
 
 
 def test_every_test_runs_once_although_the_budget_is_spent(pytester, clock):
@@ -165,7 +166,7 @@ def test_it():
     result.stdout.fnmatch_lines([words])
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="the watchdog needs a signal")
+@not_on_windows("there is no watchdog")
 def test_a_run_that_never_ends_leaves_the_budget_to_the_others(pytester, clock, monkeypatch):
     monkeypatch.setattr(watchdog, "_now", clock)
     monkeypatch.setattr(watchdog, "LIMIT", 4.0)  # so that it looks more often
@@ -208,7 +209,7 @@ async def cached(cache):
     assert clock.seconds > 10
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="needs a fork")
+@needs("os.fork")
 def test_a_budget_searches_the_first_use_too(pytester, clock):
     tests = """
 TABLE = {}
