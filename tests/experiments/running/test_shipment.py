@@ -188,7 +188,9 @@ def test_mock_in_the_callers_module_is_not_lost(module):
 def test_variable_that_differs_in_the_executor_and_has_a_computed_name_is_reported(
     module, monkeypatch
 ):
-    shop = module("import os\ndef model(seed): return os.getenv('shop_rate'.upper(), '1')")
+    shop = module(
+        "import os\ndef model(seed): return os.getenv('SHOP_X'.replace('X', 'RATE'), '1')"
+    )
     assert values(shop.model) == ["1", "1"]
     monkeypatch.setenv("SHOP_RATE", "7")
     with pytest.warns(RuntimeWarning, match="environment variable SHOP_RATE") as warned:
