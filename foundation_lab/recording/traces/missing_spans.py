@@ -17,6 +17,17 @@ def find_orphans(calls: pl.DataFrame) -> pl.Series:
     return calls.select(is_orphan=is_root & (3 * is_root.sum() < pl.len()).over(_SITE)).to_series()
 
 
+def list_fragments(calls: pl.DataFrame) -> pl.Series:
+    """Return the `sequence` of the orphans that are no requests, given `placed_calls`.
+
+    A trace that lost some spans is still one request, for which its longest span stands.
+    """
+    place = pl.col("duration").rank("ordinal", descending=True).over("correlation_id")
+    outermost = calls.filter(pl.col("is_orphan") | pl.col("parent").is_null())
+    has_trace = pl.col("correlation_id").is_not_null()
+    return outermost.filter("is_orphan", has_trace, place > 1)["sequence"]
+
+
 def adopt_orphans(calls: pl.DataFrame, trees: Trees) -> pl.DataFrame:
     """Return calls in which an orphan has the request around it as its `parent`, if there is one.
 
@@ -37,7 +48,10 @@ def adopt_orphans(calls: pl.DataFrame, trees: Trees) -> pl.DataFrame:
     orphans = spans.filter("is_orphan").drop("host")
     orphans = orphans.join(hosts, on=_SITE, nulls_equal=True, maintain_order="left")
     is_request = pl.col("host").ne_missing(pl.col("outer_host")) | (pl.col("kind") == "server")
-    requests = spans.filter(is_request).with_columns(begin="start", parent="sequence")
+    # An orphan has no outer host, but one within a service is still no request to that service.
+    is_inner = pl.col("kind").is_in(["client", "producer", "internal"])
+    is_step = pl.col("is_orphan") & is_inner & pl.col("host").eq_missing(pl.col("service"))
+    requests = spans.filter(is_request, ~is_step).with_columns(begin="start", parent="sequence")
 
     keys = ["correlation_id", "host"]
     pairs = orphans.join_asof(requests, on="start", by=keys, check_sortedness=False)

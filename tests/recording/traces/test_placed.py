@@ -7,6 +7,8 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics, formats, lab
+from foundation_lab.analytics.investigation.inquiry import Inquiry
+from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.recording.traces import placed
 from foundation_lab.recording.traces.placed import add_callees, placed_calls, served_calls
 from foundation_lab.recording.traces.requests import table_of
@@ -391,6 +393,27 @@ def test_orphan_is_adopted_only_by_a_request_around_it(read, start, end, caller)
     lost = [whole[0], span("stock", "GET /stock", SERVER, start, end, 9)]
     calls = placed_calls(read(*[whole] * 3, lost))
     assert calls.filter("is_orphan")["caller"].to_list() == [caller]
+
+
+def test_request_adopts_the_call_of_a_lost_step_of_its_own(read):
+    whole = [
+        span("web", "GET /", SERVER, 0, 30),
+        span("web", "handler", INTERNAL, 1, 29, 0),
+        span("web", "call", CLIENT, 5, 25, 1),
+        span("stock", "GET /stock", SERVER, 6, 24, 2),
+    ]
+    lost = [whole[0], whole[2] | {"parent": 9}, whole[3] | {"parent": 1}]
+    orphans = placed_calls(read(*[whole] * 3, lost)).filter("is_orphan")
+    assert orphans["caller", "own_time"].rows() == [("web", pytest.approx(0.002))]
+
+
+def test_search_counts_a_trace_with_lost_spans_as_one_request(read):
+    calls = [span("stock", "GET /stock", SERVER, start, start + 9, 0) for start in (1, 15)]
+    whole = [span("web", "GET /", SERVER, 0, 30), *calls]
+    cut_off = [each | {"parent": 9} for each in calls]
+    recording = read(*[whole] * 10, [whole[0], *cut_off], cut_off)
+    table = Inquiry(recording).table
+    assert table.count_requests(Period(table.start, table.end + 1)) == 12
 
 
 def test_message_waits_from_its_sending_although_its_consumer_polled_before(read):
