@@ -20,7 +20,7 @@ from foundation_lab.analytics.investigation.replicas import ReplicaSets
 from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.search.episodes import BASELINE
 from foundation_lab.analytics.investigation.search.incidents import Change, find_changes, unit_of
-from foundation_lab.analytics.investigation.search.queues import mark_queues
+from foundation_lab.analytics.investigation.search.queues import mark_doubts, mark_queues
 from foundation_lab.analytics.investigation.search.windows import Table
 from foundation_lab.analytics.investigation.shapes import list_steps
 from foundation_lab.analytics.investigation.sources.logs import LOG, Logs
@@ -30,7 +30,8 @@ from foundation_lab.analytics.investigation.traces import annotate_calls
 from foundation_lab.analytics.investigation.verdict import Verdict, reach_verdict
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.traces.attributes import with_routes
-from foundation_lab.recording.traces.placed import served_calls
+from foundation_lab.recording.traces.missing_spans import list_fragments
+from foundation_lab.recording.traces.placed import placed_calls, served_calls
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.investigation.clues import Clue, Source
@@ -74,7 +75,12 @@ class Inquiry:
     def changes(self) -> list[Change]:
         """The incidents, the most harmful first, among the other changes."""
         changes = find_changes(self.table, is_simulated=self._is_simulated)
-        return mark_queues(changes, self.recording.calls)
+        marked = mark_doubts(mark_queues(changes, self.recording.calls), self.requests)
+        # A queue is no chance if more requests arrived.
+        return [
+            found if each != found and self.find_rise_of_traffic(each.period, 1) else each
+            for found, each in zip(changes, marked, strict=True)
+        ]
 
     def judge_period(self, period: Period) -> Verdict:
         """Return the verdict on a period that is compared with all other usual times."""
@@ -122,6 +128,9 @@ class Inquiry:
         has_inner_calls = len(self.requests) < len(self.recording.calls)
         calls = self._calls if has_inner_calls else None  # first, since it also finds the routes
         requests = requests_of(with_routes(self.recording))
+        if has_inner_calls:
+            fragments = list_fragments(placed_calls(self.recording))
+            requests = requests.filter(~pl.col("sequence").is_in(fragments.implode()))
         requests = requests.select("time", "service", "route", "outcome", "duration")
         table.add_requests(requests.lazy(), requests)
         if not self._is_simulated:  # the pauses of a simulated workload are part of its scenario

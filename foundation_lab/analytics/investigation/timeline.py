@@ -70,7 +70,9 @@ def describe_incident(
         suspects = change.suspects if table.has_several_services else []
         service, is_clear = suspects[0].service if suspects else None, False
     # What users felt, and a service that was worse at just that time, are two witnesses.
-    is_sure = change.is_sure or (verdict is not None and verdict.is_confirmed and change.harm > 0)
+    # A few long calls in a row also start a queue by chance, so they confirm nothing there.
+    is_confirmed = verdict is not None and verdict.is_confirmed and not change.may_be_queue
+    is_sure = change.is_sure or (is_confirmed and change.harm > 0)
     row: dict[str, object] = {
         "start": change.start,
         "end": change.end,

@@ -87,6 +87,7 @@ class Change:
         episodes: The most harmful first, and then the heaviest.
         weight: Their weight as a multiple of what chance gives.
         kind: What it is; see `Investigation.other_changes`.
+        may_be_queue: Whether queues of a similar height form at usual times, too.
     """
 
     start: float
@@ -94,6 +95,7 @@ class Change:
     episodes: tuple[Episode, ...]
     weight: float = 0.0
     kind: Kind = "incident"
+    may_be_queue: bool = False
 
     @property
     def lead(self) -> Episode:
@@ -115,7 +117,7 @@ class Change:
     @property
     def is_sure(self) -> bool:
         """Whether it lies far beyond chance."""
-        return self.weight >= _SURE
+        return self.weight >= _SURE and not self.may_be_queue
 
     @property
     def is_disturbance(self) -> bool:

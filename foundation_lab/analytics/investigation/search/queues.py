@@ -4,6 +4,9 @@ The length of such a queue is a random walk. Its excursions look like incidents 
 windows, but single calls show the difference: the steps are the usual ones, and the height is what
 these steps reach by chance in that time.
 
+That test needs many calls, and spans that include the wait. If it fails, the requests may still
+show that queues of a similar height form at usual times. The incident then stays, but is in doubt.
+
 The figures below are from 43 excursions in simulated queues with 1 and 4 servers, at loads of 70 %
 and 90 %.
 """
@@ -45,6 +48,20 @@ overload exceeds that. A lasting delay stays below it, but so do a few excursion
 _FASTEST: Final = 0.1
 """The share of the usual calls that are taken not to have waited."""
 
+_SOME_QUEUEING: Final = 0.15
+"""`_QUEUEING` for requests, which also spend time elsewhere. In 31 excursions at a load of 75 %,
+with waits in front of a service, within it and for a pool, it was at least 0.18."""
+
+_HIGHER_PEAK: Final = 3
+"""The factor by which a queue must exceed the highest usual one. 30 of those excursions stayed
+below it. 24 faults (more arrivals, fewer or slower workers, a pause) gave at least 3.3."""
+
+_FLATTEST: Final = _LOWEST / 2
+"""`_LOWEST` for the backlog beyond the usual one, which several excursions in a row reach, too."""
+
+_PEAK_CALLS: Final = 9
+"""The height of a queue is the median of so many successive calls, since one may just be long."""
+
 
 def mark_queues(changes: list[Change], calls: pl.DataFrame) -> list[Change]:
     """Return the changes, with the kind ``queue`` for the incidents that are no more than that."""
@@ -53,25 +70,68 @@ def mark_queues(changes: list[Change], calls: pl.DataFrame) -> list[Change]:
     return [replace(each, kind="queue") if each in queues else each for each in changes]
 
 
+def mark_doubts(changes: list[Change], requests: pl.DataFrame) -> list[Change]:
+    """Return the changes, with `may_be_queue` set where usual queues are nearly as high."""
+    slowdowns = [each for each in changes if each.kind == "incident" and _is_slowdown(each)]
+    if not slowdowns:
+        return changes
+    times, durations = _sort_by_arrival(requests.lazy())
+    disturbances = [each for each in changes if each.is_disturbance]
+    is_usual = ~_is_within(disturbances, times)
+    doubted = [each for each in slowdowns if _is_like_usual_queue(each, times, durations, is_usual)]
+    return [replace(each, may_be_queue=each in doubted) for each in changes]
+
+
+def _is_like_usual_queue(
+    change: Change, times: Numbers, durations: Numbers, is_usual: Numbers
+) -> bool:
+    is_inside = _is_within([change], times)
+    during, usual = durations[is_inside], durations[is_usual]
+    if len(during) < _PEAK_CALLS or len(usual) < _FEWEST_CALLS or not np.ptp(usual):
+        return False
+    is_queueing = _likeness(durations[~is_inside]) >= _SOME_QUEUEING
+    if not is_queueing or _has_jump(durations, is_inside, ~is_usual):
+        return False
+    waits = pl.Series(durations - np.quantile(usual, _FASTEST))
+    heights = waits.rolling_median(_PEAK_CALLS, center=True).fill_null(0).to_numpy()
+    if heights[is_inside].max() > _HIGHER_PEAK * heights[is_usual].max():
+        return False
+    # A lasting delay is too flat for its length, but a few calls do not show a shape.
+    added_seconds = len(during) * (during.mean() - usual.mean())
+    least_seconds = _FLATTEST * math.sqrt(len(during)) * change.period.length
+    return len(during) < _FEWEST_CALLS or bool(added_seconds >= least_seconds)
+
+
+def _is_slowdown(change: Change) -> bool:
+    return all(each.signal in {signals.LATENCY, signals.OWN_TIME} for each in change.episodes)
+
+
+def _sort_by_arrival(calls: pl.LazyFrame) -> tuple[Numbers, Numbers]:
+    """Return the ends and the durations of the successful calls, in the order of their starts."""
+    successes = calls.filter(pl.col("duration").is_finite(), outcome="ok")
+    ends, seconds = successes.select("time", "duration").collect().to_numpy().T
+    by_arrival = np.lexsort((ends, ends - seconds))  # fast, since calls are nearly in order
+    return ends[by_arrival], seconds[by_arrival]
+
+
+def _is_within(changes: list[Change], times: Numbers) -> Numbers:
+    masks = [(each.start <= times) & (times <= each.end) for each in changes]
+    return np.asarray(np.logical_or.reduce(masks))
+
+
 def _is_queue_by_chance(change: Change, incidents: list[Change], calls: pl.DataFrame) -> bool:
-    if any(each.signal not in {signals.LATENCY, signals.OWN_TIME} for each in change.episodes):
+    if not _is_slowdown(change):
         return False
     service = (change.suspects or change.episodes)[0].service
-    own = calls.lazy().filter(
-        pl.col("duration").is_finite(), pl.col("service") == service, outcome="ok"
-    )
-    ends, seconds = own.select("time", "duration").collect().to_numpy().T
-    by_arrival = np.lexsort((ends, ends - seconds))  # fast, since calls are nearly in order
-    times, durations = ends[by_arrival], seconds[by_arrival]
-    is_inside = (change.start <= times) & (times <= change.end)
+    times, durations = _sort_by_arrival(calls.lazy().filter(pl.col("service") == service))
+    is_inside = _is_within([change], times)
     during, usual = durations[is_inside], durations[~is_inside]
     usual_seconds = np.ptp(times) - change.period.length if len(times) else 0.0
     if min(len(during), len(usual)) < _FEWEST_CALLS or usual_seconds <= 0:
         return False
     if _mean_step(during) >= _LARGER_STEPS * _mean_step(usual) or _likeness(usual) < _QUEUEING:
         return False
-    in_incidents = [(each.start <= times) & (times <= each.end) for each in incidents]
-    if _has_jump(durations, is_inside, np.logical_or.reduce(in_incidents)):
+    if _has_jump(durations, is_inside, _is_within(incidents, times)):
         return False
     # By Little's law, the rate times the wait is the number of calls that wait.
     backlog = len(usual) / usual_seconds * (during.mean() - np.quantile(usual, _FASTEST))
