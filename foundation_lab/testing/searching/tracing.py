@@ -9,7 +9,7 @@ from __future__ import annotations
 import sys
 import sysconfig
 from contextlib import contextmanager
-from functools import cache
+from functools import cache, lru_cache
 from itertools import pairwise
 from pathlib import Path, PurePath
 from traceback import walk_stack
@@ -137,7 +137,11 @@ class Monitoring:
         self._listener: Listener | None = None
         self._is_on = False
         events = _monitoring.events
-        self._callbacks = {events.PY_START: self._on_call, events.LINE: self._on_line}
+        self._callbacks = {
+            events.PY_START: self._on_call,
+            events.LINE: self._on_line,
+            events.JUMP: self._on_jump,
+        }
         _monitoring.use_tool_id(tool, "foundation-lab")
 
     @contextmanager
@@ -177,6 +181,22 @@ class Monitoring:
         if self._listener is not None:
             self._listener.on_line(sys._getframe(1), number)
         return None
+
+    def _on_jump(self, code: CodeType, source: int, target: int) -> object:
+        """Report each round of a loop within one line, as `sys.settrace` does."""
+        if target > source or not _is_traced(code) or not _is_one_line(code, source, target):
+            return _monitoring.DISABLE
+        if self._listener is not None:
+            frame = sys._getframe(1)
+            self._listener.on_line(frame, frame.f_lineno)
+        return None
+
+
+@lru_cache(maxsize=2**12)
+def _is_one_line(code: CodeType, *offsets: int) -> bool:
+    spans = code.co_lines()
+    lines = {line for start, end, line in spans for offset in offsets if start <= offset < end}
+    return len(lines) == 1 and None not in lines
 
 
 def _is_traced(code: CodeType) -> bool:
