@@ -168,7 +168,8 @@ def _refuse_other_threads(cls: type[Any], names: tuple[str, ...]) -> None:
     """Let the named methods of a class check the thread first, as SQLite's own do."""
 
     def checked(method: Callable[..., Any]) -> Callable[..., Any]:
-        @wraps(method)
+        # Without the docstring, since doctest of a late Python 3.11 would look for its source.
+        @wraps(method, assigned=("__name__", "__qualname__"))
         def call(self: Any, *args: Any, **options: Any) -> Any:
             getattr(self, "connection", self).check_thread()
             return method(self, *args, **options)
