@@ -56,8 +56,8 @@ def lock_patches() -> Iterator[Patch]:
         yield threading.Condition, name, StoredMethod(threading.Condition, name, _replacement_of)
 
 
-# This has the signature of the method in C. It has no docstring, since doctest of a late Python 3.11
-# would then look for the source of that method.
+# This has the signature of the method in C. It has no docstring, since doctest of a late Python
+# 3.11 would then look for the source of that method.
 @wraps(acquire_really, assigned=(), updated=())
 def acquire(lock: Any, blocking: bool = True, timeout: float = -1) -> Any:  # noqa: D103, FBT001, FBT002
     real = _acquire_rlock_really if isinstance(lock, _RLock) else acquire_really
