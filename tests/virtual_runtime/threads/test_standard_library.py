@@ -91,7 +91,7 @@ def condition_after_a_wait(stop):
 
     def call():
         with changed, changed:
-            changed.wait(0)
+            changed.wait(0)  # lab: allow-sleep it takes no time
             stop()
 
     yield call

@@ -97,8 +97,12 @@ def test_pieces_are_sent_one_after_another_at_the_bandwidth() -> None:
 
 
 def test_writer_waits_for_a_slow_link() -> None:
+    async def read_all(reader: asyncio.StreamReader, answer: asyncio.StreamWriter) -> None:
+        await reader.read()
+        answer.close()
+
     async def main(sim: Simulation, network: MemoryNetwork) -> None:
-        await asyncio.start_server(lambda reader, _: reader.read(), "shop", 80)
+        await asyncio.start_server(read_all, "shop", 80)
         _, writer = await asyncio.open_connection("shop", 80)
         writer.write(b"x" * 100_000)
         await writer.drain()  # a buffer that was full must shrink to 16384 bytes
