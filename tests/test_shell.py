@@ -10,7 +10,7 @@ from pathlib import PureWindowsPath
 import pytest
 
 from foundation_lab import _shell
-from foundation_lab._shell import command_line, quoted, relative_path, split_command
+from foundation_lab._shell import command_line, expand_path, quoted, relative_path, split_command
 
 FOR_ALL_SHELLS = [
     *("tests/test_a.py::test_it[a b]", "--lab-replay=3:pct~0.1+expire.0d.1", "a>=1", "a&b|c^d"),
@@ -72,3 +72,10 @@ def test_path_on_another_drive_stays_whole(monkeypatch):
         patch.setattr(os.path, "relpath", ntpath.relpath)
         near, far = (relative_path(r"C:\work\a.py", folder) for folder in (r"C:\work", r"D:\work"))
     assert (str(near), str(far)) == ("a.py", r"C:\work\a.py")
+
+
+def test_wildcard_without_a_match_stays_an_argument(tmp_path):
+    """Otherwise a command would leave out a misspelt file without a word."""
+    (tmp_path / "a.log").touch()
+    assert expand_path(str(tmp_path / "*.log")) == [str(tmp_path / "a.log")]
+    assert expand_path(str(tmp_path / "*.csv")) == [str(tmp_path / "*.csv")]
