@@ -46,13 +46,11 @@ from __future__ import annotations
 import difflib
 import sys
 import warnings
+from collections.abc import Iterable
 from functools import lru_cache, partial
 from heapq import nlargest
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, ClassVar, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
+from typing import Any, ClassVar, Final
 
 
 class FoundationLabError(Exception):

@@ -164,8 +164,7 @@ def seconds(value: Any, argument: str | None = None) -> float:
     length = value if type(value) in _PLAIN else as_seconds(value)
     if length is None:
         given = repr(value) if argument is None else f"{argument}={value!r}"
-        message = f"{given} is not a length of time; {HOW_TO_WRITE_SECONDS}"
-        raise ValueError(message)
+        raise ValueError(f"{given} is not a length of time; {HOW_TO_WRITE_SECONDS}")
     return length
 
 
@@ -223,8 +222,7 @@ def whole(name: str, value: int, least: int = 1) -> int:
     """Return `value` if it is a whole number of at least `least`."""
     value = plain(value)
     if isinstance(value, bool) or not isinstance(value, int) or value < least:
-        message = f"{name}={value!r}; give a whole number from {least}"
-        raise ValueError(message)
+        raise ValueError(f"{name}={value!r}; give a whole number from {least}")
     return value
 
 
@@ -243,8 +241,7 @@ def positive(name: str, value: float, *, zero: bool = False, infinity: bool = Fa
     good = isinstance(value, int | float) and (math.isfinite(value) or infinity)
     if not good or not value >= 0 or (value == 0 and not zero):
         kind = "number" if infinity else "finite number"
-        message = f"{name}={value!r}; give a {kind} {'from 0' if zero else 'above 0'}"
-        raise ValueError(message)
+        raise ValueError(f"{name}={value!r}; give a {kind} {'from 0' if zero else 'above 0'}")
     return value
 
 
@@ -252,8 +249,7 @@ def from_one(name: str, value: float) -> float:
     """Return `value` if it is a finite number of at least 1."""
     value = plain(value)
     if not (isinstance(value, int | float) and 1 <= value < math.inf):
-        message = f"{name}={value!r}; give a finite number from 1"
-        raise ValueError(message)
+        raise ValueError(f"{name}={value!r}; give a finite number from 1")
     return value
 
 
@@ -263,15 +259,13 @@ def share(name: str, value: float, *, zero: bool = True, one: bool = True) -> fl
     good = isinstance(value, int | float) and 0 <= value <= 1
     if not good or (value == 0 and not zero) or (value == 1 and not one):
         limits = f"{'0' if zero else 'above 0'} to {'1' if one else 'below 1'}"
-        message = f"{name}={value!r}; give a share from {limits}"
-        raise ValueError(message)
+        raise ValueError(f"{name}={value!r}; give a share from {limits}")
     return value
 
 
 def _above_one(name: str, value: float) -> float:
     if not (isinstance(value, int | float) and 1 < value < math.inf):
-        message = f"{name}={value!r}; give a finite number above 1"
-        raise ValueError(message)
+        raise ValueError(f"{name}={value!r}; give a finite number above 1")
     return value
 
 

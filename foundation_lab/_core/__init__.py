@@ -13,15 +13,13 @@ from __future__ import annotations
 
 import os
 import sys
+from collections.abc import Callable
 from functools import update_wrapper
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from types import ModuleType
+from typing import Any, TypeVar, cast
 
 from foundation_lab._core import sources
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from types import ModuleType
 
 Function = TypeVar("Function", bound="Callable[..., Any]")
 

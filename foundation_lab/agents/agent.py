@@ -333,11 +333,10 @@ class Agent(Participant):
             ValueError: The agent is neither paused nor suspended.
         """
         if self.state not in (AgentState.PAUSED, AgentState.SUSPENDED):
-            message = (
+            raise ValueError(
                 f"agent {self.agent_id!r} is {self.state.value}; "
                 "only a paused or suspended agent can resume"
             )
-            raise ValueError(message)
         is_free = self.session is None and not self.works_alone
         self._go(AgentState.IDLE if is_free else AgentState.BUSY, reason)
         self._continue()

@@ -60,8 +60,7 @@ class Coordinator:
         node: str | None = None,
     ) -> None:
         if registry.network is None:
-            message = f"registry {registry.name!r} has no network; make it with network=..."
-            raise ValueError(message)
+            raise ValueError(f"registry {registry.name!r} has no network; make it with network=...")
         self.sim = sim
         self.registry = registry
         self.network = registry.network
@@ -168,8 +167,7 @@ class Coordinator:
             ValueError: A session with this id is running.
         """
         if session.session_id in self.sessions:
-            message = f"a session {session.session_id!r} runs already; give it another id"
-            raise ValueError(message)
+            raise ValueError(f"a session {session.session_id!r} runs already; give it another id")
         self.sessions[session.session_id] = session
         self._has_opened = True
 

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from enum import StrEnum
 from itertools import pairwise
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
 
 
 class AgentState(StrEnum):
@@ -59,11 +56,10 @@ def check_transition(agent_id: str, before: AgentState, after: AgentState) -> No
     legal = TRANSITIONS[before]
     if after not in legal:
         choice = ", ".join(state.value for state in legal) if legal else "nothing any more"
-        message = (
+        raise ValueError(
             f"agent {agent_id!r} cannot go from {before.value} to {after.value}; "
             f"from {before.value} it can go to: {choice}"
         )
-        raise ValueError(message)
 
 
 # -- Invariants ------------------------------------------------------------------------------------

@@ -274,8 +274,7 @@ def _is_agent(value: object) -> bool:
 
 def _simulation_of(agent: Participant) -> Simulation:
     if not _is_agent(agent):
-        message = f"agent={agent!r}; give the agent or the mailbox itself"
-        raise TypeError(message)
+        raise TypeError(f"agent={agent!r}; give the agent or the mailbox itself")
     return agent.sim
 
 

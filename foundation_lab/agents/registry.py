@@ -78,14 +78,11 @@ class AgentRegistry:
             ValueError: The id is in use or empty.
         """
         if not agent_id:
-            message = "an agent needs an id"
-            raise ValueError(message)
+            raise ValueError("an agent needs an id")
         if agent_id in self._agents:
-            message = f"an agent {agent_id!r} is registered already; unregister it first"
-            raise ValueError(message)
+            raise ValueError(f"an agent {agent_id!r} is registered already; unregister it first")
         if isinstance(capabilities, str):
-            message = f"capabilities={capabilities!r}; give a list of words, not one word"
-            raise TypeError(message)
+            raise TypeError(f"capabilities={capabilities!r}; give a list of words, not one word")
         agent = Agent(
             self.sim,
             agent_id,

@@ -290,12 +290,10 @@ class Session:
 def _distinct(participants: Iterable[str]) -> tuple[str, ...]:
     ids = tuple(participants)
     if not ids:
-        message = "a session needs at least one agent"
-        raise ValueError(message)
+        raise ValueError("a session needs at least one agent")
     twice = sorted(agent_id for agent_id, number in Counter(ids).items() if number > 1)
     if twice:
-        message = f"participants={ids!r}; {', '.join(twice)} cannot take part twice"
-        raise ValueError(message)
+        raise ValueError(f"participants={ids!r}; {', '.join(twice)} cannot take part twice")
     return ids
 
 

@@ -33,5 +33,4 @@ def check_name(name: object) -> None:
         ValueError: It is not, or it is empty.
     """
     if not isinstance(name, str) or not name:
-        message = f"a rule needs a name, not {name!r}"
-        raise ValueError(message)
+        raise ValueError(f"a rule needs a name, not {name!r}")

@@ -152,10 +152,9 @@ def assess(
     )
     for each in known:
         if not reached(each.start, each.end):
-            message = (
+            raise ValueError(
                 f"incident {each.name!r} ends at {each.end:g}, before its start {each.start:g}"
             )
-            raise ValueError(message)
     summary, of_incidents, of_alerts, of_rules = [], [], [], []
     for name, history in sets.items():
         alerts = _alerts(history, known, grace)

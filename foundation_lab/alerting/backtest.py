@@ -231,8 +231,7 @@ def backtest_series(
     alerts = alert_rules(rules)
     for rule in alerts:
         if not isinstance(rule, AlertRule):
-            message = f"rule {rule.name!r} reads events; use backtest with a recording"
-            raise TypeError(message)
+            raise TypeError(f"rule {rule.name!r} reads events; use backtest with a recording")
     pager = Pager(alerts, start=start, recipients=to)
     evaluator, changes = _evaluated(new_evaluator, until)
     steps = [step for change in changes for step in pager.change(change)]
@@ -502,8 +501,7 @@ def query(
     with np.errstate(all="ignore"):
         keys, values, present = evaluation.vector(parsed)
     for reason, failed in evaluation.failures.items():
-        message = f"{parsed}: no result at {ticks[failed.argmax()] / 1000:g} s: {reason}"
-        raise ValueError(message)
+        raise ValueError(f"{parsed}: no result at {ticks[failed.argmax()] / 1000:g} s: {reason}")
     order = sorted(range(len(keys)), key=keys.__getitem__)
     places, rows = np.nonzero(present[order].T)
     labels = [dict(keys[row]) for row in order]

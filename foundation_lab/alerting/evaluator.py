@@ -16,13 +16,14 @@ rules, then in the order in which their groups first appeared.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from heapq import heappop, heappush
 from itertools import count
-from typing import TYPE_CHECKING
 
 from foundation_lab.alerting.notifying.recipients import Recipients, recipients_of
+from foundation_lab.alerting.notifying.routes import Inhibit, Route, Silence
 from foundation_lab.alerting.notifying.routing import Delivery, Router
-from foundation_lab.alerting.on_events.alert import Alert, Transition
+from foundation_lab.alerting.on_events.alert import Alert, State, Transition
 from foundation_lab.alerting.on_events.conditions import NEVER, condition_of, signal_of
 from foundation_lab.alerting.on_events.observation import (
     ALERT_EVENTS,
@@ -32,17 +33,10 @@ from foundation_lab.alerting.on_events.observation import (
     key_of,
     observe,
 )
-from foundation_lab.alerting.on_events.rules import unique
+from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule, unique
 from foundation_lab.alerting.on_series.rules import AlertRule
 from foundation_lab.instants import nanoseconds, reached
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.alerting.notifying.routes import Inhibit, Route, Silence
-    from foundation_lab.alerting.on_events.alert import State
-    from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule
-    from foundation_lab.telemetry.record import Record
+from foundation_lab.telemetry.record import Record
 
 
 class Evaluator:

@@ -368,9 +368,8 @@ def _check_interval(group: RuleGroup, every: float) -> None:
     interval, step = (round(1000 * float(each or every)) for each in (group.interval, every))
     if interval % step:
         common = gcd(interval, step) / 1000
-        message = (
+        raise ValueError(
             f"group {group.name!r}: its interval of {interval / 1000:g} s is not a multiple of the "
             f"{every:g} s between two samples; call sim.observe(every={common:g}) before, and give "
             f"every={common:g} to backtest"
         )
-        raise ValueError(message)

@@ -169,8 +169,7 @@ def error_budget(
 
 def _budget(objective: float) -> float:
     if not 0 < objective < 1:
-        message = f"objective={objective!r}; give the share of good events, such as 0.999"
-        raise ValueError(message)
+        raise ValueError(f"objective={objective!r}; give the share of good events, such as 0.999")
     return 1 - objective
 
 

@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import product
 from math import isfinite, nan
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from foundation_lab.alerting.on_events.rules import ThresholdRule
 from foundation_lab.alerting.on_series.rules import RecordingRule, RuleGroup, alert_rules
 from foundation_lab.errors import UnknownName
-from foundation_lab.telemetry.metrics.expression import Negation, Number, Operation, walk
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from foundation_lab.telemetry.metrics.expression import Expression
+from foundation_lab.telemetry.metrics.expression import (
+    Expression,
+    Negation,
+    Number,
+    Operation,
+    walk,
+)
 
 _ARGUMENTS: Final = {"for": "for_", "keep_firing_for": "keep_firing_for", "threshold": "threshold"}
 
@@ -85,8 +87,7 @@ def _changed(rule: Any, key: str, value: str | float) -> Any:
     except ValueError:
         number = nan
     if not isfinite(number):
-        message = f"{key}={value!r}; give a number such as 0.05"
-        raise ValueError(message)
+        raise ValueError(f"{key}={value!r}; give a number such as 0.05")
     if isinstance(rule, ThresholdRule):
         return replace(rule, threshold=number)
     old = _threshold(getattr(rule, "expr", None))

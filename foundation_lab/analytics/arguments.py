@@ -7,16 +7,14 @@ from __future__ import annotations
 
 import difflib
 import math
-from typing import TYPE_CHECKING, Final
+from collections.abc import Collection, Iterable, Sequence
+from typing import Final
 
 import polars as pl
 
 from foundation_lab.errors import warn
 from foundation_lab.quantities import as_number, as_whole_number, seconds
 from foundation_lab.recording.dataframes import column_name, index_columns, is_pandas, series_name
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Sequence
 
 _ATTRIBUTES = ("route", "node")
 """The columns that `Recording.with_attributes` adds to all calls."""

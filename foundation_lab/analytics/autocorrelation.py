@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import numpy as np
 
-from foundation_lab.analytics.floats import magnitude
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.floats import Numbers
+from foundation_lab.analytics.floats import Numbers, magnitude
 
 INDEPENDENT: Final = 1.5
 """Independent values have estimated correlation times up to this by chance."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 import weakref
+from collections.abc import Collection
 from dataclasses import KW_ONLY, dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
@@ -16,9 +17,6 @@ import polars as pl
 
 from foundation_lab._guesses import unknown_attribute
 from foundation_lab.recording import dataframes, overview
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
 
 Result = TypeVar("Result")
 

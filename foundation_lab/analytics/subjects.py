@@ -9,7 +9,8 @@ useful result.
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Iterable, Sequence
+from typing import Any, Final
 
 import polars as pl
 
@@ -25,9 +26,6 @@ from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.rows import TIME_UNIT
 from foundation_lab.telemetry.event import NAMESPACE
 from foundation_lab.telemetry.events.simpy import is_simpy_model
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
 
 _LEVELS: Final = frozenset({"kind", "operation"})
 """Groups by these columns separate the calls that a service received from those that it made."""

@@ -142,8 +142,7 @@ def refuse_aggregates(path: Path) -> None:
     from foundation_lab.errors import EventsNotKept
 
     if path.is_file() and holds_aggregates(path):
-        message = (
+        raise EventsNotKept(
             f"{path} holds the aggregates of a run, and this needs its events, which were not "
             "kept; run the scenario with --keep events, and give the folder of that recording"
         )
-        raise EventsNotKept(message)

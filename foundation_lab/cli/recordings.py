@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -24,9 +24,6 @@ from foundation_lab.cli.app import (
     warnings_said,
 )
 from foundation_lab.cli.output_files import load_recording
-
-if TYPE_CHECKING:
-    pass
 
 
 @app.command(epilog=examples("report first_run"))

@@ -6,15 +6,12 @@ that arrives late can change the past; the states that were announced are then c
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from collections.abc import Sequence
+from typing import Any, Final, NamedTuple
 
 from foundation_lab.alerting.backtest import backtest
 from foundation_lab.collecting.growing import seconds_at
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.recording import Recording
 
 EVERY: Final = 5
 """The seconds between two evaluations of a rule over series, unless its group has an interval."""

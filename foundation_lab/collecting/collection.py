@@ -7,15 +7,18 @@ import shutil
 import sys
 import time
 import warnings
+from collections.abc import Callable, Sequence
+from datetime import timedelta
 from math import inf
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
 from foundation_lab import formats
 from foundation_lab._guesses import explains_keywords
 from foundation_lab._shell import split_command
+from foundation_lab.collecting.alarms import Change
 from foundation_lab.collecting.command import Command
 from foundation_lab.collecting.environment import notes_on_environment
 from foundation_lab.collecting.growing import lasting_until
@@ -24,19 +27,12 @@ from foundation_lab.collecting.receiver import Receiver
 from foundation_lab.errors import InvalidFile
 from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.progress import Progress
-from foundation_lab.output.reservation import placed, reserved
+from foundation_lab.output.reservation import Output, placed, reserved
 from foundation_lab.output.scratch import unused
 from foundation_lab.quantities import seconds
 from foundation_lab.recording.overview import cells
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.parquet_folder import write_folder
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-    from datetime import timedelta
-
-    from foundation_lab.collecting.alarms import Change
-    from foundation_lab.output.reservation import Output
 
 RECEIVED: Final = ".received"
 """The ending of the folder with the requests, which lies beside the recording's."""

@@ -7,13 +7,11 @@ import signal
 import subprocess
 import sys
 import threading
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from foundation_lab.output.progress import in_notebook
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
 
 if sys.platform == "win32":
     from foundation_lab.collecting.windows_job import Job as _Process

@@ -7,12 +7,10 @@ from __future__ import annotations
 
 import os
 import re
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterator, Sequence
+from typing import Final
 
 from foundation_lab.collecting.server import HOST
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
 
 _SIGNALS: Final = ("TRACES", "METRICS", "LOGS")
 

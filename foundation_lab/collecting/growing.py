@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
 
 import msgspec
 import polars as pl
@@ -15,11 +16,7 @@ from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.schema import nanoseconds
 from foundation_lab.formats.traces.otlp import read_otlp
 from foundation_lab.formats.traces.otlp_protobuf import read_otlp_protobuf
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.recording import Recording
 
 _WAIT_FOR_PARENT: Final = 60
 """The seconds for which spans wait for the span that encloses them, which is sent after them."""

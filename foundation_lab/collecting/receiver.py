@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import threading
 import time
-from typing import TYPE_CHECKING, Final, Self
+from datetime import timedelta
+from pathlib import Path
+from typing import Final, Self
 
 from foundation_lab.collecting.environment import variables_for
 from foundation_lab.collecting.growing import Growing
@@ -12,12 +14,7 @@ from foundation_lab.collecting.server import HOST, Server
 from foundation_lab.collecting.spool import Spool
 from foundation_lab.output.reservation import expanded
 from foundation_lab.quantities import seconds, whole
-
-if TYPE_CHECKING:
-    from datetime import timedelta
-    from pathlib import Path
-
-    from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.recording import Recording
 
 _HIGHEST_PORT: Final = 65_535
 

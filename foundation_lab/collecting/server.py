@@ -19,11 +19,11 @@ from contextlib import suppress
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import msgspec
 
-from foundation_lab.collecting.spool import JSON, PROTOBUF
+from foundation_lab.collecting.spool import JSON, PROTOBUF, Spool
 from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.documents import with_valid_characters
 from foundation_lab.formats.selection import Selection
@@ -31,9 +31,6 @@ from foundation_lab.formats.traces.otlp import read_otlp
 from foundation_lab.formats.traces.otlp_messages import Signal, checked_request
 from foundation_lab.formats.traces.otlp_protobuf import read_otlp_protobuf
 from foundation_lab.formats.traces.protobuf_wire import encoded_field
-
-if TYPE_CHECKING:
-    from foundation_lab.collecting.spool import Spool
 
 HOST: Final = "127.0.0.1"
 

@@ -143,11 +143,9 @@ def mixture(parts: NonEmpty[tuple[NotNegative, Duration]]) -> Mixture:
     weights = [weight for weight, _ in parts]
     wrong = [weight for weight in weights if not (math.isfinite(weight) and weight >= 0)]
     if wrong:
-        message = f"parts: weights are finite and 0 or more, not {wrong!r}"
-        raise ValueError(message)
+        raise ValueError(f"parts: weights are finite and 0 or more, not {wrong!r}")
     if not any(weights):
-        message = "parts: all weights are 0; give at least one above 0"
-        raise ValueError(message)
+        raise ValueError("parts: all weights are 0; give at least one above 0")
     kept = [(weight, as_distribution(part)) for weight, part in parts if weight]
     total = math.fsum(weights)
     sums = [*accumulate(weight / total for weight, _ in kept)]
@@ -212,10 +210,9 @@ def triangular(low: Seconds, mode: Seconds, high: Seconds) -> Triangular:
         (0.3, [0.21, 0.59, 0.38, 0.21])
     """
     if not 0 <= low <= mode <= high < math.inf:
-        message = (
+        raise ValueError(
             f"low={low!r}, mode={mode!r}, high={high!r}; give seconds in order of size, from 0"
         )
-        raise ValueError(message)
     return Triangular(float(low), float(mode), float(high))
 
 
@@ -241,8 +238,7 @@ def empirical(values: Sequence[Seconds], *, interpolate: bool = False) -> Empiri
     """
     least = 2 if interpolate else 1
     if len(values) < least:
-        message = f"values holds {len(values)}; give {least} or more"
-        raise ValueError(message)
+        raise ValueError(f"values holds {len(values)}; give {least} or more")
     return Empirical(
         tuple(sorted(float(positive("value", v, zero=True)) for v in values)), interpolate
     )

@@ -166,8 +166,7 @@ def uniform(low: Seconds, high: Seconds) -> Uniform:
     """
     limits = Uniform(float(low), float(high))
     if low > high:
-        message = f"low={low!r} is above high={high!r}; exchange them"
-        raise ValueError(message)
+        raise ValueError(f"low={low!r} is above high={high!r}; exchange them")
     return limits
 
 
@@ -354,8 +353,7 @@ def pareto(
         (0.2, [0.11, 3.4, 0.21, 0.12])
     """
     if not largest > smallest:
-        message = f"largest={largest!r}; give seconds, more than smallest={smallest!r}"
-        raise ValueError(message)
+        raise ValueError(f"largest={largest!r}; give seconds, more than smallest={smallest!r}")
     if math.isinf(largest) and _shape(shape) <= 1:
         message = f"shape={shape!r} has an infinite mean; give a shape above 1, or `largest`"
         raise ValueError(message)
@@ -364,6 +362,5 @@ def pareto(
 
 def _shape(shape: float) -> float:
     if not (math.isfinite(shape) and shape > 0):
-        message = f"shape={shape!r}; give a finite number, more than 0"
-        raise ValueError(message)
+        raise ValueError(f"shape={shape!r}; give a finite number, more than 0")
     return float(shape)

@@ -110,10 +110,9 @@ def quantiles(
     given = {k: v for k, v in zip([*LEVELS, "largest"], values, strict=True) if v is not None}
     for (before, low), (key, value) in pairwise([("", 0.0), *given.items()]):
         if not low <= value < math.inf:
-            message = (
+            raise ValueError(
                 f"{key}={value!r}; give finite seconds, at least {before and f'{before}='}{low:g}"
             )
-            raise ValueError(message)
     limit = given.pop("largest", math.inf)
     if len(given) == 1:
         given["p99"] = p50

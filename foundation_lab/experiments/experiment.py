@@ -5,18 +5,22 @@ from __future__ import annotations
 import math
 import warnings
 from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import Executor
 from contextlib import ExitStack
 from dataclasses import KW_ONLY, dataclass
+from datetime import timedelta
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, NamedTuple, Self, cast
+from pathlib import Path
+from typing import Any, NamedTuple, Self, cast
 
 import numpy as np
 
 from foundation_lab.errors import warn
 from foundation_lab.experiments.failures import UnusableModel, warn_of_failure
 from foundation_lab.experiments.forecasts.ranges import run_with_ends
-from foundation_lab.experiments.metrics import MET, metric_named
-from foundation_lab.experiments.models.source import source_of
+from foundation_lab.experiments.metrics import MET, Limit, metric_named
+from foundation_lab.experiments.models.source import Runnable, source_of
 from foundation_lab.experiments.outcome import Outcome, collisions, run_once, without_requests
 from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.experiments.reuse import store
@@ -25,26 +29,16 @@ from foundation_lab.experiments.reuse.inputs import Input
 from foundation_lab.experiments.reuse.installation import packages_digest, product_digest
 from foundation_lab.experiments.running import forwarding
 from foundation_lab.experiments.running.pool import Job, Pool, Task
-from foundation_lab.experiments.settings import INT64, labels, printable
+from foundation_lab.experiments.running.shipment import Finished
+from foundation_lab.experiments.settings import INT64, Overrides, Setting, labels, printable
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import expanded, uninterrupted
 from foundation_lab.output.scratch import DiskFull
+from foundation_lab.recording.retention import Keep
 from foundation_lab.recording.storage.parquet_folder import versions
 from foundation_lab.reporting.units import count_text
 from foundation_lab.simulation.arguments import whole_or_none
 from foundation_lab.telemetry.events.simpy import is_simpy_model
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
-    from concurrent.futures import Executor
-    from datetime import timedelta
-    from pathlib import Path
-
-    from foundation_lab.experiments.metrics import Limit
-    from foundation_lab.experiments.models.source import Runnable
-    from foundation_lab.experiments.running.shipment import Finished
-    from foundation_lab.experiments.settings import Overrides, Setting
-    from foundation_lab.recording.retention import Keep
 
 
 class TableNotWritten(RuntimeWarning):

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
+from collections.abc import Callable, Mapping, Sequence
+from datetime import timedelta
+from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.experiments import intervals
-from foundation_lab.experiments.outcome import BUILT_IN, LATENCY, RESULT
+from foundation_lab.experiments.intervals import Interval
+from foundation_lab.experiments.outcome import BUILT_IN, LATENCY, RESULT, Outcome
 from foundation_lab.experiments.resources import is_further, too_few_granted
 from foundation_lab.experiments.unfinished import Backlog, too_few_ended
 from foundation_lab.instants import equal
@@ -20,13 +22,6 @@ from foundation_lab.reporting.units import duration_text, number_text, share_tex
 from foundation_lab.telemetry import catalogue
 from foundation_lab.telemetry.events.queue import Published
 from foundation_lab.telemetry.events.simpy import is_simpy_model
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-    from datetime import timedelta
-
-    from foundation_lab.experiments.intervals import Interval
-    from foundation_lab.experiments.outcome import Outcome
 
 Limits: TypeAlias = "Mapping[str, float | str | timedelta]"
 """Limits by metric; those of latencies may have a unit, as in ``{"p99": "200ms"}``."""

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
 
 from foundation_lab.analytics.queues.resource_usage import resource_usage
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.units import share_text
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from foundation_lab.recording.recording import Recording
 
 USUAL: Final = ("utilisation", "mean_wait", "p95_wait", "still_waiting")
 """The figures of a resource that are shown by default."""

@@ -412,11 +412,10 @@ class Results:
             message = f"{self.name} returns no recording; return a simulation that keeps events"
             raise EventsNotKept(message)
         if outcome.digest is not None and not _has_digest(again, outcome.digest):
-            message = (
+            raise InvalidRecording(
                 f"the run of {self.labels[place]} with seed {seed} has another digest now: it was "
                 "interrupted, or the model has changed or depends on more than its seed"
             )
-            raise InvalidRecording(message)
         return again
 
     def __len__(self) -> int:

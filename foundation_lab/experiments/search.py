@@ -11,9 +11,10 @@ its number of runs, so that the errors of all looks at a value add up to less th
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable
 from dataclasses import dataclass
 from statistics import NormalDist
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import polars as pl
 
@@ -23,14 +24,21 @@ from foundation_lab.experiments.comparison import tables
 from foundation_lab.experiments.experiment import Experiment, next_seeds
 from foundation_lab.experiments.failures import shortfall
 from foundation_lab.experiments.forecasts.ranges import FASTER, SLOWER, at_end
-from foundation_lab.experiments.forecasts.trust import caution_lines
+from foundation_lab.experiments.forecasts.trust import Trust, caution_lines
+from foundation_lab.experiments.intervals import Interval
 from foundation_lab.experiments.metrics import (
+    Limit,
+    Limits,
+    Metric,
     leaves_out_open_work,
     limits_of,
     note_on_limits,
     why_no_limit_is_met,
 )
+from foundation_lab.experiments.models.source import Runnable
+from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.resources import too_few_granted
+from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.experiments.settings import (
     SEEDS,
     as_text,
@@ -40,16 +48,6 @@ from foundation_lab.experiments.settings import (
 )
 from foundation_lab.experiments.unfinished import cautions_of
 from foundation_lab.quantities import whole
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from foundation_lab.experiments.forecasts.trust import Trust
-    from foundation_lab.experiments.intervals import Interval
-    from foundation_lab.experiments.metrics import Limit, Limits, Metric
-    from foundation_lab.experiments.models.source import Runnable
-    from foundation_lab.experiments.outcome import Outcome
-    from foundation_lab.experiments.results import Results, Runs
 
 FIRST_RUNS: Final = 5
 """The runs of a value during bisection. The answer needs at least `SEEDS`."""

@@ -3,35 +3,32 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable, Iterable, Sequence
+from concurrent.futures import Executor
+from datetime import timedelta
+from pathlib import Path
+from typing import Any, Final
 
 from foundation_lab._guesses import explains_keywords
 from foundation_lab.experiments.experiment import Experiment, next_seeds
-from foundation_lab.experiments.metrics import limits_of
+from foundation_lab.experiments.intervals import Interval
+from foundation_lab.experiments.metrics import Limits, limits_of
+from foundation_lab.experiments.models.source import Runnable
+from foundation_lab.experiments.results import Results, Runs
 from foundation_lab.experiments.settings import (
     INT64,
     MOST_RUNS,
     SEEDS,
     VARIANT,
+    Overrides,
+    Setting,
+    Vary,
     grid,
     listed,
     require_few_enough,
 )
 from foundation_lab.quantities import whole
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-    from concurrent.futures import Executor
-    from datetime import timedelta
-    from pathlib import Path
-
-    from foundation_lab.experiments.intervals import Interval
-    from foundation_lab.experiments.metrics import Limits
-    from foundation_lab.experiments.models.source import Runnable
-    from foundation_lab.experiments.results import Results, Runs
-    from foundation_lab.experiments.settings import Overrides, Setting, Vary
-    from foundation_lab.recording.retention import Keep
+from foundation_lab.recording.retention import Keep
 
 GROWTH: Final = 1.5
 """The factor by which `precision` adds seeds. Each look at the intervals may end the sweep too

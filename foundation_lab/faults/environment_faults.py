@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import math
 from collections import deque
+from collections.abc import Generator, Iterator
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar, Literal
+from typing import Any, ClassVar, Literal
 
 import simpy
 
-from foundation_lab.faults.fault import Fault, seconds_are_wrong
+from foundation_lab.faults.fault import Fault, Injection, Wrong, seconds_are_wrong
 from foundation_lab.quantities import (
     NotNegative,
     PositivePerSecond,
@@ -18,11 +19,6 @@ from foundation_lab.quantities import (
     SignedSeconds,
     WholeOrZero,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Generator, Iterator
-
-    from foundation_lab.faults.fault import Injection, Wrong
 
 
 class ClockSkew(Fault, frozen=True, kw_only=True):

@@ -109,8 +109,7 @@ def inject(
         [(11.0, 1.0), (21.5, 1.5), (31.0, 1.0)]
     """
     if when is not None and not isinstance(when, When):
-        message = f"when={when!r}; give Once(at=...), Window(start=..., duration=...), ..."
-        raise TypeError(message)
+        raise TypeError(f"when={when!r}; give Once(at=...), Window(start=..., duration=...), ...")
     planned = [
         [
             (each, fault, when.in_seconds(sim) if when is not None else _own_schedule(fault, each))
@@ -188,17 +187,15 @@ def _targets(sim: Simulation, target: Any, fault: Fault) -> list[Any]:
         there = [c for c in sim.components.values() if getattr(c, "node", None) == target.name]
         found = [each for each in there if _misfit(fault, each) is None]
         if not found:
-            message = (
+            raise ValueError(
                 f"{fault.kind} of node {target.name!r}: no service there can have it; make "
                 f"services with sim.telemetry.context(node={target.name!r})"
             )
-            raise ValueError(message)
         return found
     if not isinstance(target, list | tuple):
         return [_named(target)]
     if not target:
-        message = f"{fault.kind}: target={target!r}; give at least one service"
-        raise ValueError(message)
+        raise ValueError(f"{fault.kind}: target={target!r}; give at least one service")
     members = [_named(each) for each in target]
     if fault.collective:
         name = fault.service or "+".join(each.name for each in members)
@@ -208,22 +205,19 @@ def _targets(sim: Simulation, target: Any, fault: Fault) -> list[Any]:
 
 def _named(target: Any) -> Any:
     if not hasattr(target, "name"):
-        message = f"target={target!r}; give the service itself, a workload, or a clock"
-        raise TypeError(message)
+        raise TypeError(f"target={target!r}; give the service itself, a workload, or a clock")
     return target
 
 
 def _check(sim: Simulation, fault: Fault, target: Any, when: When, *, beside: bool) -> None:
     if fault.service and fault.service != target.name:
-        message = (
+        raise ValueError(
             f"{fault.kind} of {fault.service!r} on service {target.name!r}; "
             f"give service={target.name!r}"
         )
-        raise ValueError(message)
     misfit = _misfit(fault, target)
     if misfit is not None:
-        message = f"{fault.kind} of {target.name!r}: {misfit}"
-        raise ValueError(message)
+        raise ValueError(f"{fault.kind} of {target.name!r}: {misfit}")
     for wrong in (
         *_contradictions(fault, target, when, beside=beside),
         *when.wrong(sim.now),
@@ -232,11 +226,10 @@ def _check(sim: Simulation, fault: Fault, target: Any, when: When, *, beside: bo
     ):
         raise _error(fault, target, wrong)
     if not reached(sim.now, when.earliest):
-        message = (
+        raise SchedulingError(
             f"{fault.kind} of {target.name!r} would begin at {when.earliest:g} s, but it is "
             f"{sim.now:g} s already; give a later time"
         )
-        raise SchedulingError(message)
 
 
 def _contradictions(fault: Fault, target: Any, when: When, *, beside: bool) -> Iterator[Wrong]:

@@ -3,15 +3,11 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, ClassVar
+from collections.abc import Iterator
+from typing import ClassVar
 
-from foundation_lab.faults.fault import Impairment
+from foundation_lab.faults.fault import Impairment, Injection, Wrong
 from foundation_lab.quantities import Positive, PositiveShare, ShareBelowOne, Whole
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.faults.fault import Injection, Wrong
 
 
 class Outage(Impairment, frozen=True, kw_only=True):

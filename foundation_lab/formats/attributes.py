@@ -12,7 +12,8 @@ differ from line to line; they would double the time and the memory of an import
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Final
 
 import msgspec
 import polars as pl
@@ -25,9 +26,6 @@ from foundation_lab.recording.texts.secrets import (
 )
 from foundation_lab.recording.texts.shown import is_named
 from foundation_lab.tables.agreement import agreed
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
 
 MAX_FIELDS: Final = 40
 """Of a log or a table, only so many columns are kept, besides those that the user names."""

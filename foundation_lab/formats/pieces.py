@@ -7,13 +7,11 @@ at line breaks, or one document with a long list, which is cut into the items of
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from collections.abc import Callable, Generator, Iterable, Iterator
+from typing import Any, Final, NamedTuple
 
 import msgspec
 import numpy as np
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterable, Iterator
 
 SIZE = 1 << 20
 """The bytes that are collected before a cut; their copies stay in the processor's cache."""

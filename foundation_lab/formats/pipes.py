@@ -9,13 +9,10 @@ import sys
 from contextlib import ExitStack
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Final
+from typing import BinaryIO, Final
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.tables.files import PART
-
-if TYPE_CHECKING:
-    from typing import BinaryIO
 
 STANDARD_INPUT: Final = Path("-")
 

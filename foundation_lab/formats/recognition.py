@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import codecs
 import re
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from pathlib import Path
+from typing import Any, Final, NamedTuple
 
 import msgspec
 import polars as pl
@@ -18,8 +20,10 @@ from foundation_lab.formats.agents.langfuse import (
     read_observation_table,
 )
 from foundation_lab.formats.agents.langsmith import are_runs, read_langsmith, read_run_table
+from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.documents import BEGINNING, failure_of
 from foundation_lab.formats.logs.har import read_har
+from foundation_lab.formats.logs.layouts.compiling import LineFormat
 from foundation_lab.formats.logs.layouts.explaining import (
     GIVE_FORMAT,
     NAMES_REQUEST,
@@ -64,7 +68,7 @@ from foundation_lab.formats.metrics.metric_tables import (
     read_metric_table,
 )
 from foundation_lab.formats.metrics.prometheus import read_listed_series, read_prometheus
-from foundation_lab.formats.options import NO_COLUMN
+from foundation_lab.formats.options import NO_COLUMN, Options
 from foundation_lab.formats.pieces import SIZE, length_of_value
 from foundation_lab.formats.tabular.call_tables import read_call_table
 from foundation_lab.formats.tabular.columns import HEADINGS, KNOWN, find, letters
@@ -87,14 +91,6 @@ from foundation_lab.tables.files import (
 )
 from foundation_lab.tables.layout import MAX_LINES_ABOVE, Layout, find_layout, records
 from foundation_lab.tables.table import Table
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
-    from pathlib import Path
-
-    from foundation_lab.formats.contents import Contents
-    from foundation_lab.formats.logs.layouts.compiling import LineFormat
-    from foundation_lab.formats.options import Options
 
 HEAD: Final = 1_000_000
 """The number of bytes by which a format is recognised."""

@@ -2,23 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, time, tzinfo
-from typing import TYPE_CHECKING, Final
+from typing import Final
 from zlib import crc32
 from zoneinfo import ZoneInfo
 
 import polars as pl
 
-from foundation_lab.clock import Clock, clock_time, date_time, elapsed
+from foundation_lab.clock import Clock, Moment, clock_time, date_time, elapsed
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.schema import LATEST, iso, nanoseconds
 from foundation_lab.recording.excerpt import LONGEST_TRACE
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from foundation_lab.clock import Moment
 
 _MARGIN: Final = LONGEST_TRACE * 10**9
 """The nanoseconds around a period within which rows are read, so that its traces are whole."""

@@ -5,18 +5,15 @@ from __future__ import annotations
 import glob
 import os
 import re
+from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple, TypeVar
 
+from foundation_lab.formats.contents import Contents
+from foundation_lab.formats.options import Options
 from foundation_lab.formats.recognition import UnknownFormat, read_file
 from foundation_lab.output.ownership import MANIFEST
 from foundation_lab.tables.files import EmptyFile
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
-    from foundation_lab.formats.contents import Contents
-    from foundation_lab.formats.options import Options
 
 Other = TypeVar("Other")
 

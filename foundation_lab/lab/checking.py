@@ -3,26 +3,23 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
 
 from foundation_lab._guesses import explains_keywords
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.forecasts.checked import FIGURES, Checked, Period
 from foundation_lab.experiments.models.scenario import ScenarioSource
+from foundation_lab.experiments.results import Results
+from foundation_lab.experiments.settings import Overrides
 from foundation_lab.experiments.sweep import sweep
 from foundation_lab.learning.model import Model
 from foundation_lab.learning.system import USERS
 from foundation_lab.quantities import many
+from foundation_lab.recording.recording import Recording
+from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.sections.arrivals import TimestampArrivals
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from foundation_lab.experiments.results import Results
-    from foundation_lab.experiments.settings import Overrides
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.scenario.model import Scenario
 
 
 @explains_keywords
@@ -122,11 +119,10 @@ def _count_users(scenario: Scenario) -> int | None:
 
 def _with_users(scenario: Scenario, users: int) -> Scenario:
     if _count_users(scenario) is None:
-        message = (
+        raise ValueError(
             f"users={users!r}, but {scenario.name!r} was learned without users; learn it again "
             "with the number of users that its own traces had"
         )
-        raise ValueError(message)
     loop = scenario.workloads[USERS].model_copy(update={"users": many("users", users)})
     return scenario.model_copy(update={"workloads": scenario.workloads | {USERS: loop}})
 

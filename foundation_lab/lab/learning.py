@@ -2,16 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from foundation_lab._guesses import explains_keywords
-from foundation_lab.learning.model import MAX_REQUESTS, Model
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from foundation_lab.learning.model import Form
-    from foundation_lab.recording.recording import Recording
+from foundation_lab.learning.model import MAX_REQUESTS, Form, Model
+from foundation_lab.recording.recording import Recording
 
 
 @explains_keywords

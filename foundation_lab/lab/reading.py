@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import warnings
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
 
 from foundation_lab._guesses import explains_keywords
+from foundation_lab.alerting import Recipients
 from foundation_lab.scenario.alerts.alert_rules import rules_in
 from foundation_lab.scenario.alerts.alertmanager import recipients_in
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from foundation_lab.alerting import Recipients
 
 
 @explains_keywords

@@ -220,11 +220,10 @@ def finish(
 
     require_events(sim.keep, sim.name)
     if sim.telemetry.sealed:
-        message = (
+        raise ValueError(
             f"simulation {sim.name!r} was run to its end at t={sim.now:g} s, and records no more; "
             "build a new one for each run, or read sim.recording"
         )
-        raise ValueError(message)
     complete(
         sim,
         seconds(until, "until"),

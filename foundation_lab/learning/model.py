@@ -6,11 +6,12 @@ import gc
 import html
 import math
 import warnings
+from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from functools import cached_property
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import Any, Final, Literal
 
 import polars as pl
 
@@ -36,12 +37,14 @@ from foundation_lab.learning.cautions import (
     summarise_observations,
 )
 from foundation_lab.learning.edits import Edited, has_record, merge_edits, write_record
-from foundation_lab.learning.limits.providers import find_providers
+from foundation_lab.learning.limits.ceilings import Numbers
+from foundation_lab.learning.limits.providers import Provider, find_providers
 from foundation_lab.learning.limits.search import Quality
 from foundation_lab.learning.load.arrivals import close_gaps, drop_streams, spread_within_ticks
 from foundation_lab.learning.load.batches import find_batches
 from foundation_lab.learning.periods import choose_sample
 from foundation_lab.learning.readable.correlation import CALIBRATED, apply_correlations, calibrate
+from foundation_lab.learning.readable.steps import Own
 from foundation_lab.learning.scenario_text import HEADER, INDENT, scenario_text
 from foundation_lab.learning.system import USERS, System
 from foundation_lab.output.ownership import MANIFEST, Kind
@@ -54,16 +57,9 @@ from foundation_lab.reporting.units import count_text, duration_text, share_text
 from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.documents.yaml_text import MAX_DEPTH
 from foundation_lab.scenario.load import load_scenario
+from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.recorded import COLUMNS
 from foundation_lab.scenario.schema.coarse_times import resolution_text
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.learning.limits.ceilings import Numbers
-    from foundation_lab.learning.limits.providers import Provider
-    from foundation_lab.learning.readable.steps import Own
-    from foundation_lab.scenario.model import Scenario
 
 Form = Literal["exact", "readable"]
 
@@ -252,14 +248,12 @@ class Model:
         users: int | None = None,
     ) -> None:
         if form not in {"exact", "readable"}:
-            message = f"form={form!r}; give 'exact' or 'readable'"
-            raise ValueError(message)
+            raise ValueError(f"form={form!r}; give 'exact' or 'readable'")
         if sample_rate is not None and not 0 < sample_rate <= 1:
             message = f"sample_rate={sample_rate!r}; give the share of traces kept: 0.1 for 1 in 10"
             raise ValueError(message)
         if not max_requests >= _FEWEST_SAMPLED:
-            message = f"max_requests={max_requests!r}; give at least {_FEWEST_SAMPLED}"
-            raise ValueError(message)
+            raise ValueError(f"max_requests={max_requests!r}; give at least {_FEWEST_SAMPLED}")
         if users is not None:
             users = many("users", users, 1)
         if not isinstance(recording, Recording):

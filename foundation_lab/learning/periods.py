@@ -14,17 +14,15 @@ Arrivals, counts and utilisation still come from all requests; see `traffic`.
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import numpy as np
 import polars as pl
 
+from foundation_lab.learning.limits.ceilings import Numbers
 from foundation_lab.learning.limits.visits import GOLDEN
 from foundation_lab.learning.load.arrivals import shift_traces
 from foundation_lab.recording.traces.trees import NO_ROW, rows_of
-
-if TYPE_CHECKING:
-    from foundation_lab.learning.limits.ceilings import Numbers
 
 _FEWEST_PERIODS: Final = 2
 """One is for a peak, and one for the usual traffic."""

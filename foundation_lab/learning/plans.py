@@ -15,20 +15,16 @@ from __future__ import annotations
 
 from bisect import bisect_right, insort
 from collections import Counter, defaultdict
+from collections.abc import Iterator
 from itertools import combinations, cycle, islice
 from operator import itemgetter
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import msgspec
 from msgspec.structs import replace
 
-from foundation_lab.learning.policies import GIVEN_UP, group_attempts
+from foundation_lab.learning.policies import GIVEN_UP, Policy, group_attempts
 from foundation_lab.recording.traces.requests import TOLERANCE, Request
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.learning.policies import Policy
 
 Shape = tuple[tuple[str, ...], ...]
 """The targets in each branch of a stage."""

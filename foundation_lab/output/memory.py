@@ -5,11 +5,9 @@ from __future__ import annotations
 import math
 import re
 import sys
+from collections.abc import Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
+from typing import Final
 
 ROOT = Path("/")
 """The folder with ``proc`` and ``sys``. Only Linux has them; macOS shows no limit."""

@@ -14,11 +14,13 @@ import sys
 import tempfile
 import threading
 import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+from foundation_lab.output.ownership import Kind
 from foundation_lab.output.scratch import (
     SUFFIX,
     Scratch,
@@ -26,12 +28,6 @@ from foundation_lab.output.scratch import (
     disk_named,
     remove_abandoned,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from foundation_lab.output.ownership import Kind
-
 
 placed: Final[list[Path]] = []
 """The paths that this process has written, which the command line reports after Ctrl-C."""

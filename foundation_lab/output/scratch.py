@@ -14,17 +14,14 @@ import re
 import shutil
 import sys
 import tempfile
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from itertools import chain, count
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from foundation_lab.errors import FoundationLabError
 from foundation_lab.output.ownership import files_to_keep
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
 
 _NUMBER_IN_TEXT: Final = re.compile(r"\(os error (\d+)\)")
 _FULL: Final = {errno.ENOSPC, errno.EDQUOT}
@@ -203,8 +200,7 @@ def disk_named(path: Path) -> Iterator[None]:
     except Exception as error:
         number = getattr(error, "errno", None) or _number_in(str(error))
         if number in _FULL:
-            message = f"the disk of {_disk(path)} is full: {path} is not written"
-            raise DiskFull(message) from error
+            raise DiskFull(f"the disk of {_disk(path)} is full: {path} is not written") from error
         if "thrift: transport error" in str(error):  # polars loses the number in Parquet metadata
             message = f"the disk of {_disk(path)} is full or has failed: {path} is not written"
             raise DiskFull(message) from error

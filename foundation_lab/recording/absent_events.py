@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterable, Sequence
+from typing import Any
 
 import polars as pl
 
 from foundation_lab.errors import warn
 from foundation_lab.recording.schema import SPINE, STAMPS
 from foundation_lab.telemetry.near_names import why_misnamed
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
 
 
 def absent_columns(wanted: Sequence[str] | None) -> pl.Schema:

@@ -264,10 +264,9 @@ class Recording:
             message = f"{self!r}: its rows cannot be read; was a file cut short? ({error})"
             raise InvalidRecording(message) from error
         if self._digest not in {None, found}:
-            message = (
+            raise InvalidRecording(
                 f"{self!r}: its rows have digest {found}, but its manifest says {self._digest}"
             )
-            raise InvalidRecording(message)
 
     # -- Derived frames ------------------------------------------------------------------------
 

@@ -133,12 +133,11 @@ def _require_fields(recording: Recording, cls: type[Event], fields: list[str]) -
     ]
     if missing:
         made_with = ", ".join(f"{name} {version}" for name, version in recording.versions.items())
-        message = (
+        raise InvalidRecording(
             f"{recording!r} lacks the field {', '.join(missing)} of {cls.event_name}, which "
             f"{cls.__qualname__} requires; give the field a default in the class, or replay with "
             f"the versions that made the recording: {made_with}"
         )
-        raise InvalidRecording(message)
 
 
 def _read(is_json: list[bool], values: list[Any]) -> Iterator[Any]:

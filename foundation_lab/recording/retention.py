@@ -25,16 +25,14 @@ def recorder_for(keep: Keep, row_limit: int | None, spill_folder: Path | None) -
         ValueError: `keep` is invalid, or a row limit is given although no rows are kept.
     """
     if keep not in get_args(Keep):
-        message = f"keep={keep!r}; choose 'events' or 'aggregates'"
-        raise ValueError(message)
+        raise ValueError(f"keep={keep!r}; choose 'events' or 'aggregates'")
     if keep == "events":
         return Recorder(row_limit, spill_folder)
     if row_limit is not None:
-        message = (
+        raise ValueError(
             f"row_limit={row_limit} has no effect with keep='aggregates'; leave row_limit out, or "
             "choose keep='events'"
         )
-        raise ValueError(message)
     from foundation_lab.recording.aggregates.tally import Aggregator  # noqa: PLC0415  (numpy is heavy)
 
     return Aggregator()
@@ -43,11 +41,10 @@ def recorder_for(keep: Keep, row_limit: int | None, spill_folder: Path | None) -
 def require_events(keep: Keep, name: str) -> None:
     """Raise `EventsNotKept` if a simulation keeps aggregates only."""
     if keep != "events":
-        message = (
+        raise EventsNotKept(
             f"simulation {name!r} keeps aggregates only, so it has no recording; read "
             "sim.aggregates, or create the simulation with keep='events'"
         )
-        raise EventsNotKept(message)
 
 
 class Snapshots:

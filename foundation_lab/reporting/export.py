@@ -16,8 +16,11 @@ text, and an apostrophe precedes text that a spreadsheet would interpret as a fo
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable, Iterator
+from datetime import datetime
 from functools import partial
-from typing import TYPE_CHECKING, Literal, get_args
+from pathlib import Path
+from typing import Literal, get_args
 
 import msgspec
 import polars as pl
@@ -25,17 +28,11 @@ import polars as pl
 from foundation_lab._guesses import explains_keywords
 from foundation_lab.output.ownership import export_of, mark_unchanged
 from foundation_lab.output.reservation import reserved
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.batches import written
 from foundation_lab.reporting.summary.summary import summarise
 from foundation_lab.reporting.tables import Table, tables
 from foundation_lab.reporting.workbook import workbook
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from datetime import datetime
-    from pathlib import Path
-
-    from foundation_lab.recording.recording import Recording
 
 Format = Literal["parquet", "csv", "xlsx", "json", "otlp", "chrome"]
 

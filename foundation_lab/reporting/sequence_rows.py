@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import msgspec
 import polars as pl
@@ -13,12 +14,8 @@ from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.messages import messages, select_messages
 from foundation_lab.analytics.frames import require_recording, seconds_in
 from foundation_lab.instants import passed, reached
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.units import count_text, moment_text
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.recording.recording import Recording
 
 MOST_ROWS: Final = 300
 MOST_FOLDED: Final = 20_000

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import html
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections.abc import Iterable, Sequence
+from typing import Final, NamedTuple
 
 from foundation_lab.reporting.units import count_text
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
 
 _MOST_ROWS: Final = 24
 """The rows of a table in a notebook, which fill about one screen."""

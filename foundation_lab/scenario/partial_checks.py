@@ -7,22 +7,18 @@ data, and the valid parts are checked against each other without the invalid one
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator
+from typing import Any
 
 from pydantic import ValidationError
 
 from foundation_lab.scenario.checks.fault_targets import directions
+from foundation_lab.scenario.checks.references import Problem
 from foundation_lab.scenario.documents.data_paths import entries_of, texts_at, value_at
-from foundation_lab.scenario.documents.diagnostics import unknown
+from foundation_lab.scenario.documents.diagnostics import Data, DataPath, unknown
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.services import KINDS
 from foundation_lab.telemetry.context import DEFAULT_NODE
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.scenario.checks.references import Problem
-    from foundation_lab.scenario.documents.diagnostics import Data, DataPath
 
 REFERENCES = {
     "workloads.*.call.*": "service",

@@ -81,8 +81,7 @@ def rows_of(path: Path, endpoint: str) -> pl.DataFrame:
     status = path.stat()
     endpoints = _endpoints(path.resolve(), (status.st_ino, status.st_mtime_ns, status.st_size))
     if endpoint not in endpoints:
-        message = f"{path}: {unknown('endpoint', endpoint, endpoints)}"
-        raise InvalidFile(message)
+        raise InvalidFile(f"{path}: {unknown('endpoint', endpoint, endpoints)}")
     return endpoints[endpoint]
 
 
@@ -92,10 +91,9 @@ def _endpoints(path: Path, _version: object) -> dict[str, pl.DataFrame]:
 
     frame = read_table(path, COLUMNS).frame
     if tuple(frame.columns) != COLUMNS:
-        message = (
+        raise InvalidFile(
             f"{path}: the columns are not {', '.join(COLUMNS)}; give the table that learn wrote"
         )
-        raise InvalidFile(message)
     return {str(key): rows for (key,), rows in frame.group_by("endpoint", maintain_order=True)}
 
 

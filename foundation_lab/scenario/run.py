@@ -124,19 +124,17 @@ class RecordedScenario:
 def require_scenario(facts: Facts) -> None:
     """Raise `InvalidRecording` if a recording holds no scenario."""
     if facts.files:
-        message = (
+        raise InvalidRecording(
             f"recording {facts.name!r} was imported from files; there is no model to run, but "
             "lab.learn makes one"
         )
-        raise InvalidRecording(message)
     if facts.scenario is None:
-        message = (
+        raise InvalidRecording(
             f"recording {facts.name!r} holds no scenario to run again: its model was written in "
             "Python. Give lab.run the function that builds the simulation, without calling it, as "
             f"in lab.run(model, until={facts.until:g}); or run the model again with the seed "
             f"{facts.seed}, and use first_difference"
         )
-        raise InvalidRecording(message)
 
 
 def _with_recipients(

@@ -159,11 +159,10 @@ class Cache(Service):
         load = loads[0] if self.single_flight and loads is not None else None
         joined = load is not None
         if load is not None and load.leader is process:
-            message = (
+            raise RuntimeError(
                 f"the load of {key!r} requests the same key from cache {self.name!r} and would "
                 "wait for itself; load the value from another source"
             )
-            raise RuntimeError(message)
         with self.ending_with(events.cache.Loaded):
             if load is not None:
                 leads, value = yield from self._join(load, key, process)

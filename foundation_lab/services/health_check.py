@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable, Iterable
+from typing import Any, Final
 
 import msgspec
 
@@ -16,10 +16,6 @@ from foundation_lab.quantities import (
     whole,
 )
 from foundation_lab.services.service import Health
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
 
 GOOD: Final = (Health.HEALTHY, Health.DEGRADED)
 """Results that count as a success: a degraded target still serves requests."""
@@ -75,8 +71,7 @@ class HealthCheck(msgspec.Struct, frozen=True, eq=False):
         """Raise `TypeError` unless `check` is callable, `ValueError` for a number out of range."""
         convert_fields(self)
         if not callable(self.check):
-            message = f"check={self.check!r}; give a function without arguments"
-            raise TypeError(message)
+            raise TypeError(f"check={self.check!r}; give a function without arguments")
         positive("interval", self.interval)
         positive("timeout", self.timeout)
         positive("initial_delay", self.initial_delay, zero=True)
@@ -143,8 +138,7 @@ def as_health(result: object) -> Health:
         return Health.HEALTHY if result else Health.UNHEALTHY
     if isinstance(result, str):
         return Health(result)
-    message = f"a health check returned {result!r}; return a Health, its name, True or False"
-    raise TypeError(message)
+    raise TypeError(f"a health check returned {result!r}; return a Health, its name, True or False")
 
 
 def overall(critical: Iterable[Health], others: Iterable[Health] = ()) -> Health:

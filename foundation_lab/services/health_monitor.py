@@ -84,16 +84,13 @@ class HealthMonitor(Service):
             TypeError: `target` is a name without a `check`, or `depends_on` is a single name.
         """
         if isinstance(depends_on, str):
-            message = f"depends_on={depends_on!r}; give a list of names"
-            raise TypeError(message)
+            raise TypeError(f"depends_on={depends_on!r}; give a list of names")
         name = target if isinstance(target, str) else target.name
         if name in self._targets:
-            message = f"health monitor {self.name!r} watches {name!r} already"
-            raise ValueError(message)
+            raise ValueError(f"health monitor {self.name!r} watches {name!r} already")
         if check is None:
             if isinstance(target, str):
-                message = f"target {name!r} is not a service; give a check"
-                raise TypeError(message)
+                raise TypeError(f"target {name!r} is not a service; give a check")
             check = target.check_health
         if not isinstance(check, HealthCheck):
             check = HealthCheck(check)

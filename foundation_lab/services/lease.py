@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol, Self
+from collections.abc import Callable
+from types import TracebackType
+from typing import Any, Protocol, Self
 
 import msgspec
 from simpy.events import URGENT
@@ -12,10 +14,6 @@ from foundation_lab.simulation.kernel.events import Event
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.withdrawal import withdraw
 from foundation_lab.simulation.queues.slots import Slots
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from types import TracebackType
 
 
 class Lender(Protocol):

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 import simpy
 
 from foundation_lab.simulation.invocation import invoke
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
 
 
 class Caller(Protocol):
@@ -77,8 +74,7 @@ def pipeline(*stages: Caller | Callable[..., Any]) -> Pipeline:
 def _wrapper(stage: Caller | Callable[..., Any]) -> Callable[..., Any]:
     wrapper: Any = getattr(stage, "call", stage)
     if not callable(wrapper) or isinstance(stage, type):
-        message = f"{stage!r} cannot wrap a call; give a service with `call`, or a function"
-        raise TypeError(message)
+        raise TypeError(f"{stage!r} cannot wrap a call; give a service with `call`, or a function")
     return wrapper  # type: ignore[no-any-return]
 
 
@@ -128,8 +124,7 @@ def classifier(
     elif callable(wanted):
         covers = wanted  # type: ignore[assignment]  # types are handled above
     else:
-        message = f"{argument}={wanted!r}; {_REMEDY}, or a predicate on the exception"
-        raise TypeError(message)
+        raise TypeError(f"{argument}={wanted!r}; {_REMEDY}, or a predicate on the exception")
     return lambda error: (
         isinstance(error, Exception) and not isinstance(error, left_out) and bool(covers(error))
     )
@@ -139,8 +134,7 @@ def error_types(argument: str, wanted: Types) -> tuple[type[BaseException], ...]
     """Return one or several exception types as a tuple; raise `TypeError` for anything else."""
     types = wanted if isinstance(wanted, tuple) else (wanted,)
     if not all(isinstance(each, type) and issubclass(each, BaseException) for each in types):
-        message = f"{argument}={wanted!r}; {_REMEDY}"
-        raise TypeError(message)
+        raise TypeError(f"{argument}={wanted!r}; {_REMEDY}")
     return types
 
 

@@ -119,8 +119,7 @@ class ResourceManager(Service):
             RuntimeError: The token was already released.
         """
         if token.released:
-            message = f"token {token.token_id!r} was released twice"
-            raise RuntimeError(message)
+            raise RuntimeError(f"token {token.token_id!r} was released twice")
         token.released = True
         self._out.pop(token, None)
         token.stop_watching()

@@ -92,8 +92,7 @@ class Service:
         self, sim: Simulation, name: str, *, health_interval: PositiveSeconds | None = None
     ) -> None:
         if not name:
-            message = f"a {self.kind} needs a name"
-            raise ValueError(message)
+            raise ValueError(f"a {self.kind} needs a name")
         self.sim = sim
         self.name = name
         self.up = True
@@ -160,8 +159,7 @@ class Service:
             Exception: The start failed: `on_restart` raised a failure. The service stays down.
         """
         if self.up:
-            message = f"{self.kind} {self.name!r} is up; kill or stop it before a restart"
-            raise RuntimeError(message)
+            raise RuntimeError(f"{self.kind} {self.name!r} is up; kill or stop it before a restart")
         self.restart_count += 1
         self.up = True
         try:
@@ -230,8 +228,7 @@ class Service:
             ServiceDown: The service is down.
         """
         if not self.up:
-            message = f"{self.kind} {self.name!r} is down"
-            raise ServiceDown(message)
+            raise ServiceDown(f"{self.kind} {self.name!r} is down")
 
     def ending_with(self, finished: Finished, *, only_failure: bool = False) -> CallEnd:
         """Return a context manager that emits an event when its block ends, on every path.

@@ -7,16 +7,14 @@ A check takes the name and the value of an argument. If the value is not as requ
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from functools import wraps
 from inspect import Parameter, signature
 from operator import attrgetter
 from types import GeneratorType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 from foundation_lab.quantities import positive, seconds, whole
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 def whole_or_none(name: str, value: int | None, least: int = 1) -> int | None:
@@ -42,8 +40,7 @@ def positive_or_none(name: str, value: float | None, *, zero: bool = False) -> f
 def one_of(name: str, value: str, values: tuple[str, ...]) -> str:
     """Return `value` if it is one of the given values."""
     if value not in values:
-        message = f"{name}={value!r}; give {' or '.join(map(repr, values))}"
-        raise ValueError(message)
+        raise ValueError(f"{name}={value!r}; give {' or '.join(map(repr, values))}")
     return value
 
 
@@ -56,8 +53,7 @@ T = TypeVar("T")
 def with_method(argument: str, value: T, method: str, remedy: str) -> T:
     """Return `value` if it is an instance with a method; else raise `TypeError` with `remedy`."""
     if isinstance(value, type) or not callable(getattr(value, method, None)):
-        message = f"{argument}={value!r}; {remedy}"
-        raise TypeError(message)
+        raise TypeError(f"{argument}={value!r}; {remedy}")
     return value
 
 
@@ -67,8 +63,7 @@ def a_function(argument: str, value: T, remedy: str = "give a function without a
         called: Any = value
         if isinstance(called, GeneratorType):
             remedy = "give the function itself, without calling it"
-        message = f"{argument}={value!r}; {remedy}"
-        raise TypeError(message)
+        raise TypeError(f"{argument}={value!r}; {remedy}")
     return value
 
 
@@ -104,8 +99,7 @@ def renamed(**names: str) -> Callable[[type[T]], type[T]]:
             for older in names.keys() & arguments.keys():
                 name = names[older]
                 if name in arguments:
-                    message = f"{older} is the older name of {name}; give only {name}"
-                    raise TypeError(message)
+                    raise TypeError(f"{older} is the older name of {name}; give only {name}")
                 arguments[name] = arguments.pop(older)
             construct(self, *args, **arguments)
 

@@ -114,11 +114,10 @@ class Coroutines:
         loop = self._sim.event_loop()
         if loop.is_running() or self._sim.active_process is not None:
             coroutine.close()
-            message = (
+            raise RuntimeError(
                 "the simulation runs already: a process calls a coroutine with "
                 "'yield from sim.call(coroutine)', a coroutine with 'await'"
             )
-            raise RuntimeError(message)
         try:
             result = loop.run_until_complete(self._sim.task(coroutine, name=name))
         except BaseException as error:

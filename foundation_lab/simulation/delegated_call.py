@@ -2,16 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Generator
+from typing import Any
 
 from foundation_lab.simulation.kernel.withdrawal import withdraw
-from foundation_lab.simulation.queues.slots import Waiter
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from foundation_lab.simulation.queues.slots import Slots
+from foundation_lab.simulation.queues.slots import Slots, Waiter
 
 
 class DelegatedCall(Generator[Any, Any, Any]):
@@ -31,11 +26,10 @@ class DelegatedCall(Generator[Any, Any, Any]):
         self, work: Generator[Any, Any, Any], run: Callable[..., Any] | None = None
     ) -> None:
         if not hasattr(work, "throw"):
-            message = (
+            raise TypeError(
                 f"{work!r} is not a generator; give what the method of a service returns, "
                 "such as db.request()"
             )
-            raise TypeError(message)
         self._work = work
         self._run = run
         self._last_wait: Any = None

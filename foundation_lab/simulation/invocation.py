@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Generator, Mapping
 from types import GeneratorType, MappingProxyType
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import simpy
 
@@ -14,9 +14,6 @@ from foundation_lab.simulation.delegated_call import DelegatedCall
 from foundation_lab.simulation.kernel.process import Process
 from foundation_lab.simulation.kernel.waiting import Call, is_awaitable
 from foundation_lab.simulation.kernel.withdrawal import requeue, withdraw
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator
 
 
 def invoke(fn: Callable[[], Any]) -> Generator[Any, Any, Any]:
@@ -128,30 +125,26 @@ def declared(
     types = tuple(more) if isinstance(more, tuple | Mapping) else (more,)
     for each in types:
         if not (isinstance(each, type) and issubclass(each, Exception)):
-            message = (
+            raise TypeError(
                 f"failures={more!r}; give exception types: (httpx.HTTPError,), or a dict from "
                 'types to outcomes: {httpx.TimeoutException: "timeout"}'
             )
-            raise TypeError(message)
         if issubclass(simpy.Interrupt, each):
-            message = (
+            raise TypeError(
                 f"failures={more!r} covers interrupts, which are not failures; name the types that "
                 "the code raises: (OSError, RuntimeError)"
             )
-            raise TypeError(message)
     said: dict[type, str] = {}
     if isinstance(more, Mapping):
         said = {each: more[each] for each in more}
     for each, outcome in said.items():
         if issubclass(each, ServiceError):
-            message = (
+            raise TypeError(
                 f"failures={{{each.__name__}: {outcome!r}}}: a ServiceError is always a "
                 "failure and defines its own outcome; set outcome in its class"
             )
-            raise TypeError(message)
         if outcome not in FAILED:
-            message = f"failures={{{each.__name__}: {outcome!r}}}: {_why_not(outcome)}"
-            raise ValueError(message)
+            raise ValueError(f"failures={{{each.__name__}: {outcome!r}}}: {_why_not(outcome)}")
     return (*FAILURES, *types), {**_PLAIN, **said}
 
 

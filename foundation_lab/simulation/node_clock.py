@@ -54,8 +54,7 @@ class NodeClock:
             message = f"offset={offset!r} of clock {name!r}; give a finite number of seconds"
             raise ValueError(message)
         if not (math.isfinite(drift) and drift > -1):
-            message = f"drift={drift!r} of clock {name!r}; give seconds a second, above -1"
-            raise ValueError(message)
+            raise ValueError(f"drift={drift!r} of clock {name!r}; give seconds a second, above -1")
         self.sim = sim
         self.name = name
         self._skews: dict[str, tuple[float, float, float]] = {"": (offset, drift, sim.now)}

@@ -41,11 +41,10 @@ class Observation:
         if service is None:
             service = self._start(15.0 if every is None else every, keep_for, keep_samples)
         elif every not in {None, service.every} or (keep_for, keep_samples) != (None, None):
-            message = (
+            raise ValueError(
                 f"simulation {self._sim.name!r} is observed every {service.every:g} s already; "
                 "give every, keep_for and keep_samples with the first call of observe only"
             )
-            raise ValueError(message)
         service.observe(*metrics)
         return service
 

@@ -11,13 +11,11 @@ import os
 import random
 import sys
 import uuid
+from collections.abc import Iterator
 from contextlib import contextmanager
 from numbers import Integral
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
+from typing import Any, Final
 
 _TELEMETRY: Final = (
     "agents.tracing.processors",
@@ -38,8 +36,7 @@ class Streams:
 
     def __init__(self, seed: int) -> None:
         if isinstance(seed, bool) or not isinstance(seed, Integral):
-            message = f"seed={seed!r}; a seed is a whole number"
-            raise TypeError(message)
+            raise TypeError(f"seed={seed!r}; a seed is a whole number")
         self.seed: int = int(seed)
         self._streams: dict[str, random.Random] = {}
         self._shared_state: Any = None

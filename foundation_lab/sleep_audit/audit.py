@@ -5,25 +5,19 @@ from __future__ import annotations
 import ast
 import gc
 import math
+from collections.abc import Iterable
+from pathlib import Path
 from textwrap import shorten
-from typing import TYPE_CHECKING
 
 from foundation_lab.sleep_audit.costs import cost
 from foundation_lab.sleep_audit.durations import exactly
 from foundation_lab.sleep_audit.finding import Audit, Finding, Problem, rounded
 from foundation_lab.sleep_audit.project import Project
-from foundation_lab.sleep_audit.purposes import classify
+from foundation_lab.sleep_audit.purposes import Verdict, classify
 from foundation_lab.sleep_audit.replacements import replacement
 from foundation_lab.sleep_audit.sites import SLEEPERS
 from foundation_lab.sleep_audit.source_files import allowances, lines_that_allow, read_all
-from foundation_lab.sleep_audit.wrappers import find_places
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-    from pathlib import Path
-
-    from foundation_lab.sleep_audit.purposes import Verdict
-    from foundation_lab.sleep_audit.wrappers import Place, Wrapper
+from foundation_lab.sleep_audit.wrappers import Place, Wrapper, find_places
 
 _UNUSED = "this comment allows no sleep: there is none here"
 _NO_REASON = "this comment gives no reason, so it allows nothing: '# lab: allow-sleep <reason>'"

@@ -5,16 +5,11 @@ from __future__ import annotations
 import ast
 import math
 import operator
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable, Iterable, Mapping
+from typing import NamedTuple
 
-from foundation_lab.sleep_audit.module import last_name
-from foundation_lab.sleep_audit.project import MAX_DEPTH, Defined
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
-
-    from foundation_lab.sleep_audit.module import Module
-    from foundation_lab.sleep_audit.project import Project, Target
+from foundation_lab.sleep_audit.module import Module, last_name
+from foundation_lab.sleep_audit.project import MAX_DEPTH, Defined, Project, Target
 
 
 class Bounds(NamedTuple):

@@ -8,8 +8,9 @@ import os
 import re
 import shutil
 import tempfile
+from collections.abc import Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from foundation_lab.errors import MissingExtra
 from foundation_lab.sleep_audit.costs import cost
@@ -17,12 +18,7 @@ from foundation_lab.sleep_audit.module import argument, fixture_option, last_nam
 from foundation_lab.sleep_audit.project import Project
 from foundation_lab.sleep_audit.sites import SLEEPERS
 from foundation_lab.sleep_audit.source_files import allowances, lines_that_allow, read_all
-from foundation_lab.sleep_audit.wrappers import find_places
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from foundation_lab.sleep_audit.wrappers import Place
+from foundation_lab.sleep_audit.wrappers import Place, find_places
 
 
 class Fix(NamedTuple):

@@ -8,16 +8,14 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Sequence
 from importlib.metadata import entry_points
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
 from foundation_lab.sleep_audit.recorder import REPORT
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 VIRTUAL = "--lab-virtual"
 """The option of the pytest plugin that runs a whole suite in virtual time."""

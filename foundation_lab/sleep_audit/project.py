@@ -5,17 +5,13 @@ from __future__ import annotations
 import ast
 import re
 import warnings
+from collections.abc import Container, Iterator
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from foundation_lab.sleep_audit.finding import Problem
-from foundation_lab.sleep_audit.module import Module, is_self, last_name
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterator
-
-    from foundation_lab.sleep_audit.module import Binding
+from foundation_lab.sleep_audit.module import Binding, Module, is_self, last_name
 
 MAX_DEPTH = 12
 """Largest number of aliases, imports and base classes that are followed; they may form cycles."""

@@ -11,13 +11,11 @@ import json
 import os
 import time
 from collections import defaultdict
+from collections.abc import Generator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
 
 REPORT = "FOUNDATION_LAB_SLEEPS"
 """The environment variable with the path of the report."""

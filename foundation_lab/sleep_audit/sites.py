@@ -5,16 +5,11 @@ from __future__ import annotations
 import ast
 import math
 import re
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Iterator
+from typing import NamedTuple
 
-from foundation_lab.sleep_audit.module import argument, is_self, last_name
-from foundation_lab.sleep_audit.project import Defined
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.sleep_audit.module import Module
-    from foundation_lab.sleep_audit.project import Project
+from foundation_lab.sleep_audit.module import Module, argument, is_self, last_name
+from foundation_lab.sleep_audit.project import Defined, Project
 
 
 class Site(NamedTuple):

@@ -4,24 +4,20 @@ from __future__ import annotations
 
 import ast
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from foundation_lab.sleep_audit.module import (
     Function,
+    Module,
     fixture_name,
     fixture_option,
     last_name,
     parameters,
 )
-from foundation_lab.sleep_audit.project import Defined
+from foundation_lab.sleep_audit.project import Defined, Project
 from foundation_lab.sleep_audit.sites import MAY_SLEEP, Search, Site
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.sleep_audit.module import Module
-    from foundation_lab.sleep_audit.project import Project
 
 
 class Place(NamedTuple):

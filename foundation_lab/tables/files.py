@@ -4,26 +4,20 @@ from __future__ import annotations
 
 import io
 import re
+from collections.abc import Iterator, Sequence
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.tables.encodings import unicode_encoding
-from foundation_lab.tables.layout import NOTHING, find_layout, records
+from foundation_lab.tables.layout import NOTHING, Layout, Record, find_layout, records
 from foundation_lab.tables.limits import AS_CSV, BYTES, COLUMNS, LINE, ROWS, VALUES
 from foundation_lab.tables.parse_options import ParseOptions
 from foundation_lab.tables.table import Table
 from foundation_lab.tables.workbook import read_workbook
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-    from pathlib import Path
-
-    from foundation_lab.tables.layout import Layout, Record
-
 
 TEXTS = (".csv", ".tsv", ".tab", ".txt")
 WORKBOOKS = (".xlsx", ".xlsm", ".xlsb", ".xls", ".ods")
@@ -63,11 +57,9 @@ def read_table(
         table = _table(path, wanted, parse_options)
     except (pl.exceptions.PolarsError, OSError, EOFError) as error:
         reason = getattr(error, "strerror", None) or str(error).splitlines()[0]
-        message = f"{path}: not a readable table ({reason}); export it again"
-        raise InvalidFile(message) from error
+        raise InvalidFile(f"{path}: not a readable table ({reason}); export it again") from error
     if table.frame.is_empty():
-        message = f"{path}: the table has no rows; export it again with at least one"
-        raise EmptyFile(message)
+        raise EmptyFile(f"{path}: the table has no rows; export it again with at least one")
     return table
 
 
@@ -228,11 +220,10 @@ def _decoded(path: Path, content: bytes, encoding: str | None) -> tuple[str, lis
             word = re.findall(r"[\w/.-]*[^\x00-\x7f][\w/.-]*", text)[0][:40]
             return text, [f"not UTF-8, so read as {CODE_PAGE}: {word!r} (set encoding if wrong)"]
     line = content[: wrong.start].count(b"\n") + 1
-    message = (
+    raise InvalidFile(
         f"{path}: line {line}: byte 0x{content[wrong.start]:02x} is not {chosen.upper()}; save the "
         "file as CSV UTF-8, or set encoding"
     )
-    raise InvalidFile(message)
 
 
 def _check_size(path: Path, text: str, layout: Layout) -> None:
@@ -262,12 +253,11 @@ def _refuse_long_lines(path: Path, text: str, layout: Layout) -> None:
     width = len(layout.headings)
     for line, values in records(text[layout.offset :], layout.separator):
         if any(map(str.strip, values[width:])):
-            message = (
+            raise InvalidFile(
                 f"{path}: line {line + layout.line - 1}: {len(values)} values under {width} "
                 f"headings, {layout.separator.join(values)[:60]!r}; put a value with "
                 f"{layout.separator!r} in quotes"
             )
-            raise InvalidFile(message)
 
 
 def _non_empty_rows(frame: pl.DataFrame) -> pl.DataFrame:

@@ -6,12 +6,10 @@ are read. Each limit grows with the size of the file; a large file of real data 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from pathlib import Path
+from typing import NamedTuple
 
 from foundation_lab.errors import InvalidFile
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 class Limit(NamedTuple):
@@ -34,11 +32,10 @@ class Limit(NamedTuple):
         size = path.stat().st_size
         most = max(self.always, self.per_byte * size)
         if count > most:
-            message = (
+            raise InvalidFile(
                 f"{path}: unpacks to more than {most:,} {self.what}, the limit for a file of "
                 f"{size:,} bytes; {remedy}"
             )
-            raise InvalidFile(message)
 
 
 BYTES = Limit("bytes", 600_000_000, 100)

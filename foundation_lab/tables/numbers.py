@@ -44,8 +44,7 @@ def read_numbers(table: Table, column: pl.Series) -> pl.Series:
     elif column.dtype.is_numeric():
         numbers = column.cast(pl.Float64)
     else:
-        message = f"{table.path}: {name!r} holds {column.dtype}, where numbers are needed"
-        raise InvalidFile(message)
+        raise InvalidFile(f"{table.path}: {name!r} holds {column.dtype}, where numbers are needed")
     decimal = table.parse_options.decimal
     problem = f"is not a number with a decimal {decimal}" if decimal else "is not a number"
     remedy = f"write it as 1234{MARKS[decimal or 'point'][0]}5, or leave the row out"

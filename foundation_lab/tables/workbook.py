@@ -51,11 +51,10 @@ def read_workbook(path: Path, wanted: Sequence[str], parse_options: ParseOptions
         raise unreadable(path, error) from error
     found = {name: row for name, rows in sheets.items() if (row := _headings(rows, wanted)) >= 0}
     if len(found) > 1:
-        message = (
+        raise InvalidFile(
             f"{path}: the sheets {' and '.join(map(repr, found))} all have the headings; save the "
             "right one as a separate file"
         )
-        raise InvalidFile(message)
     name, row = next(iter(found.items()), (next(iter(sheets), ""), 0))
     return _table(path, sheets.get(name, []), row, parse_options)
 

@@ -24,17 +24,15 @@ def start_work(sim: Any, result: object) -> None:
     if not isinstance(result, WORK):
         return
     if isinstance(result, AsyncGeneratorType):
-        message = (
+        raise TypeError(
             f"{result.__name__}() is 'async def' and has a 'yield', so it cannot run as a "
             "callback; wait with 'await', or remove 'async'"
         )
-        raise TypeError(message)
     start = getattr(sim, "process" if isinstance(result, GeneratorType) else "task", None)
     if start is None:
         result.close()
-        message = (
+        raise TypeError(
             f"{result.__name__}() waits, which needs a simulation; "
             "give a function without 'yield' and 'async'"
         )
-        raise TypeError(message)
     start(result)

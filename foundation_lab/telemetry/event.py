@@ -7,17 +7,15 @@ Defining a class adds it to the catalogue.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Collection, Iterator
 from functools import cache
 from operator import attrgetter
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, get_args, get_origin, get_type_hints
+from typing import Annotated, Any, ClassVar, get_args, get_origin, get_type_hints
 
 import msgspec
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.telemetry.call_parts import CallPart
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator
 
 
 class Measurement(msgspec.Struct, frozen=True):
@@ -167,16 +165,14 @@ class Catalogue:
         """
         name = cls.event_name
         if not is_dotted(name):
-            message = (
+            raise ValueError(
                 f"{cls.__qualname__}.event_name is {name!r}; an event class needs a dotted name "
                 "of lower-case words such as 'shop.order.placed'"
             )
-            raise ValueError(message)
         known = self._classes.get(name, cls)
         new, old = (f"{each.__module__}.{each.__qualname__}" for each in (cls, known))
         if new != old:
-            message = f"the event name {name!r} of {new} is taken by {old}; choose another"
-            raise ValueError(message)
+            raise ValueError(f"the event name {name!r} of {new} is taken by {old}; choose another")
         self._classes[name] = cls
 
     def __getitem__(self, name: str) -> type[Event]:
@@ -254,11 +250,10 @@ def call_part_of(cls: type[Event]) -> CallPart | None:
     if part is None or "call_part" in names:
         return None
     if not isinstance(part, CallPart):
-        message = (
+        raise TypeError(
             f"{cls.__qualname__}.call_part is {part!r}; give the result of a method of CallKind, "
             "such as CallKind('proxy', 'server').end()"
         )
-        raise TypeError(message)
     if problem := missing_field(part, names):
         raise TypeError(f"{cls.__qualname__} {problem}")
     return part
@@ -288,10 +283,9 @@ def field_values(event: Event) -> dict[str, Any]:
 def check_field_name(event_name: str, field: str) -> None:
     """Raise `ValueError` if a field has the name of a column that the bus fills."""
     if field in RESERVED_FIELDS:
-        message = (
+        raise ValueError(
             f"{event_name} has a field {field!r}, which the bus fills itself; rename the field"
         )
-        raise ValueError(message)
 
 
 def is_dotted(name: str) -> bool:
@@ -309,12 +303,11 @@ def _field(cls: type[Event], attribute: str, name: str, hint: Any) -> Field:
     check_field_name(cls.event_name, name)
     marks = [m for m in getattr(hint, "__metadata__", ()) if isinstance(m, Measurement | Metadata)]
     if len(marks) != 1:
-        message = (
+        raise TypeError(
             f"field {attribute!r} of {cls.__qualname__} is not marked; annotate it with one of "
             "Seconds, Count, Ratio, Label, Flag, Labels, Details or "
             "Annotated[float, Measurement('EUR')]"
         )
-        raise TypeError(message)
     declared = get_args(hint)[0]
     parts = get_args(declared) if get_origin(declared) is not tuple else ()
     optional = type(None) in parts

@@ -10,14 +10,11 @@ from __future__ import annotations
 
 import difflib
 import re
+from collections.abc import Callable
 from functools import lru_cache
-from typing import TYPE_CHECKING
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.telemetry.event import NAMESPACE, TEST_NAMESPACE, Event, catalogue, is_dotted
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 LIKENESS = 0.75
 """Minimum similarity (0 to 1) at which a word counts as a misspelling of another."""
@@ -39,14 +36,12 @@ def dotted(name: EventName) -> str:
     if isinstance(name, type) and issubclass(name, Event):
         if name.event_name:
             return name.event_name
-        message = (
+        raise TypeError(
             f"{name.__qualname__} is not an event of its own; give a class that has an event_name"
         )
-        raise TypeError(message)
-    message = (
+    raise TypeError(
         f"{name!r} does not name an event; give an event class, a dotted string or a tuple of words"
     )
-    raise TypeError(message)
 
 
 def resolve(name: EventName) -> str:
@@ -100,13 +95,11 @@ def matcher(pattern: EventName) -> Callable[[str], bool]:
 def _expression(pattern: str) -> str:
     segments = pattern.split(".")
     if not all(segments):
-        message = f"{pattern!r} is not an event pattern: it has an empty segment"
-        raise ValueError(message)
+        raise ValueError(f"{pattern!r} is not an event pattern: it has an empty segment")
     if not re.fullmatch(r"[\w.*]+", pattern):
-        message = (
+        raise ValueError(
             f"{pattern!r} is not an event pattern: names have letters, digits and underscores only"
         )
-        raise ValueError(message)
     parts = [_segment(segment) for segment in segments]
     body = r"\.".join(parts).replace(r"\.(?:**)", r"(?:\..+)?").replace(r"(?:**)\.", r"(?:.+\.)?")
     body = body.replace("(?:**)", ".*")

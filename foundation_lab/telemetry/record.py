@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Mapping
+from typing import Any
 
 import msgspec
 
@@ -17,9 +17,6 @@ from foundation_lab.telemetry.event import (
     fields_of,
 )
 from foundation_lab.telemetry.pattern import EventName, resolve
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 
 class AdHoc(msgspec.Struct, frozen=True, gc=False):
@@ -113,18 +110,16 @@ def named_event(
     numbers, labels = dict(measurements or {}), dict(metadata or {})
     cls = catalogue.get(full)
     for key in numbers.keys() & labels.keys():
-        message = f"field {key!r} of {full} is both a measurement and a label; give it once"
-        raise ValueError(message)
+        raise ValueError(f"field {key!r} of {full} is both a measurement and a label; give it once")
     if cls is None:
         for key in (*numbers, *labels):
             check_field_name(full, key)
         for key, number in numbers.items():
             if number is not None and not hasattr(number, "__float__"):
-                message = (
+                raise TypeError(
                     f"measurement {key!r} of {full} is {number!r}; give a number, or a label: "
                     f"metadata={{{key!r}: ...}}"
                 )
-                raise TypeError(message)
         return AdHoc(full, numbers, labels)
     given = {**numbers, **labels}
     attributes = {field.name: field.attribute for field in fields_of(cls)}
@@ -134,8 +129,7 @@ def named_event(
     try:
         return cls(**{attributes[key]: value for key, value in given.items()})
     except TypeError as error:  # a required field is missing
-        message = f"{full}: {error}; its fields are {', '.join(attributes)}"
-        raise TypeError(message) from None
+        raise TypeError(f"{full}: {error}; its fields are {', '.join(attributes)}") from None
 
 
 class Invariant(msgspec.Struct, frozen=True):

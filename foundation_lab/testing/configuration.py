@@ -5,14 +5,12 @@ The pytest plugin sets them from its options.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
+from pathlib import Path
+from typing import Any
 
 
 @dataclass(frozen=True)
@@ -42,8 +40,7 @@ class Settings:
 
             object.__setattr__(self, "wall", seconds(self.wall, "wall"))
         if self.wall is not None and not self.wall > 0:
-            message = f"wall={self.wall!r}; give seconds of real time above 0, or None"
-            raise ValueError(message)
+            raise ValueError(f"wall={self.wall!r}; give seconds of real time above 0, or None")
 
 
 def current() -> Settings:

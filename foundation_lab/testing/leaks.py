@@ -62,8 +62,7 @@ def check_leaks(sim: Simulation, level: Level = "forbid") -> None:
     """
     __tracebackhide__ = True
     if level not in LEVELS:
-        message = f"leaks={level!r}; there are {', '.join(LEVELS)}"
-        raise ValueError(message)
+        raise ValueError(f"leaks={level!r}; there are {', '.join(LEVELS)}")
     if level == "allow":
         return
     found = lost(sim) if level == "lost" else held(sim)
@@ -71,10 +70,9 @@ def check_leaks(sim: Simulation, level: Level = "forbid") -> None:
         what = "can no longer be returned" if level == "lost" else "was not returned"
         lines = "\n".join(f"  {line}" for line in found)
         allow = '@pytest.mark.lab(leaks="allow")'
-        message = (
+        raise LeakError(
             f"at the end, t={sim.now:.9g}, this {what}:\n{lines}\nIf this is intended: {allow}"
         )
-        raise LeakError(message)
 
 
 def lost(sim: Simulation) -> list[str]:

@@ -30,8 +30,7 @@ def holds(answer: object) -> bool:
         answer.close()
     elif not isinstance(answer, GeneratorType | AsyncGeneratorType):
         return bool(answer)
-    message = f"a predicate returned {answer!r}, which is always true; give a plain function"
-    raise TypeError(message)
+    raise TypeError(f"a predicate returned {answer!r}, which is always true; give a plain function")
 
 
 def _equal(wanted: Any, got: Any) -> bool:

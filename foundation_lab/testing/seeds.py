@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
 
 from foundation_lab.testing.expecting.failure_message import compose
+from foundation_lab.testing.monitoring.machines import Verdict
 from foundation_lab.testing.monitoring.monitors import explained
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from foundation_lab.testing.monitoring.machines import Verdict
 
 SHOWN = 3
 """Maximum number of seeds that a message lists for a property."""
@@ -102,8 +98,7 @@ class SweepVerdicts:
             return
         total = len(self._runs)
         if not total:
-            message = f"{self.name}: there was no run, so nothing was tested"
-            raise AssertionError(message)
+            raise AssertionError(f"{self.name}: there was no run, so nothing was tested")
         message = compose(
             f"{self.name}: {len(violated)} properties violated, {len(missed)} never hit, "
             f"in {total} runs",

@@ -54,8 +54,7 @@ class Trial(NamedTuple):
         """
         spelt = _SPELT.fullmatch(text.strip())
         if spelt is None:
-            message = f"{text!r} names no trial; {HOW}"
-            raise ValueError(message)
+            raise ValueError(f"{text!r} names no trial; {HOW}")
         try:
             trial = cls(
                 int(spelt["seed"]),
@@ -77,8 +76,7 @@ class Trial(NamedTuple):
         from foundation_lab.testing.exploring.schedules import SCHEDULES  # noqa: PLC0415  (as the others)
 
         if self.schedule not in SCHEDULES:
-            message = f"schedule={self.schedule!r}; there are {', '.join(SCHEDULES)}"
-            raise ValueError(message)
+            raise ValueError(f"schedule={self.schedule!r}; there are {', '.join(SCHEDULES)}")
         if not 0 <= self.jitter < 1:
             message = f"jitter={self.jitter!r}; give a fraction from 0 to 1, such as 0.05 for 5 %"
             raise ValueError(message)

@@ -10,12 +10,15 @@ import math
 import signal
 import threading
 import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from types import FrameType
+from typing import Any, Final
 
 from foundation_lab._shell import quoted
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
+from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import MainProgramError, Process
 from foundation_lab.simulation.patching.originals import (
     CLOCKS,
@@ -34,12 +37,6 @@ from foundation_lab.testing.wall_clock import (
     waiting_tasks,
 )
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock, ident_of_running
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from types import FrameType
-
-    from foundation_lab.simulation.engine import Simulation
 
 LIMIT: Final = 60.0
 """Default limit in real seconds for a test that makes no progress."""

@@ -18,27 +18,23 @@ import queue
 import threading
 import weakref
 from collections import Counter
+from collections.abc import Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager
 from math import inf
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from foundation_lab.instants import passed
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.loop import END_OF_SLEEP
 from foundation_lab.simulation.asyncio_loop.standalone import StandaloneLoop
-from foundation_lab.simulation.patching.patches import replaced, undone_by
+from foundation_lab.simulation.patching.patches import Patch, replaced, undone_by
 from foundation_lab.virtual_runtime.clocks.patched_time import Clock
 from foundation_lab.virtual_runtime.line_count import LineCount
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock, ident_of_running
 from foundation_lab.virtual_runtime.threads.scheduler import ThreadScheduler
 from foundation_lab.virtual_runtime.threads.system_waits import Waits, cooperative
 from foundation_lab.virtual_runtime.threads.time_slices import TimeSlices
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.simulation.patching.patches import Patch
 
 POLLS: Final = 5000
 """Number of polls at one instant after which the caller sleeps."""

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Callable
 from traceback import walk_stack
-from typing import TYPE_CHECKING, Any, Final
+from types import FrameType
+from typing import Any, Final
 
 from foundation_lab.simulation.asyncio_loop.finalizers import is_finalizing
 from foundation_lab.simulation.patching.originals import TOOLS
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from types import FrameType
 
 _NOT_COUNTED: Final = TOOLS | {"foundation_lab"}
 """Packages whose lines depend on real time, or are not run without virtual time."""

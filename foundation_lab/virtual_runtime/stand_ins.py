@@ -6,19 +6,15 @@ That concerns a replacement, and also the original, which code may have imported
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial, update_wrapper
 from importlib import import_module
 from importlib.util import find_spec
 from pkgutil import resolve_name
 from types import BuiltinFunctionType, FunctionType, MethodType
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import Any, Final, Self
 
-from foundation_lab.simulation.patching.patches import undone_by
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from foundation_lab.simulation.patching.patches import Patch
+from foundation_lab.simulation.patching.patches import Patch, undone_by
 
 
 def in_place_of(place: Any, name: str, function: Callable[..., Any]) -> Patch:

@@ -94,10 +94,9 @@ class VaryingRate(msgspec.Struct, frozen=True):
                 return
             rate = self.rate(time)
             if not 0 <= rate <= self.max_rate * (1 + 1e-12):
-                message = (
+                raise ValueError(
                     f"rate {rate!r} at {time:g} s is not between 0 and max_rate={self.max_rate!r}"
                 )
-                raise ValueError(message)
             if stream.random() * self.max_rate < rate:
                 yield start + time
 
@@ -210,11 +209,9 @@ def piecewise(
         raise ValueError(message)
     wrong = [rate for rate in rates if not (math.isfinite(rate) and rate >= 0)]
     if wrong:
-        message = f"rates are finite, 0 or more, not {wrong!r}"
-        raise ValueError(message)
+        raise ValueError(f"rates are finite, 0 or more, not {wrong!r}")
     if not any(rates):
-        message = "rates are all 0; give at least one above 0"
-        raise ValueError(message)
+        raise ValueError("rates are all 0; give at least one above 0")
 
     def rate_at(time: float) -> float:
         row = bisect_right(times, time) - 1
@@ -247,13 +244,11 @@ def timestamps(seconds: Sequence[Seconds], *, period: PositiveSeconds | None = N
     """
     wrong = [s for s in seconds if not (math.isfinite(s) and s >= 0)]
     if wrong:
-        message = f"arrival times are finite and 0 or more, not {wrong[0]!r}"
-        raise ValueError(message)
+        raise ValueError(f"arrival times are finite and 0 or more, not {wrong[0]!r}")
     if period is not None and not max(seconds, default=0) < period < math.inf:
-        message = (
+        raise ValueError(
             f"period={period!r} does not end after the last arrival; give more, or leave it out"
         )
-        raise ValueError(message)
     return Timestamps(tuple(sorted(seconds)), period)
 
 
@@ -286,29 +281,24 @@ def counts_per_interval(
         given, lengths = (interval,), (interval,) * len(counts)
         begins = [k * interval for k in range(len(counts))]
     if not all(math.isfinite(length) and length > 0 for length in given):
-        message = f"interval={interval!r}; give seconds, more than 0"
-        raise ValueError(message)
+        raise ValueError(f"interval={interval!r}; give seconds, more than 0")
     if len(lengths) != len(counts):
         message = f"{len(lengths)} intervals for {len(counts)} counts; give one each, or one length"
         raise ValueError(message)
     wrong = [c for c in counts if not (math.isfinite(c) and c >= 0)]
     if wrong:
-        message = f"counts are finite and 0 or more, not {wrong[0]!r}"
-        raise ValueError(message)
+        raise ValueError(f"counts are finite and 0 or more, not {wrong[0]!r}")
     begins = begins if starts is None else list(starts)
     if len(begins) != len(counts):
-        message = f"{len(begins)} starts for {len(counts)} counts; give one each"
-        raise ValueError(message)
+        raise ValueError(f"{len(begins)} starts for {len(counts)} counts; give one each")
     if not all(map(math.isfinite, begins)):
-        message = f"starts={begins!r}; give finite seconds"
-        raise ValueError(message)
+        raise ValueError(f"starts={begins!r}; give finite seconds")
     for (before, start), length in zip(pairwise(begins), lengths, strict=False):
         if start - before < length * (1 - ROUNDING):
-            message = (
+            raise ValueError(
                 f"the interval that starts at {start:g} overlaps that at {before:g}, which "
                 f"takes {length:g} s; put the starts in order, or set another interval"
             )
-            raise ValueError(message)
     if repeats and sum(counts) < 1:
         message = "repeats needs counts that add up to 1 or more; raise them, or leave repeats out"
         raise ValueError(message)

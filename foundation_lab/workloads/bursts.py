@@ -139,19 +139,15 @@ def switching(rates: NonEmpty[PerSecond], stays: NonEmpty[PositiveDuration]) -> 
         [14, 26, 203]
     """
     if len(rates) != len(stays):
-        message = f"{len(stays)} stays for {len(rates)} rates; give one each"
-        raise ValueError(message)
+        raise ValueError(f"{len(stays)} stays for {len(rates)} rates; give one each")
     wrong = [rate for rate in rates if not (math.isfinite(rate) and rate >= 0)]
     if wrong:
-        message = f"rates are finite and 0 or more, not {wrong!r}"
-        raise ValueError(message)
+        raise ValueError(f"rates are finite and 0 or more, not {wrong!r}")
     if not any(rates):
-        message = "rates are all 0; give at least one above 0"
-        raise ValueError(message)
+        raise ValueError("rates are all 0; give at least one above 0")
     made = tuple(_stay("stays", stay) for stay in stays)
     if not any(stay.mean > 0 for stay in made):
-        message = "all durations are 0 s; give at least one above 0"
-        raise ValueError(message)
+        raise ValueError("all durations are 0 s; give at least one above 0")
     return Switching(tuple(map(float, rates)), made)
 
 
@@ -189,20 +185,16 @@ def bootstrap_arrivals(
         [10.0, 11.0, 12.0, 13.0, 14.0, 15.0]
     """
     if (gaps is None) == (times is None):
-        message = "give gaps, or times; one of both"
-        raise ValueError(message)
+        raise ValueError("give gaps, or times; one of both")
     if gaps is None:
         gaps = [b - a for a, b in pairwise(times or ())]
         if any(gap < 0 for gap in gaps):
-            message = "the times decrease; sort them"
-            raise ValueError(message)
+            raise ValueError("the times decrease; sort them")
     wrong = [gap for gap in gaps if not (math.isfinite(gap) and gap >= 0)]
     if wrong:
-        message = f"gaps are finite and 0 or more, not {wrong[:3]!r}"
-        raise ValueError(message)
+        raise ValueError(f"gaps are finite and 0 or more, not {wrong[:3]!r}")
     if not any(gaps):
-        message = "the sample has no gap above 0; give a larger sample"
-        raise ValueError(message)
+        raise ValueError("the sample has no gap above 0; give a larger sample")
     if block > len(gaps):
         message = f"a block of {block} is longer than the sample of {len(gaps)} gaps"
         raise ValueError(f"{message}; make it shorter")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from foundation_lab.quantities import (
     NonEmpty,
@@ -17,9 +17,6 @@ from foundation_lab.quantities import (
     positive,
 )
 from foundation_lab.workloads.arrivals import VaryingRate, piecewise
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 
 @converts_arguments
@@ -164,8 +161,7 @@ def sinusoidal(
         message = f"amplitude={amplitude!r}; give 0 to mean_rate={mean_rate!r}: no rate is below 0"
         raise ValueError(message)
     if not math.isfinite(phase):
-        message = f"phase={phase!r}; give a finite number of seconds"
-        raise ValueError(message)
+        raise ValueError(f"phase={phase!r}; give a finite number of seconds")
 
     def rate_at(time: float) -> float:
         wave = math.sin(2 * math.pi * (time - phase) / period)
@@ -203,7 +199,6 @@ def diurnal(
         [16, 150]
     """
     if low > high:
-        message = f"low={low!r} is above high={high!r}; exchange them"
-        raise ValueError(message)
+        raise ValueError(f"low={low!r} is above high={high!r}; exchange them")
     phase = peak - period / 4
     return sinusoidal((low + high) / 2, (high - low) / 2, period, phase=phase)

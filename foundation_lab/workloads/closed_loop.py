@@ -167,11 +167,10 @@ class ClosedLoop(Sender):
         """
         users = self._wanted * load_factor(factor)
         if users > MOST_OBJECTS:
-            message = (
+            raise ValueError(
                 f"{factor:.2g} times the load of {self.name!r} is {users:.2g} users, and it may "
                 f"have {MOST_OBJECTS:,}; give a smaller factor, or fewer load steps"
             )
-            raise ValueError(message)
         self._factor = load_factor(factor)
         self._set()
 

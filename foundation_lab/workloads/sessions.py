@@ -256,27 +256,23 @@ class PageGraph:
             for page, call in pages.items()
         }
         if not self._steps:
-            message = "pages={}; give one page or more"
-            raise ValueError(message)
+            raise ValueError("pages={}; give one page or more")
         self.start = next(iter(self._steps)) if start is None else start
         for page in (self.start, *links, *(to for row in links.values() for to in row)):
             if page not in self._steps:
-                message = f"there is no page {page!r}; there are: {', '.join(self._steps)}"
-                raise ValueError(message)
+                raise ValueError(f"there is no page {page!r}; there are: {', '.join(self._steps)}")
         self._links = {page: dict(links.get(page, {})) for page in self._steps}
         for page, row in self._links.items():
             if any(not 0 <= chance <= 1 for chance in row.values()) or sum(row.values()) > 1 + 1e-9:
-                message = (
+                raise ValueError(
                     f"links of {page!r} are {row!r}; chances are from 0 to 1, 1 in all at most"
                 )
-                raise ValueError(message)
         stuck = [page for page in self._steps if page not in self._with_a_way_out()]
         if stuck:
-            message = (
+            raise ValueError(
                 f"sessions never end after {stuck!r}; "
                 "let the chances of their links sum to less than 1"
             )
-            raise ValueError(message)
 
     def steps(self, stream: random.Random) -> Sequence[Step]:
         """Return the steps of one user, in order, from the first page on."""
@@ -321,6 +317,5 @@ def as_journey(steps: Steps | Journey) -> Journey:
         return steps  # type: ignore[return-value]
     route = tuple(s if isinstance(s, Step) else Step(*s) for s in steps)  # type: ignore[union-attr]
     if not route:
-        message = "steps=[]; a session has one step or more"
-        raise ValueError(message)
+        raise ValueError("steps=[]; a session has one step or more")
     return Route(route)

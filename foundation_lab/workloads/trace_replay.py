@@ -120,8 +120,7 @@ class TraceReplay(Workload):
         seconds = [recorded - begin for recorded, _ in timed]
         if not seconds or seconds[0] < 0:
             what = f"the first is {-seconds[0]:g} s before origin={origin!r}" if seconds else "none"
-            message = f"rows: {what}; give one row or more, from the origin on"
-            raise ValueError(message)
+            raise ValueError(f"rows: {what}; give one row or more, from the origin on")
         length = max(period or 0.0, seconds[-1]) if repeat == 1 else _period(seconds, period)
         trace = Trace(tuple(second / speed for second in seconds), length / speed, repeat)
         self._rows = [row for _, row in timed]
@@ -192,8 +191,7 @@ def _time_of(row: Any, time: str | int | Callable[[Any], float]) -> float:
         raise ValueError(message) from missing
     seconds = as_seconds(found)
     if isinstance(seconds, bool) or seconds is None or not math.isfinite(seconds):
-        message = f"the time of row {row!r} is {found!r}; give seconds, as a finite number"
-        raise ValueError(message)
+        raise ValueError(f"the time of row {row!r} is {found!r}; give seconds, as a finite number")
     return float(seconds)
 
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from foundation_lab.agents.model_server.answers import (
     INVALID,
@@ -24,9 +25,6 @@ from foundation_lab.agents.model_server.question import (
     texts_of,
     tool_call,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 STOP_REASONS: Final = {
     "stop": "end_turn",

@@ -7,12 +7,10 @@ framework is imported. They are private to the frameworks: if one changes, only 
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Hashable
 from contextlib import suppress
 from contextvars import Context, ContextVar
-from typing import TYPE_CHECKING, Any, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable
+from typing import Any, Final
 
 HEADER: Final = "x-lab-caller"
 """The HTTP header that names the caller, percent-encoded."""

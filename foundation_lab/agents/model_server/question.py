@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import Any, TypeAlias
 
-from foundation_lab.agents.model_server.answers import INVALID, ModelError, prompt_tokens_of
-
-if TYPE_CHECKING:
-    from foundation_lab.agents.model_server.answers import ModelAnswer
+from foundation_lab.agents.model_server.answers import (
+    INVALID,
+    ModelAnswer,
+    ModelError,
+    prompt_tokens_of,
+)
 
 Json: TypeAlias = dict[str, Any]
 

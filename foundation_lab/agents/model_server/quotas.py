@@ -3,17 +3,13 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterator
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from foundation_lab.agents.model_server.answers import ModelError
-from foundation_lab.quantities import date_of, whole
+from foundation_lab.quantities import Whole, date_of, whole
 from foundation_lab.services.rate_limiter.limits import LeakyBucket
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.quantities import Whole
 
 MINUTE: Final = 60.0
 DECIMALS: Final = 6

@@ -148,8 +148,7 @@ class ModelServer:
         self.quotas = Quotas(requests_per_minute, tokens_per_minute)
         self._script = answers if callable(answers) else _transcript(answers)
         if isinstance(models, str):
-            message = f"models={models!r}; give a list of names: [{models!r}]"
-            raise TypeError(message)
+            raise TypeError(f"models={models!r}; give a list of names: [{models!r}]")
         self.models = tuple(models)
         self.slow_first_token = as_distribution(slow_first_token, "slow_first_token")
         self.failures = Failures(

@@ -241,8 +241,7 @@ class Disturbances:
 def probability(name: str, value: float) -> float:
     """Return `value` if it is from 0 to 1; otherwise raise `ValueError` with its name."""
     if not (isinstance(value, int | float) and 0 <= value <= 1):
-        message = f"{name}={value!r}; give a probability from 0 to 1"
-        raise ValueError(message)
+        raise ValueError(f"{name}={value!r}; give a probability from 0 to 1")
     return value
 
 
@@ -253,8 +252,7 @@ def _group_of(groups: tuple[tuple[str, ...], ...], addresses: Collection[str]) -
             if address not in addresses:
                 raise unknown("address", address, addresses)
             if address in found:
-                message = f"the address {address!r} is in two groups of a partition"
-                raise ValueError(message)
+                raise ValueError(f"the address {address!r} is in two groups of a partition")
             found[address] = number
     if len(groups) < 2:
         message = f"a partition into {len(groups)} groups cuts nothing; give two or more groups"

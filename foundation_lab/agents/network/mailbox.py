@@ -318,11 +318,10 @@ class Mailbox(Participant):
 def _refuse_type_before_body(first: object, others: tuple[object, ...]) -> None:
     """Raise `TypeError` if a mailbox is given its arguments in the order of an `Agent`."""
     if others:
-        message = (
+        raise TypeError(
             "unlike an Agent, a Mailbox takes the type of a message only by name; "
             f"give type={first!r}, body={others[0]!r}"
         )
-        raise TypeError(message)
 
 
 def _is_task(emitter: Any) -> bool:

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import copy
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from collections.abc import Iterable
+from typing import Any, Final, Protocol
 
 import msgspec
 
 from foundation_lab.agents.peer_session import PeerSession
 from foundation_lab.errors import UnknownName
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 
 class Message(msgspec.Struct, frozen=True):

@@ -174,8 +174,7 @@ class Network:
             ValueError: Another endpoint has this address.
         """
         if not address:
-            message = f"an endpoint of network {self.name!r} needs an address"
-            raise ValueError(message)
+            raise ValueError(f"an endpoint of network {self.name!r} needs an address")
         if self._endpoints.get(address) is not None:
             message = f"the address {address!r} of network {self.name!r} is taken; disconnect it"
             raise ValueError(message)
@@ -502,8 +501,7 @@ class Network:
         elif callable(falsify):
             self._lies[address] = falsify
         else:
-            message = f"falsify={falsify!r}; give a function: lambda message: {falsify!r}"
-            raise TypeError(message)
+            raise TypeError(f"falsify={falsify!r}; give a function: lambda message: {falsify!r}")
 
     def link(self, sender: str, to: str) -> Direction:
         """Return one direction between two addresses, as a target for `foundation_lab.inject`.
@@ -614,15 +612,13 @@ def _check_type_and_session(kind: object, session: object) -> None:
         message = f"type={kind!r} is not text; give the content of the message as body={kind!r}"
         raise TypeError(message)
     if session is not None and not hasattr(session, "_note_sent"):
-        message = (
+        raise TypeError(
             f"session={session!r}; give a PeerSession, such as message.session. In the session of "
             "a coordinator, send with session.reply"
         )
-        raise TypeError(message)
 
 
 def _addresses(group: Iterable[str], known: Iterable[str]) -> list[str]:
     if isinstance(group, str) and len(group) > 1 and group in known:
-        message = f"the group {group!r} of a partition is not a list; give [{group!r}]"
-        raise TypeError(message)
+        raise TypeError(f"the group {group!r} of a partition is not a list; give [{group!r}]")
     return list(group)

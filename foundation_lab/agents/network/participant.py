@@ -132,15 +132,13 @@ class Participant(ABC):
         """
         self._refuse_if_down("sends nothing")
         if self.network is None:
-            message = f"agent {self.name!r} has no network; give its registry one"
-            raise ValueError(message)
+            raise ValueError(f"agent {self.name!r} has no network; give its registry one")
 
     def _refuse_if_down(self, consequence: str) -> None:
         """Raise `ServiceDown` if the participant or the incarnation of the running code ended."""
         refuse_ended(self.sim)
         if not self._is_running():
-            message = f"agent {self.name!r} is {self._condition()} and {consequence}"
-            raise ServiceDown(message)
+            raise ServiceDown(f"agent {self.name!r} is {self._condition()} and {consequence}")
 
     @abstractmethod
     def _is_running(self) -> bool:

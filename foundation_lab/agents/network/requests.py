@@ -118,11 +118,10 @@ class Request:
         answer, self.answer = self.answer, None
         if answer is None:
             times = "" if self.tries == 1 else f" in {self.tries} tries"
-            message = (
+            raise TimedOut(
                 f"{self.to!r} did not answer {self.type!r} of {self.sender!r} within "
                 f"{self.timeout:g} s{times}"
             )
-            raise TimedOut(message)
         self.network.finish(answer, self.network.moment())
         self.network.sim.telemetry.running.cause = answer.cause
         return answer

@@ -32,8 +32,7 @@ class Topology:
         for node, others in adjacent.items():
             address = str(node)
             if address in self.neighbours:
-                message = f"two nodes of the graph have the address {address!r}; rename one"
-                raise ValueError(message)
+                raise ValueError(f"two nodes of the graph have the address {address!r}; rename one")
             self.neighbours[address] = dict.fromkeys(sorted(set(map(str, others)) - {address}))
         for address in [other for others in self.neighbours.values() for other in others]:
             self.neighbours.setdefault(address, {})

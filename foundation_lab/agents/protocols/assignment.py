@@ -49,8 +49,7 @@ class Assignment:
         while len(poll.answers) < len(session.participants):
             if poll.absent:
                 lost = [a for a in session.lost if a not in poll.answers]
-                message = f"{', '.join(lost)} cannot do {self.task!r}"
-                raise AgentLost(message)
+                raise AgentLost(f"{', '.join(lost)} cannot do {self.task!r}")
             yield from poll.next_answer()
         return SUCCESS
 

@@ -81,8 +81,7 @@ def decide(
     check_quorum(quorum, electorate)
     remaining = electorate - len(votes) - absent
     if remaining < 0:
-        message = f"{len(votes)} votes and {absent} absent of an electorate of {electorate}"
-        raise ValueError(message)
+        raise ValueError(f"{len(votes)} votes and {absent} absent of an electorate of {electorate}")
     ranking = Counter(votes.values()).most_common(1)
     leader, most = ranking[0] if ranking else (None, 0)
     return _outcome(leader, most, remaining, electorate, quorum)
@@ -112,11 +111,10 @@ def majority(electorate: int) -> int:
 def check_quorum(quorum: int, electorate: int) -> None:
     """Raise `ValueError` unless the quorum is more than half of the electorate, and at most all."""
     if not majority(electorate) <= quorum <= electorate:
-        message = (
+        raise ValueError(
             f"quorum={quorum!r} of an electorate of {electorate}; "
             f"give a number from {majority(electorate)} to {electorate}"
         )
-        raise ValueError(message)
 
 
 class MajorityVote:
@@ -192,11 +190,10 @@ class MajorityVote:
             events.coordination.Decision(session.session_id, choice, decision.votes, electorate)
         )
         if decision.choice is None:
-            message = (
+            raise NoMajority(
                 f"no answer to {self.question!r} can reach {quorum} of {electorate} votes; "
                 f"the leading one has {decision.votes}"
             )
-            raise NoMajority(message)
         return decision.choice
 
     def answer(
@@ -224,26 +221,22 @@ class MajorityVote:
             return stream.choices(self.choices, self.weights)[0]
         vote: str | None = yield from invoke(partial(self.ballot, agent))
         if vote is not None and vote not in self.choices:
-            message = (
+            raise ValueError(
                 f"the ballot of {agent.agent_id!r} is {vote!r}; "
                 f"give one of {', '.join(self.choices)}, or None"
             )
-            raise ValueError(message)
         return vote
 
 
 def _distinct(choices: Sequence[str]) -> tuple[str, ...]:
     if isinstance(choices, str) or len(set(choices)) != len(choices) or len(choices) < 1:
-        message = f"choices={choices!r}; give a list of different words"
-        raise ValueError(message)
+        raise ValueError(f"choices={choices!r}; give a list of different words")
     if NO_MAJORITY in choices:
-        message = f"choices={choices!r}; {NO_MAJORITY!r} stands for a vote without a winner"
-        raise ValueError(message)
+        raise ValueError(f"choices={choices!r}; {NO_MAJORITY!r} stands for a vote without a winner")
     return tuple(choices)
 
 
 def _weights(weights: Sequence[float], expected: int) -> tuple[float, ...]:
     if len(weights) != expected or min(weights) < 0 or not 0 < sum(weights) < float("inf"):
-        message = f"weights={weights!r}; give {expected} numbers from 0 that are not all 0"
-        raise ValueError(message)
+        raise ValueError(f"weights={weights!r}; give {expected} numbers from 0 that are not all 0")
     return tuple(weights)

@@ -131,10 +131,8 @@ def as_members(name: str, members: Iterable[str]) -> tuple[str, ...]:
         ValueError: There is no id, or one is listed twice.
     """
     if isinstance(members, str):
-        message = f"{name}={members!r}; give a list of ids: [{members!r}]"
-        raise TypeError(message)
+        raise TypeError(f"{name}={members!r}; give a list of ids: [{members!r}]")
     ids = tuple(members)
     if not ids or len(set(ids)) < len(ids):
-        message = f"{name}={ids!r}; give one or more different ids"
-        raise ValueError(message)
+        raise ValueError(f"{name}={ids!r}; give one or more different ids")
     return ids

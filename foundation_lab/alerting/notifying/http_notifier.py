@@ -96,11 +96,9 @@ class HttpNotifier:
         timeout = seconds(timeout, "timeout")
         patience = PATIENCE if patience is None else seconds(patience, "patience")
         if not timeout > 0:
-            message = f"timeout={timeout!r}; give a number of seconds above 0"
-            raise ValueError(message)
+            raise ValueError(f"timeout={timeout!r}; give a number of seconds above 0")
         if not patience >= 0:
-            message = f"patience={patience!r}; give a number of seconds from 0"
-            raise ValueError(message)
+            raise ValueError(f"patience={patience!r}; give a number of seconds from 0")
         self.name = name
         self.url = url
         self.timeout = timeout
@@ -301,11 +299,9 @@ def _host(url: str | Secret, name: str) -> str:
         raise ValueError(message) from None
     host = address.raw_host.decode("ascii", "replace")
     if address.scheme not in {"http", "https"} or not re.fullmatch(r"[\w.:-]+", host):
-        message = f"notifier {name!r}: give an absolute http:// or https:// URL"
-        raise ValueError(message)
+        raise ValueError(f"notifier {name!r}: give an absolute http:// or https:// URL")
     if port is not None and not 0 < port < 2**16:
-        message = f"notifier {name!r}: {address.host} has no port {port}; use 1 to 65535"
-        raise ValueError(message)
+        raise ValueError(f"notifier {name!r}: {address.host} has no port {port}; use 1 to 65535")
     return address.host
 
 
@@ -315,8 +311,7 @@ def _header(name: str, value: str | Secret) -> str:
     is_text = isinstance(name, str) and isinstance(text, str)
     text = text.rstrip("\r\n") if is_text else ""
     if not is_text or not _NAME.fullmatch(name) or not _VALUE.fullmatch(text):
-        message = f"header {name!r} cannot be sent; its name and value must be ASCII text"
-        raise ValueError(message)
+        raise ValueError(f"header {name!r} cannot be sent; its name and value must be ASCII text")
     return text
 
 

@@ -9,15 +9,12 @@ have their outcomes.
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping, Sequence
 from math import isfinite
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, Self
+from typing import Any, NamedTuple, Protocol, Self
 
 from foundation_lab.telemetry.metrics.notation import number_text
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
 
 SEVERITIES = ("", "none", "debug", "info", "ticket", "warning", "error", "page", "critical")
 """Severities in ascending order; any other one ranks between ``warning`` and ``error``."""

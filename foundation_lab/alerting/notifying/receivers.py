@@ -4,22 +4,17 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from hashlib import sha256
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import quote
 from uuid import uuid4  # noqa: TID251  (keeps runs with the same seed apart at PagerDuty)
 
 from foundation_lab.alerting.notifying.http_notifier import HttpNotifier, WebhookNotifier
-from foundation_lab.alerting.notifying.notifiers import headline, payload, shortened
+from foundation_lab.alerting.notifying.notifiers import Notification, headline, payload, shortened
 from foundation_lab.alerting.notifying.secret import Secret, redacted, revealed
 from foundation_lab.alerting.on_events.alert import shown
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from foundation_lab.alerting.notifying.notifiers import Notification
-
 
 # -- PagerDuty -------------------------------------------------------------------------------------
 

@@ -238,14 +238,12 @@ class Silence:
         """Normalise and validate the arguments."""
         set_fields(self, matchers=matchers(self.matchers), start=_seconds(self, "start", least=0.0))
         if not self.matchers:
-            message = "a silence without matchers would mute every alert; name a label"
-            raise ValueError(message)
+            raise ValueError("a silence without matchers would mute every alert; name a label")
         end = as_length(self.end)
         if math.isnan(end) or reached(end, self.start):
-            message = (
+            raise ValueError(
                 f"end={self.end!r}; give a time after the start of the silence, {self.start:g}"
             )
-            raise ValueError(message)
         set_fields(self, end=end)
 
 

@@ -37,11 +37,9 @@ class Secret:
         self._value = value.rstrip("\r\n")
         self.origin = origin
         if not self._value.strip():
-            message = f"the secret from {origin} is empty"
-            raise ValueError(message)
+            raise ValueError(f"the secret from {origin} is empty")
         if re.search(r"[\r\n]", self._value):
-            message = f"the secret from {origin} has several lines; keep nothing else there"
-            raise ValueError(message)
+            raise ValueError(f"the secret from {origin} has several lines; keep nothing else there")
 
     @classmethod
     def from_env(cls, name: str) -> Secret:
@@ -52,8 +50,7 @@ class Secret:
         """
         value = os.environ.get(name)
         if value is None:
-            message = f"the environment variable {name} is not set; set it to the secret"
-            raise ValueError(message)
+            raise ValueError(f"the environment variable {name} is not set; set it to the secret")
         return cls(value, f"the environment variable {name}")
 
     @classmethod
@@ -68,11 +65,9 @@ class Secret:
             is_of_powershell = content.startswith(codecs.BOM_UTF16_LE)
             value = content.decode("utf-16" if is_of_powershell else "utf-8-sig")
         except OSError as error:
-            message = f"{path}: the secret cannot be read: {error.strerror}"
-            raise ValueError(message) from None
+            raise ValueError(f"{path}: the secret cannot be read: {error.strerror}") from None
         except UnicodeDecodeError:
-            message = f"{path}: the secret is not UTF-8 text"
-            raise ValueError(message) from None
+            raise ValueError(f"{path}: the secret is not UTF-8 text") from None
         return cls(value, f"the file {path}")
 
     def reveal(self) -> str:
@@ -89,8 +84,7 @@ class Secret:
         return f"<Secret from {self.origin}>"
 
     def __reduce__(self) -> NoReturn:
-        message = "a secret cannot be copied or stored; read it again where it is needed"
-        raise TypeError(message)
+        raise TypeError("a secret cannot be copied or stored; read it again where it is needed")
 
 
 def revealed(text: str | Secret) -> str:

@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import re
 from calendar import monthrange
+from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final
+from typing import Final
 from zoneinfo import ZoneInfo
 
 from foundation_lab.alerting.arguments import set_fields
 from foundation_lab.quantities import date_of
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 _DAYS: Final = "sunday monday tuesday wednesday thursday friday saturday"
 _MONTHS: Final = (
@@ -88,11 +86,10 @@ def _minutes(text: str) -> tuple[int, int]:
         first, end = (60 * int(found[n]) + int(found[n + 1]) for n in (1, 3))
         if first < end <= 24 * 60:
             return first, end - 1
-    message = (
+    raise ValueError(
         f"times: {text!r} is not a range such as 09:00-17:00; for a night, give one range up to "
         "24:00 and one from 00:00"
     )
-    raise ValueError(message)
 
 
 def _range(name: str, text: str) -> tuple[int, int]:
@@ -110,5 +107,4 @@ def _range(name: str, text: str) -> tuple[int, int]:
         and (first < 0, first) <= (last < 0, last)
     ):
         return first, last
-    message = f"{name}: {text!r} is not an ascending range; write it as {example}"
-    raise ValueError(message)
+    raise ValueError(f"{name}: {text!r} is not an ascending range; write it as {example}")

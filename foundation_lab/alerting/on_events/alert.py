@@ -252,17 +252,15 @@ def _parsed(text: str) -> list[Matcher]:
     while position < len(inner):
         one = _ONE.match(inner, position)
         if one is None:
-            message = (
+            raise ValueError(
                 f'{text!r} is not a matcher; write it as severity="critical" or alertname=~"Db.*"'
             )
-            raise ValueError(message)
         plain, quoted = one["plain"], one["quoted"]
         value = plain if quoted is None else unescaped(quoted)
         try:
             found.append(Matcher(one["name"], one["operator"], value))
         except ValueError as error:
-            message = f"{text!r}: {error}"
-            raise ValueError(message) from None
+            raise ValueError(f"{text!r}: {error}") from None
         position = one.end()
     return found
 

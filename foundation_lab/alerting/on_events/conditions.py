@@ -11,18 +11,18 @@ from __future__ import annotations
 import math
 from bisect import bisect_left, insort
 from collections import deque
-from typing import TYPE_CHECKING, Any, Protocol
+from collections.abc import Callable
+from typing import Any, Protocol
 
-from foundation_lab.alerting.on_events.observation import COMPARISONS, is_number, predicate, reaches
-from foundation_lab.alerting.on_events.rules import ThresholdRule
+from foundation_lab.alerting.on_events.observation import (
+    COMPARISONS,
+    Observation,
+    is_number,
+    predicate,
+    reaches,
+)
+from foundation_lab.alerting.on_events.rules import PatternRule, ThresholdRule
 from foundation_lab.instants import after, passed, reached
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from foundation_lab.alerting.on_events.observation import Observation
-    from foundation_lab.alerting.on_events.rules import PatternRule
-
 
 NEVER = math.inf
 """The time of an event that will not occur."""

@@ -105,11 +105,9 @@ def _operator(field: str, operator: object, operand: Any) -> Test:
         return lambda value: not unwanted(value)
     compare = COMPARISONS.get(operator) if isinstance(operator, str) else None
     if compare is None:
-        message = f"the filter of {field!r} has {operator!r}; use one of 'not', > >= < <="
-        raise ValueError(message)
+        raise ValueError(f"the filter of {field!r} has {operator!r}; use one of 'not', > >= < <=")
     if not is_number(operand):
-        message = f"the filter of {field!r} compares with {operand!r}; give a number"
-        raise ValueError(message)
+        raise ValueError(f"the filter of {field!r} compares with {operand!r}; give a number")
     return lambda value: is_number(value) and compare(value, operand)
 
 
@@ -123,11 +121,10 @@ def _one_of(field: str, condition: Any) -> Test:
     wanted = tuple(condition) if isinstance(condition, list | tuple) else (condition,)
     for value in wanted:
         if not (value is None or isinstance(value, str | int | float)):
-            message = (
+            raise ValueError(
                 f"the filter of {field!r} wants {value!r}; give a text, a number, true, false, "
                 "null, or a list of these"
             )
-            raise ValueError(message)
 
     def holds(value: Any) -> bool:
         if isinstance(value, list | tuple):
@@ -266,8 +263,7 @@ def check_fields(event: EventName, names: Iterable[str], *, numeric: bool = Fals
         if name not in declared and (numeric or name not in STAMP_FIELDS):
             raise UnknownName.among(f"field of {text}", name, [*declared, *STAMP_FIELDS])
         if numeric and declared[name].type not in (int, float):
-            message = f"{name!r} of {text} is {declared[name].type_name}, not a number"
-            raise ValueError(message)
+            raise ValueError(f"{name!r} of {text} is {declared[name].type_name}, not a number")
 
 
 def _asks_for_alerts(pattern: EventName) -> bool:

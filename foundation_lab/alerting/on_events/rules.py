@@ -21,7 +21,7 @@ from foundation_lab.alerting.on_events.observation import (
     tests_of,
 )
 from foundation_lab.errors import UnknownName
-from foundation_lab.quantities import (  # noqa: TC001  (scenario files read the annotations)
+from foundation_lab.quantities import (
     PositiveSeconds,
     Seconds,
     Whole,
@@ -138,8 +138,7 @@ class Rule:
         try:
             tests_of(where)
         except ValueError as error:
-            message = f"rule {self.name!r}: {argument}: {error}"
-            raise ValueError(message) from None
+            raise ValueError(f"rule {self.name!r}: {argument}: {error}") from None
         return plain(where)
 
 
@@ -162,8 +161,7 @@ def names_of(rule: Rule | AlertRule, argument: str) -> tuple[str, ...]:
     value = getattr(rule, argument)
     names = (value,) if isinstance(value, str) else tuple(value)
     if not all(isinstance(name, str) and name for name in names) or len(set(names)) < len(names):
-        message = f"rule {rule.name!r}: {argument}={value!r}; give names, each one once"
-        raise ValueError(message)
+        raise ValueError(f"rule {rule.name!r}: {argument}={value!r}; give names, each one once")
     return names
 
 
@@ -359,8 +357,7 @@ def rule_from(data: Mapping[str, Any]) -> ThresholdRule | PatternRule:
     needed = {"name", "event", *(("window", "threshold") if cls is ThresholdRule else ())}
     missing = sorted(needed - set(arguments))
     if missing:
-        message = f"rule {data.get('name')!r} lacks {', '.join(missing)}"
-        raise ValueError(message)
+        raise ValueError(f"rule {data.get('name')!r} lacks {', '.join(missing)}")
     return cls(**arguments)
 
 
@@ -373,6 +370,5 @@ def unique(rules: Sequence[AnyRule]) -> tuple[AnyRule, ...]:
     names = [rule.name for rule in rules]
     for name in names:
         if names.count(name) > 1:
-            message = f"two rules are called {name!r}; give each one a name of its own"
-            raise ValueError(message)
+            raise ValueError(f"two rules are called {name!r}; give each one a name of its own")
     return tuple(rules)

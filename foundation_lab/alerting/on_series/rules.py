@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import json
 import warnings
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from math import ceil
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import Any, ClassVar, Final
 
 from foundation_lab.alerting.arguments import check_name, is_whole, set_fields
 from foundation_lab.alerting.on_events.rules import names_of
@@ -19,18 +20,13 @@ from foundation_lab.alerting.templates import Template
 from foundation_lab.telemetry.metrics.expression import Call, Expression, Text, walk
 from foundation_lab.telemetry.metrics.notation import (
     METRIC_NAME,
+    Duration,
     duration_text,
     is_label,
     seconds,
 )
-from foundation_lab.telemetry.metrics.regex import refusal
+from foundation_lab.telemetry.metrics.regex import Refusal, refusal
 from foundation_lab.telemetry.metrics.selector import Selector, Subquery, Window
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping, Sequence
-
-    from foundation_lab.telemetry.metrics.notation import Duration
-    from foundation_lab.telemetry.metrics.regex import Refusal
 
 EVERY: Final = 15.0
 """The default time between two samples in seconds."""
@@ -96,10 +92,9 @@ class AlertRule:
             _template(self, name, text)
         for name, text in self.labels.items():
             if _template(self, name, text).queries:
-                message = (
+                raise ValueError(
                     f"rule {self.name!r}: {name}: query is not supported in labels, nor is now"
                 )
-                raise ValueError(message)
 
     @property
     def severity(self) -> str:
@@ -142,8 +137,7 @@ class RecordingRule:
         """Validate the arguments."""
         check_name(self.name)
         if not METRIC_NAME.fullmatch(self.name.replace(".", "_")):
-            message = f"rule {self.name!r}: a metric has letters, digits and any of _ : ."
-            raise ValueError(message)
+            raise ValueError(f"rule {self.name!r}: a metric has letters, digits and any of _ : .")
         set_fields(self, expr=_expression(self, self.expr))
         _check_labels(self)
 
@@ -218,11 +212,10 @@ def alert_rules(rules: Iterable[Any]) -> tuple[Any, ...]:
             if isinstance(rule, AlertRule):
                 known = first.setdefault(rule.name, rule)
                 if known.notifiers != rule.notifiers:
-                    message = (
+                    raise ValueError(
                         f"the rules called {rule.name!r} have different notifiers; give them "
                         "different names, or use routes"
                     )
-                    raise ValueError(message)
                 if known is not rule:
                     continue
             if not isinstance(rule, RecordingRule):
@@ -322,8 +315,7 @@ def _parsed(rule: AlertRule | RecordingRule, text: str) -> Expression:
     try:
         return parse(text)
     except ValueError as error:
-        message = f"rule {rule.name!r}: expr={text!r}: {error}"
-        raise ValueError(message) from None
+        raise ValueError(f"rule {rule.name!r}: expr={text!r}: {error}") from None
 
 
 def _lasting(rule: AlertRule | RuleGroup, argument: str) -> float:
@@ -331,27 +323,23 @@ def _lasting(rule: AlertRule | RuleGroup, argument: str) -> float:
     try:
         duration = seconds(value)
     except ValueError as error:
-        message = f"rule {rule.name!r}: {argument}: {error}"
-        raise ValueError(message) from None
+        raise ValueError(f"rule {rule.name!r}: {argument}: {error}") from None
     if not 0 <= duration < float("inf"):
-        message = f"rule {rule.name!r}: {argument}={value!r}; give a duration of 0 or more"
-        raise ValueError(message)
+        raise ValueError(f"rule {rule.name!r}: {argument}={value!r}; give a duration of 0 or more")
     return duration
 
 
 def _check_labels(rule: AlertRule | RecordingRule) -> None:
     for name in rule.labels:
         if not is_label(name) or name == "__name__":
-            message = (
+            raise ValueError(
                 f"rule {rule.name!r}: {name!r} can't be a label; use letters, digits, dots and "
                 "underscores, and not __name__"
             )
-            raise ValueError(message)
 
 
 def _template(rule: AlertRule, name: str, text: str) -> Template:
     try:
         return Template.of(text)
     except ValueError as error:
-        message = f"rule {rule.name!r}: {name}: {error}"
-        raise ValueError(message) from None
+        raise ValueError(f"rule {rule.name!r}: {name}: {error}") from None

@@ -6,16 +6,18 @@ Its changes are then moved to seconds since the start of the period.
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from foundation_lab.alerting.evaluator import Pager
 from foundation_lab.alerting.history import AlertHistory
 from foundation_lab.alerting.notifying.recipients import Recipients, recipients_of
+from foundation_lab.alerting.on_events.alert import Transition
 from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator
 from foundation_lab.alerting.on_series.notes import some, time_text
-from foundation_lab.alerting.on_series.rules import AlertRule, alert_rules, series_rules
+from foundation_lab.alerting.on_series.rules import AlertRule, RuleGroup, alert_rules, series_rules
 from foundation_lab.alerting.on_servers.cutting import Cutter, interval_of, without_unread
 from foundation_lab.alerting.on_servers.notes import (
     first_data,
@@ -34,7 +36,7 @@ from foundation_lab.formats.servers.period import Period
 from foundation_lab.formats.servers.prometheus import Prometheus
 from foundation_lab.instants import reached
 from foundation_lab.output.progress import Progress
-from foundation_lab.telemetry.metrics.expression import as_expression, walk
+from foundation_lab.telemetry.metrics.expression import Expression, as_expression, walk
 from foundation_lab.telemetry.metrics.selector import (
     LOOKBACK,
     WHOLE_PAST,
@@ -44,13 +46,6 @@ from foundation_lab.telemetry.metrics.selector import (
     reach,
 )
 from foundation_lab.telemetry.metrics.series import source_of
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-
-    from foundation_lab.alerting.on_events.alert import Transition
-    from foundation_lab.alerting.on_series.rules import RuleGroup
-    from foundation_lab.telemetry.metrics.expression import Expression
 
 _1970: Final = datetime(1970, 1, 1, tzinfo=UTC)
 

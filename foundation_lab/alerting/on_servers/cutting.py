@@ -9,12 +9,18 @@ server applies the loosest, and the others are applied here to that one answer.
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from foundation_lab.alerting.on_series.plan import ALERTS, SINCE
-from foundation_lab.alerting.on_series.rules import AlertRule, RecordingRule, already_checked
-from foundation_lab.alerting.promql.evaluation import Supplied
+from foundation_lab.alerting.on_series.rules import (
+    AlertRule,
+    RecordingRule,
+    RuleGroup,
+    already_checked,
+)
+from foundation_lab.alerting.promql.evaluation import Supplied, Supplier
 from foundation_lab.alerting.promql.signatures import type_of
 from foundation_lab.telemetry.metrics.expression import (
     Expression,
@@ -24,12 +30,6 @@ from foundation_lab.telemetry.metrics.expression import (
     walk,
 )
 from foundation_lab.telemetry.metrics.selector import Selector, Subquery, Window
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
-
-    from foundation_lab.alerting.on_series.rules import RuleGroup
-    from foundation_lab.alerting.promql.evaluation import Supplier
 
 Ask: TypeAlias = "Callable[[Expression, float], Supplier]"
 """Returns the server's results for an expression that is read every so many seconds."""

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import defaultdict
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
 
+from foundation_lab.alerting.on_events.alert import Transition
 from foundation_lab.alerting.on_series.notes import some
-from foundation_lab.alerting.on_series.rules import AlertRule, RecordingRule
+from foundation_lab.alerting.on_series.rules import AlertRule, RecordingRule, RuleGroup
 from foundation_lab.alerting.on_servers.results import Results
 from foundation_lab.alerting.on_servers.schedules import feeds
 from foundation_lab.alerting.promql.blocks import LOOKBACK_MS
@@ -15,18 +17,11 @@ from foundation_lab.alerting.promql.evaluation import Supplied
 from foundation_lab.alerting.promql.labels import NAME
 from foundation_lab.errors import UnknownName
 from foundation_lab.formats.servers.connection import Denied, Refused
+from foundation_lab.formats.servers.period import Period
+from foundation_lab.formats.servers.prometheus import Prometheus
 from foundation_lab.instants import passed
-from foundation_lab.telemetry.metrics.expression import as_expression, walk
+from foundation_lab.telemetry.metrics.expression import Expression, as_expression, walk
 from foundation_lab.telemetry.metrics.selector import Selector
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-
-    from foundation_lab.alerting.on_events.alert import Transition
-    from foundation_lab.alerting.on_series.rules import RuleGroup
-    from foundation_lab.formats.servers.period import Period
-    from foundation_lab.formats.servers.prometheus import Prometheus
-    from foundation_lab.telemetry.metrics.expression import Expression
 
 _PROBED: Final = 20
 """The number of metrics, besides ``up``, by which the beginning of the data is found."""

@@ -18,6 +18,5 @@ def checked_version(prometheus: int) -> int:
         ValueError: It is neither 2 nor 3.
     """
     if prometheus not in (2, 3):
-        message = f"prometheus={prometheus!r}; give the major version as a number, 2 or 3"
-        raise ValueError(message)
+        raise ValueError(f"prometheus={prometheus!r}; give the major version as a number, 2 or 3")
     return int(prometheus)

@@ -6,19 +6,15 @@ searched once for all of them. A series that misses a sample moves to a block of
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
 from itertools import compress
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
 
 from foundation_lab.alerting.promql.labels import Keys, Labels, accepted
-from foundation_lab.telemetry.metrics.selector import LOOKBACK
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from foundation_lab.telemetry.metrics.selector import Matcher
+from foundation_lab.telemetry.metrics.selector import LOOKBACK, Matcher
 
 Floats: TypeAlias = NDArray[np.float64]
 Integers: TypeAlias = NDArray[np.int64]

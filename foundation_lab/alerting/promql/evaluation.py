@@ -257,8 +257,7 @@ class Evaluation:
         if name == "label_join":
             target, separator, *sources = texts
             return functions.with_joined_label(vector, target, separator, sources, self._fail)
-        message = f"the function {name!r} is not supported, in {call}"
-        raise ValueError(message)
+        raise ValueError(f"the function {name!r} is not supported, in {call}")
 
     def _histogram(self, call: Call) -> Vector:
         """Return a function of histograms; classic ones stand in for native ones."""

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import Any, Final, TypeVar
 
 from foundation_lab.alerting.promql.histograms import OF_NATIVE, classic_form
 from foundation_lab.alerting.promql.labels import NAME
@@ -22,9 +23,6 @@ from foundation_lab.telemetry.metrics.expression import (
 )
 from foundation_lab.telemetry.metrics.notation import LABEL_NAME
 from foundation_lab.telemetry.metrics.selector import Matcher, Selector, Subquery, Window
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 T = TypeVar("T")
 

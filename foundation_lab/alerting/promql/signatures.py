@@ -74,8 +74,7 @@ def check(node: Expression) -> None:
 def _check_call(name: str, wanted: str, given: str, arguments: tuple[Expression, ...]) -> None:
     if not re.fullmatch(wanted, given):
         hint = "; add a window such as [5m]" if "r" in wanted and "r" not in given else ""
-        message = f"{name!r} takes ({_listed(wanted)}), not ({_listed(given)}){hint}"
-        raise ValueError(message)
+        raise ValueError(f"{name!r} takes ({_listed(wanted)}), not ({_listed(given)}){hint}")
     if name in ("label_replace", "label_join", "count_values"):
         label = cast("Text", arguments[given.index("t")]).value
         if not is_label(label):

@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterable
+from typing import Final
 
 import numpy as np
 
-from foundation_lab.alerting.promql.blocks import LOOKBACK_MS
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from foundation_lab.alerting.promql.blocks import Block
+from foundation_lab.alerting.promql.blocks import LOOKBACK_MS, Block
 
 _JITTER: Final = 0.1
 """The share of a step by which a regular sample may be early or late."""

@@ -156,11 +156,10 @@ def _pieces(found: Iterable[Series], since: int, end: int, *, scraped: bool) -> 
         times = np.rint(np.asarray(series.times, float) * 1000).astype(np.int64)
         values = np.asarray(series.values, float)
         if len(times) != len(values):
-            message = (
+            raise ValueError(
                 f"series {series.name}{dict(series.labels)} has {len(times)} times but "
                 f"{len(values)} values; give one value for each time"
             )
-            raise ValueError(message)
         if len(times) > 1:
             times, values = _ascending(series, times, values)
         if len(times) and (times[0] < since or times[-1] > end):
@@ -177,11 +176,10 @@ def _ascending(series: Series, times: Integers, values: np.ndarray) -> tuple[Int
         return times, values
     if (steps < 0).any():
         at = int(np.flatnonzero(steps < 0)[0])
-        message = (
+        raise ValueError(
             f"series {series.name}{dict(series.labels)}: time {times[at + 1] / 1000:g} follows "
             f"{times[at] / 1000:g}; sort the samples by time"
         )
-        raise ValueError(message)
     # Prometheus keeps the first of several samples within a millisecond.
     kept = np.concatenate([[True], steps > 0])
     return times[kept], values[kept]

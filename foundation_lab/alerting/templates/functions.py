@@ -6,21 +6,17 @@ import html
 import math
 import operator
 import re
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from ipaddress import ip_address
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 from urllib.parse import quote_plus
 
-from foundation_lab.alerting.templates.printing import printf, text_of, type_of
+from foundation_lab.alerting.templates.printing import Sample, printf, text_of, type_of
 from foundation_lab.telemetry.metrics.notation import STRICT_DURATION, seconds
 from foundation_lab.telemetry.metrics.regex import expanded, pattern, refusal
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from foundation_lab.alerting.templates.printing import Sample
 
 
 def _digits(value: float) -> str:
@@ -30,8 +26,7 @@ def _digits(value: float) -> str:
 def _number(value: str | float) -> float:
     """Return a number, or the number in a text."""
     if isinstance(value, bool) or (isinstance(value, str) and value != value.strip()):
-        message = f"{value!r} is not a number"
-        raise ValueError(message)
+        raise ValueError(f"{value!r} is not a number")
     return float(value)
 
 
@@ -135,8 +130,7 @@ def _duration(value: str | float) -> str:
 
 def _parsed_duration(text: str) -> float:
     if not text or not STRICT_DURATION.fullmatch(text):
-        message = f"{text!r} is not a duration such as 1h30m"
-        raise ValueError(message)
+        raise ValueError(f"{text!r} is not a duration such as 1h30m")
     return seconds(text)
 
 
@@ -169,8 +163,7 @@ def _title(text: str) -> str:
 
 def _pattern(text: str) -> re.Pattern[str]:
     if found := refusal(text):
-        message = f"Prometheus refuses {found.part} in a regular expression"
-        raise ValueError(message)
+        raise ValueError(f"Prometheus refuses {found.part} in a regular expression")
     return pattern(text)
 
 
@@ -196,8 +189,7 @@ def _print(*values: Any) -> str:
 
 def _first(samples: list[Sample]) -> Sample:
     if not samples:
-        message = "first: the query has no result"
-        raise ValueError(message)
+        raise ValueError("first: the query has no result")
     return samples[0]
 
 
@@ -208,8 +200,7 @@ def _index(values: Any, *keys: str | int) -> Any:
         elif isinstance(values, str | list) and isinstance(key, int) and key >= 0:
             values = (values.encode() if isinstance(values, str) else values)[key]
         else:
-            message = f"index: {text_of(values)!r} has no entry {key!r}"
-            raise LookupError(message)
+            raise LookupError(f"index: {text_of(values)!r} has no entry {key!r}")
     return values
 
 
@@ -218,8 +209,7 @@ def _slice(values: str | list[Any], begin: int = 0, end: int | None = None) -> s
     whole = values.encode() if isinstance(values, str) else values
     end = len(whole) if end is None else end
     if not 0 <= begin <= end <= len(whole):
-        message = f"slice: {text_of(values)!r} has no part from {begin} to {end}"
-        raise IndexError(message)
+        raise IndexError(f"slice: {text_of(values)!r} has no part from {begin} to {end}")
     part = whole[begin:end]
     return part.decode(errors="replace") if isinstance(part, bytes) else part
 
@@ -234,8 +224,7 @@ def _of_texts(function: Callable[..., Any], count: int | None = None) -> Callabl
     def checked(*values: Any) -> Any:
         for each in values[:count]:
             if not isinstance(each, str):
-                message = f"expected a text, not the {type_of(each)} {text_of(each)}"
-                raise TypeError(message)
+                raise TypeError(f"expected a text, not the {type_of(each)} {text_of(each)}")
         return function(*values)
 
     return checked
@@ -245,8 +234,7 @@ def _of_one_type(compare: Callable[..., bool]) -> Callable[..., bool]:
     def checked(*values: Any) -> bool:
         types = sorted(set(map(type_of, values)))
         if len(types) > 1:
-            message = f"a {' cannot be compared with a '.join(types)}"
-            raise TypeError(message)
+            raise TypeError(f"a {' cannot be compared with a '.join(types)}")
         return compare(*values)
 
     return checked

@@ -81,11 +81,10 @@ class Action:
             kinds.update([k for k, form in _KINDS.items() if re.fullmatch(form, self.word)][:1])
             arguments.append(self._operand(scope))
         if name in COMPARISONS and len(kinds) > 1:  # Go compares only values of the same type
-            message = (
+            raise ValueError(
                 f"{self} compares a {' with a '.join(sorted(kinds))}; write numbers as 1.0 beside "
                 "$value, and in quotes beside a label"
             )
-            raise ValueError(message)
         return self._call(name, [*arguments, *piped])
 
     def _call(self, name: str, arguments: list[Compiled]) -> Compiled:
@@ -159,8 +158,7 @@ def _fields(base: Compiled, word: str) -> Compiled:
         for name in names:
             fields = Struct(value._asdict()) if isinstance(value, Sample) else value
             if not isinstance(fields, dict) or (isinstance(fields, Struct) and name not in fields):
-                message = f"{text_of(value)!r} has no field {name}"
-                raise TypeError(message)
+                raise TypeError(f"{text_of(value)!r} has no field {name}")
             value = fields.get(name, "")
         return value
 

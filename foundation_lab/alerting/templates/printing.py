@@ -61,8 +61,7 @@ def printf(layout: str, *values: Any) -> str:
             return None if text is None else int(text or 0)
         position += 1
         if type(values[position - 1]) is not int or not 0 <= values[position - 1] < 10**6:
-            message = f"printf: * in {layout!r} needs a small whole number"
-            raise TypeError(message)
+            raise TypeError(f"printf: * in {layout!r} needs a small whole number")
         return int(values[position - 1])
 
     def directive(found: re.Match[str]) -> str:

@@ -4,18 +4,13 @@ from __future__ import annotations
 
 import re
 from collections import deque
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from foundation_lab.alerting.templates.pipelines import QUERY, QUOTED, Action
-from foundation_lab.alerting.templates.printing import Struct, text_of
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from foundation_lab.alerting.templates.pipelines import Compiled, Variables
-    from foundation_lab.alerting.templates.printing import Sample
+from foundation_lab.alerting.templates.pipelines import QUERY, QUOTED, Action, Compiled, Variables
+from foundation_lab.alerting.templates.printing import Sample, Struct, text_of
 
 _ACTION = re.compile(
     rf"(?:\s*\{{\{{-\s|\{{\{{)((?>/\*.*?\*/|{QUOTED}|.)*?)(?:\s-\}}\}}\s*|\}}\}})", re.DOTALL
@@ -50,11 +45,9 @@ class Template:
         try:
             compiled, end = _sequence(deque(pieces), {name: name for name in _NAMES})
         except RecursionError:
-            message = "the template is nested too deeply"
-            raise ValueError(message) from None
+            raise ValueError("the template is nested too deeply") from None
         if end is not None:
-            message = f"{end} has no beginning; remove it"
-            raise ValueError(message)
+            raise ValueError(f"{end} has no beginning; remove it")
         code = re.sub(QUOTED, "", " ".join(pieces[1::2]))
         uses_value, queries = (
             re.search(r"\$value|\.Value", code),
@@ -129,8 +122,7 @@ def _block(action: Action, pieces: deque[str], scope: dict[str, str]) -> Compile
         value = pipeline(dot, variables)
         variables.update(dict.fromkeys(targets, value))
         if word == "range" and isinstance(value, str):
-            message = f"range cannot go through the text {value!r}"
-            raise TypeError(message)
+            raise TypeError(f"range cannot go through the text {value!r}")
         if not value:
             return otherwise(dot, variables)
         if word != "range":
@@ -156,6 +148,5 @@ def _otherwise(
         if not end.word:
             found, end = _sequence(pieces, scope)
     if end is None or end.text.strip() != "end":
-        message = f"{opening} is not closed; write {{{{ end }}}} after it"
-        raise ValueError(message)
+        raise ValueError(f"{opening} is not closed; write {{{{ end }}}} after it")
     return found or (lambda *_: "")

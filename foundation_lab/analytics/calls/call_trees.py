@@ -10,8 +10,9 @@ results than its calls: it also tells hosts apart, and gives a parent to spans t
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, cast
+from typing import Any, Final, cast
 
 import polars as pl
 
@@ -43,10 +44,6 @@ from foundation_lab.recording.traces.placed import placed_calls, served_calls
 from foundation_lab.recording.traces.skew import remove_skew
 from foundation_lab.recording.traces.times import measure_own_times
 from foundation_lab.recording.traces.trees import Trees, find_parents
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
 
 _NEEDED = ("sequence", "parent", "start", "time", "kind", "service", "outcome", "duration")
 

@@ -6,7 +6,8 @@ as that of one session.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, cast
+from collections.abc import Iterable
+from typing import Final, cast
 
 import polars as pl
 
@@ -16,14 +17,9 @@ from foundation_lab.analytics.calls.traced_messages import traced_messages
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, as_polars, require_recording
 from foundation_lab.analytics.wording import count_text
+from foundation_lab.clock import Moment
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import TOO_LATE, sessions_of
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from foundation_lab.clock import Moment
-
 
 SCHEMA: Final = {
     "from": pl.String,

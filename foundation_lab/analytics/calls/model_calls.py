@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, Final
+from collections.abc import Mapping, Sequence
+from typing import Final
 
 import polars as pl
 
@@ -14,11 +14,7 @@ from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.overview import warn_of_sample
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.recording import Recording
 
 _PRICES: Final = 'give dollars per million input and output tokens, such as {"small": (0.15, 0.6)}'
 

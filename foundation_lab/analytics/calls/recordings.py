@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Any, Final
+from datetime import datetime
+from typing import Any, Final, TypeAlias
 
 import polars as pl
 
@@ -19,10 +20,6 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SPINE, Facts, TableFacts
 from foundation_lab.recording.storage.parts import FramePart
 from foundation_lab.recording.traces.routes import OPERATIONS
-
-if TYPE_CHECKING:
-    from datetime import datetime
-    from typing import TypeAlias
 
 Calls: TypeAlias = Any
 """A recording, or a frame or series of calls; see `as_recording`."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import numpy as np
 import polars as pl
@@ -12,9 +12,7 @@ from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.call_roles import kinds_with_role
-
-if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.recording import Recording
 
 _TITLE = "How busy the workers were"
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, Literal, get_args
+from typing import Any, Final, Literal, get_args
 
 import numpy as np
 import polars as pl
@@ -19,9 +20,6 @@ from foundation_lab.analytics.changes.sides import AFTER, BEFORE, NAMES, Sides, 
 from foundation_lab.analytics.subjects import other_work
 from foundation_lab.analytics.wording import share_text
 from foundation_lab.recording.recording import Recording
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 MEASURES: Final[tuple[Measure, ...]] = get_args(Measure)
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import html
 import math
+from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final, Literal
+from typing import Final, Literal
 
 import polars as pl
 
@@ -13,9 +14,6 @@ from foundation_lab.analytics.changes.search import LEAST_RATIO
 from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.analytics.display import Redirecting
 from foundation_lab.analytics.wording import duration_text, share_text
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 _FEW_FAILURES: Final = 0.01
 """A share of failures that is not worth a sentence while it may be chance."""

@@ -8,16 +8,14 @@ found (Bonferroni's bound, weighted by their size), so the choice needs no furth
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 import numpy as np
 
 from foundation_lab.analytics.changes import significance
 from foundation_lab.analytics.changes.cells import BLOCKS, FEWEST, Cells, Measure
 from foundation_lab.analytics.changes.sides import AFTER, BEFORE
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.changes.significance import Test
+from foundation_lab.analytics.changes.significance import Test
 
 LEAST_RATIO: Final[dict[Measure, float]] = {
     "latency": 1.2,

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import numpy as np
 import polars as pl
@@ -34,9 +35,6 @@ from foundation_lab.recording.traces import routes
 from foundation_lab.recording.traces.attributes import with_attribute_columns
 from foundation_lab.recording.work.kinds import REQUESTS, kind_of_rows
 from foundation_lab.recording.work.rows import TIME_UNIT
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 BEFORE, AFTER = 0, 1
 NAMES: Final = ("before", "after")

@@ -6,24 +6,25 @@ consumer are searched on their own, each timed from its sending until it was han
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import polars as pl
 
 from foundation_lab.analytics.calls.recordings import as_recording
 from foundation_lab.analytics.investigation.period import Period
-from foundation_lab.analytics.investigation.result import SERVICES, Requests, describe_failures
+from foundation_lab.analytics.investigation.result import (
+    SERVICES,
+    Investigation,
+    Requests,
+    describe_failures,
+)
 from foundation_lab.analytics.investigation.timeline import INCIDENTS
 from foundation_lab.analytics.wording import duration_text
 from foundation_lab.recording.calls import imported_calls
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import MESSAGES, work_named
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from foundation_lab.analytics.investigation.result import Investigation
-    from foundation_lab.recording.recording import Recording
 
 _LATE: Final = 2
 """A message is late if it takes so many times the usual p95. A consumer that wakes on a timer

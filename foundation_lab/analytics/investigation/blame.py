@@ -10,9 +10,10 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from statistics import median
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import polars as pl
 
@@ -33,9 +34,6 @@ from foundation_lab.analytics.investigation.traces import IS_WAIT, annotate_call
 from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.recording.traces.agents import MODEL
 from foundation_lab.recording.traces.placed import IS_SPAN, place_frame
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 FEWEST_REQUESTS: Final = 3
 """The number of requests that must reach a service in each period for it to be judged."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import polars as pl
 
@@ -15,6 +15,7 @@ from foundation_lab.analytics.investigation.blame import (
     find_inner_services,
     rank_services,
 )
+from foundation_lab.analytics.investigation.clues import Clue, Source
 from foundation_lab.analytics.investigation.findings import LEAST_COST, Finding
 from foundation_lab.analytics.investigation.period import Period, Spans
 from foundation_lab.analytics.investigation.replicas import ReplicaSets
@@ -29,14 +30,11 @@ from foundation_lab.analytics.investigation.sources.metrics import Metrics
 from foundation_lab.analytics.investigation.sources.requests import Slices, find_rise_of_traffic
 from foundation_lab.analytics.investigation.traces import annotate_calls
 from foundation_lab.analytics.investigation.verdict import Verdict, reach_verdict
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.traces.missing_spans import list_fragments
 from foundation_lab.recording.traces.placed import placed_calls, served_calls
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.investigation.clues import Clue, Source
-    from foundation_lab.recording.recording import Recording
 
 _TIMES_AS_LONG: Final = 3
 """An incident is compared with so many times its length on each side."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 from itertools import zip_longest
-from typing import TYPE_CHECKING, Final, Literal
+from typing import Final, Literal
 
 import polars as pl
 
@@ -25,8 +25,10 @@ from foundation_lab.analytics.investigation.result import (
     describe_inner_change,
     listed,
 )
+from foundation_lab.analytics.investigation.search.incidents import Change
 from foundation_lab.analytics.investigation.search.reach import describe_reach
 from foundation_lab.analytics.investigation.search.signals import FAILURES, GAPS
+from foundation_lab.analytics.investigation.search.windows import Table
 from foundation_lab.analytics.investigation.survey import Survey, is_large
 from foundation_lab.analytics.investigation.timeline import (
     INCIDENTS,
@@ -36,22 +38,17 @@ from foundation_lab.analytics.investigation.timeline import (
     list_routes,
     number_findings,
 )
+from foundation_lab.analytics.investigation.verdict import Verdict
 from foundation_lab.analytics.series.drift import drift_of
 from foundation_lab.analytics.series.windows import red_metrics
+from foundation_lab.clock import Clock, Moment
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.overview import sample_text
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.strays import strays_of
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.work.kinds import REQUESTS, main_work
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.investigation.search.incidents import Change
-    from foundation_lab.analytics.investigation.search.windows import Table
-    from foundation_lab.analytics.investigation.verdict import Verdict
-    from foundation_lab.clock import Clock, Moment
-    from foundation_lab.recording.recording import Recording
-
 
 _WINDOWS: Final = 60
 """The rows of `Investigation.requests`."""

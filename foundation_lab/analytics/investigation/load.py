@@ -10,9 +10,10 @@ from __future__ import annotations
 import math
 import re
 from collections import Counter
+from collections.abc import Iterator, Mapping
 from functools import cached_property
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import polars as pl
 
@@ -20,9 +21,6 @@ from foundation_lab.analytics.investigation.chance import least_score, score_of_
 from foundation_lab.analytics.investigation.shapes import ENDPOINT, FEWEST_VISITS
 from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.recording.traces.placed import IS_SPAN
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
 
 NOTICEABLE: Final = 0.3
 """The relative increase from which a service can explain the problems of its callers."""

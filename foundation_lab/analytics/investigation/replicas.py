@@ -7,8 +7,9 @@ earlier calls to be compared with, so that an old one would get the blame.
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import polars as pl
 
@@ -17,13 +18,9 @@ from foundation_lab.analytics.investigation.clues import without_pod
 from foundation_lab.analytics.investigation.findings import Finding
 from foundation_lab.analytics.investigation.shapes import list_steps
 from foundation_lab.analytics.investigation.traces import annotate_calls
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.traces.placed import served_calls
 from foundation_lab.recording.traces.routes import without_ids
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.recording.recording import Recording
 
 _LEAD: Final = 2
 """By which factor the time or the errors of a replica must exceed those of all others."""

@@ -10,14 +10,12 @@ calls and the operations of its own inner spans.
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections.abc import Iterator, Mapping
+from typing import Final, NamedTuple
 
 import polars as pl
 
 from foundation_lab.recording.traces.placed import IS_SPAN
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
 
 RARE: Final = 0.2
 """The largest share of normal visits that may lack a step that is regarded as usual."""

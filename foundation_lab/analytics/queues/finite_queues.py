@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Iterable
+from typing import NamedTuple
 
 from foundation_lab._guesses import explains_keywords
 from foundation_lab.analytics.arguments import (
@@ -13,9 +14,6 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.display import as_table
 from foundation_lab.quantities import seconds
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 _LARGE = 1e200
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from foundation_lab._guesses import explains_keywords
 from foundation_lab.analytics.arguments import (
@@ -14,9 +15,6 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.display import as_table
 from foundation_lab.quantities import seconds
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 
 class Queue(NamedTuple):

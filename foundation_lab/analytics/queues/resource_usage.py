@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from numbers import Real
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import polars as pl
 
@@ -16,9 +16,6 @@ from foundation_lab.analytics.frames import as_polars
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.recording.dataframes import in_seconds
 from foundation_lab.recording.recording import Recording
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 EVENT: Final = "foundation.simpy.resource"
 _PRIORITIES: Final = "foundation.simpy.priority"

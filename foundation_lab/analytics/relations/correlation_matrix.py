@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Any
+from collections.abc import Sequence
+from typing import Any
 
 import numpy as np
 import polars as pl
@@ -15,7 +16,7 @@ from foundation_lab.analytics.arguments import (
     require_not_negative,
 )
 from foundation_lab.analytics.calls.call_trees import TREE
-from foundation_lab.analytics.floats import DURATION_DIGITS, usual_step
+from foundation_lab.analytics.floats import DURATION_DIGITS, Numbers, usual_step
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.relations.correlation import EQUAL_STRENGTH, pearson, shifted
 from foundation_lab.analytics.relations.correlation_significance import Pair, deviations, p_values
@@ -35,11 +36,6 @@ from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import are_sessions
 from foundation_lab.recording.work.kinds import kind_of_rows
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.analytics.floats import Numbers
 
 SIGNIFICANT = 0.05
 """The p-value below which two series are said to move together."""

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Literal, cast, get_args
+from typing import Any, Literal, cast, get_args
 
 import polars as pl
 
@@ -21,9 +22,6 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import sessions_of
 from foundation_lab.telemetry.events import coordination
 from foundation_lab.telemetry.events.simpy import is_simpy_model
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 _STARTED = "foundation.request.started"
 _KEY = "correlation_id"

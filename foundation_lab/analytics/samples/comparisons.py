@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 import polars as pl
@@ -15,7 +16,7 @@ from foundation_lab.analytics.arguments import (
     require_columns,
     require_confidence,
 )
-from foundation_lab.analytics.floats import tolerance
+from foundation_lab.analytics.floats import Numbers, tolerance
 from foundation_lab.analytics.frames import (
     Frame,
     Timed,
@@ -34,11 +35,6 @@ from foundation_lab.analytics.samples.differences import (
 )
 from foundation_lab.analytics.samples.percentiles import as_quantiles, quantile_names
 from foundation_lab.analytics.subjects import messages_instead, rows_text, warn_of_rows
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.analytics.floats import Numbers
 
 _RESULTS = ("first", "second", "difference", "low", "high", "is_significant", "effect")
 

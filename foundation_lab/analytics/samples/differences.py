@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import astuple, dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 
@@ -12,7 +12,7 @@ from foundation_lab._guesses import explains_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.analytics.autocorrelation import correlation_time
 from foundation_lab.analytics.display import About, Described, about_of, as_sentence, described
-from foundation_lab.analytics.floats import magnitude
+from foundation_lab.analytics.floats import Numbers, magnitude
 from foundation_lab.analytics.frames import (
     as_polars,
     has_time,
@@ -30,9 +30,6 @@ from foundation_lab.analytics.subjects import (
     warn_of_rows,
 )
 from foundation_lab.analytics.wording import value_text
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.floats import Numbers
 
 _MIN_VALUES = 10
 _NEGLIGIBLE = 1e-15  # weight of a value that is too far from the quantile to count

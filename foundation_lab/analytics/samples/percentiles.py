@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, cast
+from collections.abc import Sequence
+from typing import Any, Final, cast
 
 import numpy as np
 import polars as pl
@@ -19,9 +20,6 @@ from foundation_lab.analytics.frames import (
 )
 from foundation_lab.analytics.samples.intervals import clustered_interval
 from foundation_lab.analytics.subjects import messages_instead
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 
 @explains_keywords

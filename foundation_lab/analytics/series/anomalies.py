@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left, insort
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 import numpy as np
 import polars as pl
@@ -18,7 +18,7 @@ from foundation_lab.analytics.arguments import (
     require_positive,
     require_unused_names,
 )
-from foundation_lab.analytics.floats import tick_count, ticks
+from foundation_lab.analytics.floats import Numbers, tick_count, ticks
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.series.anomaly_scores import may_be_anomalies
 from foundation_lab.analytics.series.unusual_periods import (
@@ -28,11 +28,6 @@ from foundation_lab.analytics.series.unusual_periods import (
 )
 from foundation_lab.analytics.subjects import messages_instead
 from foundation_lab.quantities import seconds
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-
-    from foundation_lab.analytics.floats import Numbers
 
 _WINDOW, _THRESHOLD, _MIN_POINTS, _MIN_DEVIATION = 300.0, 3.5, 10, 1e-9
 _TICK, _ROW = "__tick", "__row"

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final
+from collections.abc import Sequence
+from typing import Final
 
 import polars as pl
 
@@ -17,9 +18,6 @@ from foundation_lab.analytics.floats import tolerance, window_numbers
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.samples.percentiles import VALUE, measured
 from foundation_lab.analytics.subjects import messages_instead, unmixed
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 _DAY = 86_400
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import numpy as np
 import polars as pl
@@ -13,7 +13,7 @@ from foundation_lab.analytics.arguments import (
     require_count,
     require_positive,
 )
-from foundation_lab.analytics.floats import magnitude
+from foundation_lab.analytics.floats import Numbers, magnitude
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.series.drifts import replace_stairs
 from foundation_lab.analytics.series.segmentation import (
@@ -25,9 +25,6 @@ from foundation_lab.analytics.series.segmentation import (
 from foundation_lab.analytics.subjects import messages_instead, unmixed
 from foundation_lab.analytics.wording import value_text
 from foundation_lab.clock import Clock
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.floats import Numbers
 
 MAX_VALUES: Final = 20_000
 """The largest number of values: the search takes seconds for as many."""

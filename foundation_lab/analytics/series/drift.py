@@ -7,15 +7,13 @@ million requests. A drift is a trend that is large, too, and it is steady if no 
 from __future__ import annotations
 
 from itertools import combinations
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.series.trends import Trend, trend
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.floats import Numbers
 
 LEAST_CHANGE: Final = 1.15
 """The factor between beginning and end from which a trend is worth a reader's time."""

@@ -8,16 +8,13 @@ from __future__ import annotations
 
 import math
 from itertools import pairwise
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import numpy as np
 
 from foundation_lab.analytics.autocorrelation import likeness_within
-from foundation_lab.analytics.floats import magnitude
+from foundation_lab.analytics.floats import Numbers, magnitude
 from foundation_lab.analytics.series.segmentation import noise
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.floats import Numbers
 
 _MOST_PLACES: Final = 200
 """The search for lines tries so many places; each bend is then moved to the best place nearby."""

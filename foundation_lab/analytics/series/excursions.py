@@ -16,17 +16,14 @@ The margins were measured on simulated queues; docs/evidence.md has the rates of
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections.abc import Iterator
+from typing import Final, NamedTuple
 
 import numpy as np
 
 from foundation_lab.analytics.autocorrelation import INDEPENDENT, correlation_time
+from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.series.segmentation import best_division, explained
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.analytics.floats import Numbers
 
 FEWEST_VALUES: Final = 30
 """Fewer values do not show what is usual."""

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Literal, get_args
+from collections.abc import Sequence
+from typing import Any, Literal, get_args
 
 import numpy as np
 import polars as pl
@@ -24,10 +25,6 @@ from foundation_lab.analytics.frames import (
 )
 from foundation_lab.analytics.series.windows import every_window, numbered
 from foundation_lab.analytics.subjects import messages_instead
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
 
 Scale = Literal["linear", "log"]
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Literal
+from collections.abc import Sequence
+from typing import Literal
 
 import polars as pl
 
@@ -18,9 +19,6 @@ from foundation_lab.analytics.floats import tick_count, ticks
 from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.subjects import messages_instead
 from foundation_lab.analytics.wording import count_text
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 _TICK = "__tick"
 

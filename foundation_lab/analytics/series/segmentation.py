@@ -7,8 +7,9 @@ if the noise were normal and independent. Those that the actual noise explains a
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from itertools import pairwise
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
@@ -16,9 +17,6 @@ from numpy.lib.stride_tricks import sliding_window_view
 from foundation_lab.analytics.autocorrelation import likeness_within
 from foundation_lab.analytics.floats import Numbers, magnitude
 from foundation_lab.analytics.series.change_significance import Split
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 _SIDE: Final = 4  # values on each side of a jump
 _CERTAIN: Final = 10  # deviations of the noise from which a jump is a change in any series

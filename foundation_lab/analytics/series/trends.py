@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import astuple, dataclass, fields
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 
 import numpy as np
 import polars as pl
@@ -15,15 +16,10 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.autocorrelation import autocorrelations, summed
 from foundation_lab.analytics.display import About, Described, about_of, as_sentence, described
-from foundation_lab.analytics.floats import DURATION_DIGITS
+from foundation_lab.analytics.floats import DURATION_DIGITS, Numbers
 from foundation_lab.analytics.frames import Frame, Timed, finite_rows, parts
 from foundation_lab.analytics.subjects import messages_instead, require_calls, unmixed
 from foundation_lab.analytics.wording import value_text
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.analytics.floats import Numbers
 
 _MIN_VALUES = 5  # four points in perfect order still have p = 2 / 4! = 0.083
 _MAX_PAIRED = 3_000  # Theil-Sen holds all pairs in memory: about 300 MB for 3 000 points

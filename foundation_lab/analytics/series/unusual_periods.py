@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
+from typing import Any, Final, NamedTuple, cast
 
 import numpy as np
 import polars as pl
@@ -21,9 +22,6 @@ from foundation_lab.analytics.subjects import lack_of_calls, note_on_other_work,
 from foundation_lab.analytics.wording import count_text, duration_text, share_text
 from foundation_lab.clock import Clock
 from foundation_lab.recording.work.kinds import SESSIONS, kind_of_rows
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 NORMAL_MAD: Final = 1.4826
 """Standard deviation of a normal distribution, divided by its median absolute deviation."""

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from fractions import Fraction
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import numpy as np
 import polars as pl
@@ -24,17 +25,12 @@ from foundation_lab.analytics.frames import Frame, Timed
 from foundation_lab.analytics.samples.percentiles import VALUE, as_quantiles, measured, quantiles
 from foundation_lab.analytics.subjects import messages_instead, unmixed, warn_of_rows
 from foundation_lab.analytics.wording import duration_text, share_text
+from foundation_lab.clock import Moment
 from foundation_lab.quantities import seconds
 from foundation_lab.recording import dataframes
 from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.overview import warn_of_sample
 from foundation_lab.recording.work.kinds import KINDS, kind_of_rows
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.clock import Moment
-
 
 _FAR = 100_000
 

@@ -3,24 +3,18 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING, Any
+from collections.abc import Mapping, Sequence
+from typing import Any
 
-from rich.console import Group
+from rich.console import Group, RenderableType
 from rich.text import Text
 
-from foundation_lab.alerting import AlertRule, Delivery
+from foundation_lab.alerting import AlertHistory, AlertRule, Assessment, Delivery, Recipients
 from foundation_lab.alerting.assessment import LEAST_DAYS
 from foundation_lab.alerting.notifying.dispatch import notification_of
 from foundation_lab.cli.printing.terminal import plain_table
+from foundation_lab.clock import Clock
 from foundation_lab.reporting.units import duration_text, moment_text, number_text
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from rich.console import RenderableType
-
-    from foundation_lab.alerting import AlertHistory, Assessment, Recipients
-    from foundation_lab.clock import Clock
 
 MOST_MESSAGES = 100
 """The largest number of messages in a table; the JSON has all."""

@@ -3,16 +3,12 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from itertools import product
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
-from foundation_lab.experiments.settings import VARIANT, as_text, labels
+from foundation_lab.experiments.settings import VARIANT, Setting, as_text, labels
 from foundation_lab.quantities import as_seconds
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.experiments.settings import Setting
 
 
 class Dimension(NamedTuple):

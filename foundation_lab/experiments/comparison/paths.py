@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable, Iterable, Sequence
 from itertools import groupby, pairwise
-from typing import TYPE_CHECKING, Final, Literal, TypeAlias
+from typing import Final, Literal, TypeAlias
 
 import numpy as np
 
 from foundation_lab.reporting.drawing.scales import Scale, Tick, multiples
 from foundation_lab.reporting.units import nice_width
 from foundation_lab.reporting.views.drawing import y_axis
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
 
 Point: TypeAlias = tuple[float, float | None]
 """A horizontal position, and a value or ``None`` for a gap."""

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from datetime import timedelta
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 
 from foundation_lab._guesses import explains_options
 from foundation_lab.experiments.forecasts.ranges import SLOWER, meaning
@@ -13,29 +15,23 @@ from foundation_lab.experiments.gating import summaries
 from foundation_lab.experiments.intervals import wilson
 from foundation_lab.experiments.metrics import (
     MET,
+    Limit,
+    Limits,
     limits_of,
     metric_named,
     names_a_share,
     note_on_limits,
     why_no_limit_is_met,
 )
-from foundation_lab.experiments.models.source import source_of
-from foundation_lab.experiments.settings import SEEDS, VARIANT, printable
+from foundation_lab.experiments.models.source import Runnable, source_of
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.experiments.results import Results
+from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, printable
 from foundation_lab.experiments.sweep import sweep
+from foundation_lab.reporting.summary.objectives import Verdict
 from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL
 from foundation_lab.reporting.text_tables import Table, Tables
 from foundation_lab.reporting.units import count_text
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-    from datetime import timedelta
-
-    from foundation_lab.experiments.metrics import Limit, Limits
-    from foundation_lab.experiments.models.source import Runnable
-    from foundation_lab.experiments.outcome import Outcome
-    from foundation_lab.experiments.results import Results
-    from foundation_lab.experiments.settings import Overrides
-    from foundation_lab.reporting.summary.objectives import Verdict
 
 _MOST_SEEDS: Final = 5
 """The seeds that are named in a cell or a sentence; one is enough to repeat a run."""

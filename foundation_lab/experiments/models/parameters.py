@@ -3,18 +3,13 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from difflib import get_close_matches
 from inspect import Parameter
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal, TypeAlias
 
 from foundation_lab.errors import UnknownName, warn
-from foundation_lab.experiments.settings import noted, scalar
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from foundation_lab.experiments.settings import Overrides, Setting
+from foundation_lab.experiments.settings import Overrides, Setting, noted, scalar
 
 Passing: TypeAlias = Literal["keyword", "position"] | None
 """How a function gets its seed; ``None`` if it takes none."""

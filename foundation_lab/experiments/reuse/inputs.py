@@ -13,18 +13,15 @@ import os
 import sys
 import tempfile
 import threading
+from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache, wraps
 from pathlib import Path
-from types import BuiltinFunctionType
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias
+from types import BuiltinFunctionType, FrameType
+from typing import Any, Final, Literal, NamedTuple, TypeAlias
 
 from foundation_lab._shell import relative_path
 from foundation_lab.experiments.own_code import is_installed_file
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from types import FrameType
 
 Kind: TypeAlias = Literal["file", "folder", "path", "variable", "environment", "unchecked"]
 

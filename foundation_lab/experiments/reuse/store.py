@@ -18,9 +18,11 @@ import os
 import re
 import zlib
 from collections import defaultdict
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from functools import cache, partial
-from typing import TYPE_CHECKING, BinaryIO, Final, NamedTuple
+from pathlib import Path
+from typing import BinaryIO, Final, NamedTuple
 
 import msgspec
 import polars as pl
@@ -29,14 +31,8 @@ from foundation_lab.errors import InvalidFile
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.reuse.inputs import Input
 from foundation_lab.output.ownership import Kind
-from foundation_lab.output.reservation import reserved
+from foundation_lab.output.reservation import Output, reserved
 from foundation_lab.output.scratch import disk_named
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from foundation_lab.output.reservation import Output
 
 RUNS: Final = "runs.jsonl"
 TABLE: Final = "results.parquet"

@@ -14,14 +14,16 @@ import pickle
 import time
 import warnings
 from collections import deque
-from concurrent.futures import BrokenExecutor, CancelledError, Future
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import BrokenExecutor, CancelledError, Executor, Future
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from queue import Empty, SimpleQueue
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from foundation_lab.experiments.outcome import Outcome, failure
+from foundation_lab.experiments.reuse.fingerprint import Fingerprint, Variable
 from foundation_lab.experiments.reuse.inputs import Input, Watch
 from foundation_lab.experiments.running import worker
 from foundation_lab.experiments.running.shipment import (
@@ -33,12 +35,6 @@ from foundation_lab.experiments.running.shipment import (
     watched_run,
 )
 from foundation_lab.experiments.settings import printable
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
-    from concurrent.futures import Executor
-
-    from foundation_lab.experiments.reuse.fingerprint import Fingerprint, Variable
 
 TRIES: Final = 3
 """How often a run is started before the death of its worker counts as its failure."""
@@ -81,11 +77,10 @@ class Job:
         try:
             return pickled(self.run)
         except Exception as error:  # any exception of the user's objects
-            message = (
+            raise TypeError(
                 f"the function cannot be sent to a worker ({error}); create such objects inside "
                 "the function, or give workers=0 to run it in this process"
-            )
-            raise TypeError(message) from error
+            ) from error
 
 
 @dataclass(eq=False)

@@ -3,15 +3,13 @@
 # ruff: noqa: NPY002, TID251  (models use the global generator of numpy)
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import numpy as np
 
 from foundation_lab.simulation.streams import Streams, replaced, stream_seed
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 _LEGACY_SEEDS: Final = 2**32
 """The number of seeds that `numpy.random.seed` accepts."""

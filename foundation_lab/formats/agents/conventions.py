@@ -7,15 +7,13 @@ of LangSmith, OpenLLMetry, pydantic-ai and Vercel's AI SDK.
 from __future__ import annotations
 
 import math
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
 from foundation_lab.recording.traces.agents import AGENT, MODEL, TOOL
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
 
 RUN_TYPE: Final = "langsmith.span.kind"
 

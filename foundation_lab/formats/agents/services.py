@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
-from typing import TYPE_CHECKING, Final
+from collections.abc import Mapping
+from typing import Final
 
 import polars as pl
 
@@ -18,9 +19,6 @@ from foundation_lab.formats.agents.strays import adopt_strays
 from foundation_lab.formats.agents.trees import Node, trees_of
 from foundation_lab.formats.schema import CALL
 from foundation_lab.recording.traces.agents import AGENT, KINDS, MODEL
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 _ANY_MARK: Final = "|".join(map(pl.escape_regex, MARKS))
 """A pattern of texts is several times as fast as `contains_any`."""

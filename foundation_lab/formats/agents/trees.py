@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterator, Mapping
 
 import msgspec
 import polars as pl
@@ -10,9 +10,6 @@ import polars as pl
 from foundation_lab.formats.agents.conventions import Part
 from foundation_lab.formats.schema import CALL
 from foundation_lab.recording.traces.agents import KINDS, MODEL
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
 
 
 class Node(msgspec.Struct, eq=False):

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING, Final
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
 
 import msgspec
+import polars as pl
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.agents.services import with_agents
@@ -14,23 +17,14 @@ from foundation_lab.formats.assembly.consistency import check_nesting, check_tim
 from foundation_lab.formats.assembly.description import totals
 from foundation_lab.formats.assembly.linking import linked
 from foundation_lab.formats.assembly.named_events import table_of_event
-from foundation_lab.formats.contents import name_of
+from foundation_lab.formats.contents import Contents, name_of
 from foundation_lab.formats.schema import CALL, LOG, MODEL_CALL, REQUEST, SAMPLE, iso
 from foundation_lab.formats.selection import TimesAreDates
 from foundation_lab.formats.traces.sampling import sample_rate, stated_rates
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import DOES_NOT_FIT, SPINE, Facts, TableFacts
-from foundation_lab.recording.storage.parts import FramePart
+from foundation_lab.recording.storage.parts import FramePart, Part
 from foundation_lab.recording.strays import strays_of
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from pathlib import Path
-
-    import polars as pl
-
-    from foundation_lab.formats.contents import Contents
-    from foundation_lab.recording.storage.parts import Part
 
 _OF_CALLS = (
     "service", "client", "kind", "operation", "outcome", "error", "attempt", "start", "duration",

@@ -7,23 +7,20 @@ sample has its number, time and value, and small codes for its metric and labels
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING, Final
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.formats.assembly.recordings import Tally, described, origin_of, require_rows
+from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.samples.joining import joined
 from foundation_lab.formats.schema import SAMPLE
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SPINE, STAMPS, TableFacts
 from foundation_lab.recording.storage.parts import stamped
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from pathlib import Path
-
-    from foundation_lab.formats.contents import Contents
-    from foundation_lab.recording.recording import Recording
 
 _FIELDS: Final = ("metric", "labels", "value", "alias", "stale", "stale_after")
 

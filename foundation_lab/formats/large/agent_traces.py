@@ -3,21 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import polars as pl
 
 from foundation_lab.formats.agents.services import with_agents
 from foundation_lab.formats.assembly import ordering
 from foundation_lab.formats.large import slices
-from foundation_lab.formats.large.staging import written
+from foundation_lab.formats.large.staging import Staged, written
 from foundation_lab.output.scratch import disk_named
 from foundation_lab.recording.storage.parts import scan
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from foundation_lab.formats.large.staging import Staged
 
 
 def restaged(staged: list[Staged], folder: Path) -> tuple[list[Staged], int]:

@@ -8,26 +8,23 @@ the same parents as one pass over all rows.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections import Counter
+from pathlib import Path
+from typing import Final, NamedTuple
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.formats.assembly import ordering
 from foundation_lab.formats.assembly.recordings import completed, imported_part
+from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.large import staging
+from foundation_lab.formats.large.staging import Staged
+from foundation_lab.formats.selection import Selection
 from foundation_lab.formats.traces.ids import with_equal_ids
 from foundation_lab.formats.traces.sampling import stated_rates
 from foundation_lab.output.scratch import disk_named
 from foundation_lab.recording.storage.parts import FolderPart, scan, write_rows
-
-if TYPE_CHECKING:
-    from collections import Counter
-    from pathlib import Path
-
-    from foundation_lab.formats.contents import Contents
-    from foundation_lab.formats.large.staging import Staged
-    from foundation_lab.formats.selection import Selection
 
 ROWS = 200_000
 """The number of rows in a slice; linking them takes about 200 MB."""

@@ -4,17 +4,14 @@ from __future__ import annotations
 
 import signal
 from collections import deque
-from concurrent.futures import BrokenExecutor
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import BrokenExecutor, Executor, Future
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, Self, TypeVar
+from pathlib import Path
+from typing import Any, Final, Self, TypeVar
 
 from foundation_lab.errors import TooLarge
 from foundation_lab.output.memory import free_bytes
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
-    from concurrent.futures import Executor, Future
-    from pathlib import Path
 
 Result = TypeVar("Result")
 

@@ -6,18 +6,16 @@ a type whose decoder skips the other values. It refuses lines with new keys or t
 
 from __future__ import annotations
 
+from collections.abc import Container, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import reduce
 from operator import attrgetter, or_
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import Any, Final, Literal
 
 import msgspec
 import numpy as np
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterator
 
 FEW_TEXTS: Final = 20
 """The largest number of different texts of a key that are shared instead of created per line."""

@@ -8,8 +8,9 @@ matches such patterns several times as fast as others.
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from itertools import product
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import polars as pl
 
@@ -20,13 +21,9 @@ from foundation_lab.formats.logs.layouts.variables import (
     ISO,
     LOCAL,
     REQUEST_OF_ENVOY,
+    Syntax,
 )
 from foundation_lab.formats.tabular.dialects import JMETER, Dialect
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.formats.logs.layouts.variables import Syntax
 
 QUOTED: Final = r'"(?:[^"\\]|\\.)*"'
 _CELL = r'(?:"(?:[^"]|"")*"|[^,"]*)'

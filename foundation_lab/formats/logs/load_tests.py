@@ -4,25 +4,22 @@ from __future__ import annotations
 
 import io
 import struct
-from typing import TYPE_CHECKING, Any, Final, NoReturn
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, Final, NoReturn
 from xml.parsers import expat
 
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
+from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.logs.line_formats import GATLING
 from foundation_lab.formats.logs.lines import LINE, table_of
+from foundation_lab.formats.options import Options
 from foundation_lab.formats.tabular.call_tables import read_call_table
 from foundation_lab.formats.tabular.dialects import JMETER
 from foundation_lab.tables.files import read_content, read_parts
 from foundation_lab.tables.table import Table
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from foundation_lab.formats.contents import Contents
-    from foundation_lab.formats.options import Options
 
 _OF_SAMPLES: Final = {
     "ts": "timeStamp",

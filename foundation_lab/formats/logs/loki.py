@@ -7,23 +7,19 @@ queries of metrics have the form of Prometheus, and are read there.
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any, Final
 
 import msgspec
 import polars as pl
 
-from foundation_lab.formats.contents import name_of
+from foundation_lab.formats.contents import Contents, name_of
 from foundation_lab.formats.documents import documents
 from foundation_lab.formats.logs.lines import LINE
 from foundation_lab.formats.logs.structured_logs import read_messages
+from foundation_lab.formats.options import Options
 from foundation_lab.formats.schema import LATEST
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-    from pathlib import Path
-
-    from foundation_lab.formats.contents import Contents
-    from foundation_lab.formats.options import Options
 
 _SERVICES: Final = ("service_name", "service", "app", "application", "container", "job")
 """The labels that may name the service, the most exact first."""

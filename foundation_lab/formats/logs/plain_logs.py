@@ -6,12 +6,16 @@ in logfmt among them are read as in files of their own.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final
 
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
+from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.logs.application_calls import RAILS_STARTED
+from foundation_lab.formats.logs.layouts.compiling import LineFormat
 from foundation_lab.formats.logs.layouts.variables import ISO
 from foundation_lab.formats.logs.lines import LINE, read_lines, skip_lines, table_of
 from foundation_lab.formats.logs.logfmt import ENDS_WITH_PAIRS, is_logfmt
@@ -21,22 +25,19 @@ from foundation_lab.formats.logs.structured_logs import (
     take_requests,
 )
 from foundation_lab.formats.logs.text_logs import SAMPLE, doubt_unknown_layout, recognise_format
-from foundation_lab.formats.messages.collectors import collector_of, pod_of_file, unwrapped
+from foundation_lab.formats.messages.collectors import (
+    Collector,
+    collector_of,
+    pod_of_file,
+    unwrapped,
+)
 from foundation_lab.formats.messages.continuations import INSIDE_TRACEBACK, joined
 from foundation_lab.formats.messages.line_times import completed
 from foundation_lab.formats.messages.records import MESSAGES, read_records
 from foundation_lab.formats.messages.sources import with_service, writer_headings
+from foundation_lab.formats.options import Options
 from foundation_lab.formats.tabular.columns import HEADINGS
 from foundation_lab.recording.texts.headers import headers_of
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-    from pathlib import Path
-
-    from foundation_lab.formats.contents import Contents
-    from foundation_lab.formats.logs.layouts.compiling import LineFormat
-    from foundation_lab.formats.messages.collectors import Collector
-    from foundation_lab.formats.options import Options
 
 _LEAST_SHARE: Final = 0.2
 """The share of lines with a header that makes a log; banners and dumps of data have none."""

@@ -8,17 +8,20 @@ CloudWatch Logs.
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial, reduce
 from operator import and_, or_
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
 
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
-from foundation_lab.formats.contents import name_of
+from foundation_lab.formats.contents import Contents, name_of
 from foundation_lab.formats.logs.application_calls import OF_APPLICATIONS, recognise_application
 from foundation_lab.formats.logs.json_columns import JsonColumns
+from foundation_lab.formats.logs.layouts.compiling import LineFormat
 from foundation_lab.formats.logs.lines import LINE, table_of
 from foundation_lab.formats.logs.logfmt import ENDS_WITH_PAIRS, columns_of_pairs, logfmt_columns
 from foundation_lab.formats.logs.text_logs import (
@@ -35,7 +38,7 @@ from foundation_lab.formats.messages.records import (
     whole_records,
 )
 from foundation_lab.formats.messages.sources import SOURCE_HEADINGS, pod_heading, with_service
-from foundation_lab.formats.options import NO_COLUMN
+from foundation_lab.formats.options import NO_COLUMN, Options
 from foundation_lab.formats.tabular.call_tables import (
     read_call_table,
     without_gaps,
@@ -44,15 +47,7 @@ from foundation_lab.formats.tabular.columns import HEADINGS, KNOWN, TIMES, choos
 from foundation_lab.formats.tabular.dialects import TABLE, Dialect, dialect_of
 from foundation_lab.formats.tabular.further_columns import further_heading, further_headings
 from foundation_lab.tables.agreement import from_earlier, with_all_columns
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from pathlib import Path
-
-    from foundation_lab.formats.contents import Contents
-    from foundation_lab.formats.logs.layouts.compiling import LineFormat
-    from foundation_lab.formats.options import Options
-    from foundation_lab.tables.table import Table
+from foundation_lab.tables.table import Table
 
 _JSON: Final = Dialect("log in JSON", side=None)
 _LOGFMT: Final = Dialect("log in logfmt", side=None)

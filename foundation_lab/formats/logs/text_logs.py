@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Final
 
 import polars as pl
 
@@ -10,6 +12,7 @@ from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.logs.appended_fields import check_statuses, find_duration
 from foundation_lab.formats.logs.appended_labels import add_labels
+from foundation_lab.formats.logs.layouts.compiling import LineFormat
 from foundation_lab.formats.logs.layouts.explaining import (
     GIVE_FORMAT,
     HAS_DURATION,
@@ -22,18 +25,12 @@ from foundation_lab.formats.logs.lines import LINE, skip_lines, table_of
 from foundation_lab.formats.logs.logfmt import ENDS_WITH_PAIRS
 from foundation_lab.formats.logs.start_or_end import StartOrEnd
 from foundation_lab.formats.messages.line_times import completed
+from foundation_lab.formats.options import Options
 from foundation_lab.formats.tabular.call_tables import read_call_table
 from foundation_lab.formats.tabular.columns import choose
 from foundation_lab.formats.tabular.further_columns import further_heading, further_headings
 from foundation_lab.recording.texts.headers import headers_of
 from foundation_lab.tables.agreement import deciding_lines
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-    from pathlib import Path
-
-    from foundation_lab.formats.logs.layouts.compiling import LineFormat
-    from foundation_lab.formats.options import Options
 
 LOGGED: Final = "time of the record"
 """The column with the time that a collector or a log in JSON has beside a line."""

@@ -5,21 +5,18 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 from itertools import pairwise, takewhile
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
 
 import polars as pl
 
+from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.logs.lines import LINE, read_lines, skip_lines, table_of
 from foundation_lab.formats.logs.start_or_end import StartOrEnd
+from foundation_lab.formats.options import Options
 from foundation_lab.formats.tabular.call_tables import read_call_table
 from foundation_lab.formats.tabular.columns import choose
 from foundation_lab.formats.tabular.dialects import W3C, Dialect
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from foundation_lab.formats.contents import Contents
-    from foundation_lab.formats.options import Options
 
 FIELDS: Final = r"(?i)^#\s?fields[:\t]"
 

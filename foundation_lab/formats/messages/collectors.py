@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final, NamedTuple
+from pathlib import Path
+from typing import Final, NamedTuple
 
 import polars as pl
 
 from foundation_lab.recording.texts.headers import CLOCK, MONTHS
 from foundation_lab.recording.texts.levels import severity
-
-if TYPE_CHECKING:
-    from pathlib import Path
 
 
 class Collector(NamedTuple):

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Sequence
+from typing import Final
 
 import polars as pl
 
 from foundation_lab.recording.texts.headers import headers_of
 from foundation_lab.recording.texts.levels import severity
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 _EXCEPTION: Final = r"(?:[[:word:]$]+\.)*(?:[A-Z][[:word:]$]*)?(?:Error|Exception|Throwable)"
 _ANY_CLASS: Final = r"(?:[[:word:]]+\.)*[A-Z][A-Z]*[a-z][[:word:]]*"

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterable
+from typing import Final
 
 import polars as pl
 
 from foundation_lab.formats.tabular.columns import HEADINGS, find
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 _LABELS: Final = tuple(
     f"{labels}.{name}"

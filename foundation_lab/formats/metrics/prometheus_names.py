@@ -6,11 +6,9 @@ They follow its default translation strategy, ``UnderscoreEscapingWithSuffixes``
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
+from typing import Any, Final
 
 _UNITS: Final = {
     "ns": "nanoseconds", "us": "microseconds", "ms": "milliseconds", "s": "seconds",

@@ -7,16 +7,12 @@ out. Without them, rules would see the last value for five more minutes. In an a
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Sequence
+from typing import Final
 
 import numpy as np
 
-from foundation_lab.formats.samples.parts import UNNAMED
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.formats.samples.parts import Part, Times
+from foundation_lab.formats.samples.parts import UNNAMED, Part, Times
 
 LOOKBACK: Final = 300 * 10**9
 """The nanoseconds for which Prometheus uses a sample that no marker follows."""

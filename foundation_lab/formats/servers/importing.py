@@ -5,16 +5,18 @@ from __future__ import annotations
 import os
 import re
 import shutil
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import msgspec
 
 from foundation_lab.errors import InvalidFile, TooLarge, UnknownName
 from foundation_lab.formats.assembly.description import LISTED, totals
 from foundation_lab.formats.assembly.samples import recording_of_samples
-from foundation_lab.formats.samples.parts import UNNAMED, Source, pairs_of
+from foundation_lab.formats.contents import Contents
+from foundation_lab.formats.samples.parts import UNNAMED, Pairs, Source, pairs_of
 from foundation_lab.formats.schema import iso
 from foundation_lab.formats.servers.connection import (
     Connection,
@@ -24,18 +26,12 @@ from foundation_lab.formats.servers.connection import (
     address_of,
 )
 from foundation_lab.formats.servers.jaeger import Jaeger
+from foundation_lab.formats.servers.period import Period
 from foundation_lab.formats.servers.prometheus import Prometheus
 from foundation_lab.output.memory import free_bytes
 from foundation_lab.output.progress import Progress
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.secrets import without_secrets
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from foundation_lab.formats.contents import Contents
-    from foundation_lab.formats.samples.parts import Pairs
-    from foundation_lab.formats.servers.period import Period
-    from foundation_lab.recording.recording import Recording
 
 _PER_SAMPLE: Final = 250
 """The bytes of memory for a sample until it is saved."""

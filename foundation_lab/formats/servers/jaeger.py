@@ -13,19 +13,15 @@ and does not say whether its answer was cut. That happens in two ways:
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Generator, Iterator, Sequence
 from itertools import chain, pairwise
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.formats.schema import iso
-from foundation_lab.formats.servers.connection import Refused, RequestFailed, TooMuch
+from foundation_lab.formats.servers.connection import Connection, Refused, RequestFailed, TooMuch
 from foundation_lab.formats.servers.jaeger_apis import Query, api_of
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Generator, Iterator, Sequence
-
-    from foundation_lab.formats.servers.connection import Connection
-    from foundation_lab.formats.servers.period import Period
+from foundation_lab.formats.servers.period import Period
 
 LIMIT: Final = 1000
 """The traces in one answer; about 6 MB if each has ten spans."""

@@ -6,19 +6,15 @@ Sources: ``query_service.proto`` of api_v3, and the HTTP gateway in Jaeger 1.31,
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from collections.abc import Iterator
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
 from foundation_lab.formats.otlp_values import Attributes, plain
 from foundation_lab.formats.schema import iso
-from foundation_lab.formats.servers.connection import Denied, Refused
+from foundation_lab.formats.servers.connection import Connection, Denied, Refused
 from foundation_lab.formats.servers.period import now
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.formats.servers.connection import Connection
 
 
 class Query(NamedTuple):

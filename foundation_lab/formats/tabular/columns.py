@@ -7,16 +7,12 @@ first, then those of a known tool, then the usual ones.
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final
 
 from foundation_lab.formats.options import NO_COLUMN
-from foundation_lab.formats.tabular.dialects import DIALECTS, TABLE
+from foundation_lab.formats.tabular.dialects import DIALECTS, TABLE, Dialect
 from foundation_lab.tables.layout import plain
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-
-    from foundation_lab.formats.tabular.dialects import Dialect
 
 _DURATIONS = tuple(
     f"{name}{unit}"

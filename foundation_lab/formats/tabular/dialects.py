@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+from collections.abc import Iterable
+from typing import Final, Literal, NamedTuple
 
 from foundation_lab.tables.layout import plain
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 
 class Dialect(NamedTuple):

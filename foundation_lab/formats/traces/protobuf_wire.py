@@ -5,10 +5,8 @@ Source: "Encoding" in the documentation of Protocol Buffers.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
+from collections.abc import Iterator
+from typing import Any, Final
 
 # How a value is encoded, which the lowest three bits of its tag say.
 _VARINT: Final = 0

@@ -6,10 +6,12 @@ converted only when all its spans were read, which may lie anywhere in the file.
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from functools import lru_cache, partial
 from itertools import compress, islice
 from operator import eq
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from pathlib import Path
+from typing import Any, Final, TypeVar
 
 import msgspec
 import numpy as np
@@ -18,6 +20,7 @@ import polars as pl
 from foundation_lab.formats.contents import Contents
 from foundation_lab.formats.documents import streamed_documents
 from foundation_lab.formats.otlp_values import identifier, identifiers
+from foundation_lab.formats.selection import Selection
 from foundation_lab.formats.traces.spans import (
     AT_ONCE,
     PROCESSES,
@@ -26,12 +29,6 @@ from foundation_lab.formats.traces.spans import (
     Spans,
     exception_in,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-    from pathlib import Path
-
-    from foundation_lab.formats.selection import Selection
 
 _Item = TypeVar("_Item")
 

@@ -16,10 +16,11 @@ steps of learning need to know about holds only when they write them.
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping
 from heapq import heappop, heappush
 from itertools import compress, starmap, zip_longest
 from operator import attrgetter
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import numpy as np
 from msgspec.structs import replace
@@ -29,19 +30,14 @@ from foundation_lab.learning.groups import column, group_by, number_labels
 from foundation_lab.learning.limits.ceilings import (
     FEWEST_WAITS,
     Ceiling,
+    Numbers,
     find_ceiling_behind_senders,
     quickest,
 )
 from foundation_lab.learning.limits.instances import chain_queues, find_instances
 from foundation_lab.learning.limits.workers import Sender, has_workers, network_time
 from foundation_lab.learning.policies import group_attempts
-from foundation_lab.recording.traces.requests import TOLERANCE, valid_name
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
-
-    from foundation_lab.learning.limits.ceilings import Numbers
-    from foundation_lab.recording.traces.requests import Request
+from foundation_lab.recording.traces.requests import TOLERANCE, Request, valid_name
 
 _MORE_WAITS: Final = 1.2
 """A caller's pool must explain this many times the waits that its callees' workers do. With one

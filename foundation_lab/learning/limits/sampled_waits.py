@@ -12,12 +12,13 @@ quickest such time. What a sample hides is the cause. So this module asks two qu
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import numpy as np
 
 from foundation_lab.learning.groups import column
-from foundation_lab.learning.limits.instances import chain_queues
+from foundation_lab.learning.limits.ceilings import Numbers
+from foundation_lab.learning.limits.instances import Instances, chain_queues
 from foundation_lab.learning.limits.sampling import count_siblings, mean_waits
 from foundation_lab.learning.limits.visits import Visits
 from foundation_lab.learning.limits.workers import (
@@ -26,11 +27,7 @@ from foundation_lab.learning.limits.workers import (
     measure_delays,
     scale_to_instances,
 )
-
-if TYPE_CHECKING:
-    from foundation_lab.learning.limits.ceilings import Numbers
-    from foundation_lab.learning.limits.instances import Instances
-    from foundation_lab.recording.traces.requests import Request
+from foundation_lab.recording.traces.requests import Request
 
 NOTICEABLE: Final = 0.1
 """A delay below this share of the mean time of service is the noise of a network."""

@@ -19,19 +19,16 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 from heapq import heappop, heappush
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import numpy as np
 
+from foundation_lab.learning.limits.ceilings import Numbers
 from foundation_lab.learning.limits.histograms import choose_edges, fit_shares
-from foundation_lab.learning.limits.instances import chain_queues
+from foundation_lab.learning.limits.instances import Instances, chain_queues
 from foundation_lab.learning.limits.visits import GOLDEN, Visits, maximise
 from foundation_lab.learning.limits.workers import Queueing, Workers, scale_to_instances
-
-if TYPE_CHECKING:
-    from foundation_lab.learning.limits.ceilings import Numbers
-    from foundation_lab.learning.limits.instances import Instances
-    from foundation_lab.recording.traces.requests import Request
+from foundation_lab.recording.traces.requests import Request
 
 # -- The load
 

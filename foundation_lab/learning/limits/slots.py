@@ -8,11 +8,12 @@ still have limited themselves with a semaphore, which has the same effect.
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import numpy as np
 
 from foundation_lab.learning.groups import group_by
+from foundation_lab.learning.limits.ceilings import Numbers
 from foundation_lab.learning.limits.contention import slow_each_other
 from foundation_lab.learning.limits.holds import find_senders
 from foundation_lab.learning.limits.instances import find_instances
@@ -23,10 +24,7 @@ from foundation_lab.learning.limits.workers import (
     Workers,
     find_queueing_behind_callers,
 )
-
-if TYPE_CHECKING:
-    from foundation_lab.learning.limits.ceilings import Numbers
-    from foundation_lab.recording.traces.requests import Request
+from foundation_lab.recording.traces.requests import Request
 
 _OVERTAKING: Final = math.log(1 / 50)
 """The log-likelihood of a call that overtakes others. That does not rule a limit out, since a span

@@ -11,20 +11,16 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
+from collections.abc import Callable
 from functools import cache
 from heapq import heappushpop
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import numpy as np
 
 from foundation_lab.learning.groups import column, number_labels
 from foundation_lab.learning.limits.ceilings import LONG_AGO, Numbers
-from foundation_lab.recording.traces.requests import TOLERANCE
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from foundation_lab.recording.traces.requests import Request
+from foundation_lab.recording.traces.requests import TOLERANCE, Request
 
 GOLDEN: Final = (math.sqrt(5) - 1) / 2
 """Multiples of this number, modulo 1, fill the unit interval evenly without a random seed."""

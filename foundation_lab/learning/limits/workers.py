@@ -18,28 +18,25 @@ A change must keep three things:
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping
 from itertools import compress
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 import msgspec
 import numpy as np
 
 from foundation_lab.learning.groups import column, number_labels
 from foundation_lab.learning.limits.ceilings import (
+    Ceiling,
+    Numbers,
     find_ceiling_at_entry,
     find_ceiling_behind_senders,
     quickest,
 )
 from foundation_lab.learning.limits.contention import slow_each_other
-from foundation_lab.learning.limits.instances import chain_queues
+from foundation_lab.learning.limits.instances import Instances, chain_queues
 from foundation_lab.learning.limits.visits import Visits, maximise
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from foundation_lab.learning.limits.ceilings import Ceiling, Numbers
-    from foundation_lab.learning.limits.instances import Instances
-    from foundation_lab.recording.traces.requests import Request
+from foundation_lab.recording.traces.requests import Request
 
 EVIDENCE: Final = 8.0
 """The logarithm of the likelihood ratio from which a queue counts as shown: about 3,000 to 1.

@@ -12,19 +12,16 @@ from __future__ import annotations
 
 import math
 from heapq import heapreplace
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import numpy as np
 
 from foundation_lab.learning.groups import column
+from foundation_lab.learning.limits.ceilings import Numbers
 from foundation_lab.learning.limits.sampled_waits import NOTICEABLE
+from foundation_lab.learning.limits.workers import Workers
 from foundation_lab.learning.load.arrivals import estimate_rates
-from foundation_lab.recording.traces.requests import NANO
-
-if TYPE_CHECKING:
-    from foundation_lab.learning.limits.ceilings import Numbers
-    from foundation_lab.learning.limits.workers import Workers
-    from foundation_lab.recording.traces.requests import Request
+from foundation_lab.recording.traces.requests import NANO, Request
 
 _MAX_INTERVALS: Final = 500
 """Limits the length of each workload's counts in the scenario file."""

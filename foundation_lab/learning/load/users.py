@@ -84,11 +84,10 @@ def fit_users(number: int, requests: pl.DataFrame, seconds: float) -> Users:
     lengths = (requests["end"] - requests["start"]).to_numpy()
     waiting = float(lengths.sum(dtype=float)) * NANO / seconds
     if round(waiting) > number:
-        message = (
+        raise InvalidRecording(
             f"users={number}, but {waiting:.1f} requests were in progress on average, and a user "
             "waits for one at a time; give the number of users of the load test"
         )
-        raise InvalidRecording(message)
     think_time = (number - waiting) * seconds / len(requests)
     counts = requests.group_by("target", maintain_order=True).len()
     shares = {target: count / len(requests) for target, count in counts.iter_rows()}

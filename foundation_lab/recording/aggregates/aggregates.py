@@ -169,8 +169,7 @@ class Aggregates:
             ValueError: `q` is not from 0 to 1.
         """
         if not 0 <= q <= 1:
-            message = f"q={q!r} is outside 0 to 1; write the 99th percentile as 0.99"
-            raise ValueError(message)
+            raise ValueError(f"q={q!r} is outside 0 to 1; write the 99th percentile as 0.99")
         return _quantile(*merged(self._measured(event, field, service)), q)
 
     def latency(self, client: str | None = None) -> dict[str, float | None]:

@@ -19,24 +19,20 @@ integers in the units of `Moments`. ``3p1126`` is 3 followed by 1126 binary zero
 from __future__ import annotations
 
 import hashlib
-from typing import TYPE_CHECKING, Any, Final
+from pathlib import Path
+from typing import Any, Final
 
 import msgspec
 import numpy as np
 
 from foundation_lab.errors import InvalidRecording, too_deep
+from foundation_lab.output.reservation import Output
 from foundation_lab.recording.aggregates.moments import Moments
 from foundation_lab.recording.aggregates.sketch import Sketch
-from foundation_lab.recording.aggregates.tally import SUCCESSFUL
+from foundation_lab.recording.aggregates.tally import SUCCESSFUL, Group, Kind, Tally
 from foundation_lab.recording.schema import Facts
 from foundation_lab.recording.storage.parquet_folder import require_version
 from foundation_lab.telemetry.events.request import Finished
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from foundation_lab.output.reservation import Output
-    from foundation_lab.recording.aggregates.tally import Group, Kind, Tally
 
 FORMAT_VERSION: Final = 2
 """Incremented when the content of the file changes."""
@@ -159,11 +155,10 @@ def read(source: Path) -> Summaries:
     except RecursionError:
         raise InvalidRecording(f"{source}: not the aggregates of a run: {too_deep()}") from None
     except (ValueError, OverflowError) as error:  # includes msgspec's errors
-        message = (
+        raise InvalidRecording(
             f"{source}: not the aggregates of a run ({error}); was the file cut short, or is it "
             "another? Give what Aggregates.save wrote"
-        )
-        raise InvalidRecording(message) from error
+        ) from error
     _require_digest(source, digest_of(summaries.events), summaries.digest)
     if summaries.format_version == 1:
         return _from_version_1(summaries)
@@ -173,11 +168,10 @@ def read(source: Path) -> Summaries:
 
 def _require_digest(source: Path, found: str, stated: str) -> None:
     if found != stated:
-        message = (
+        raise InvalidRecording(
             f"{source}: the content has digest {found}, but the file says {stated}; it was changed "
             "after it was saved, so save it again from its run"
         )
-        raise InvalidRecording(message)
 
 
 def _from_version_1(summaries: Summaries) -> Summaries:
@@ -223,8 +217,7 @@ def _from_plain(kind: type, plain: Any) -> Any:
         return Moments(count, float(low), float(high), _integer(total), _integer(squares))
     places, counts = msgspec.convert(plain, tuple[list[int], list[int]])
     if len(places) != len(counts):
-        message = f"a sketch has {len(places)} places, but {len(counts)} counts"
-        raise ValueError(message)
+        raise ValueError(f"a sketch has {len(places)} places, but {len(counts)} counts")
     return Sketch(np.array(places, dtype=np.int64), np.array(counts, dtype=np.int64))
 
 
@@ -240,6 +233,5 @@ def _text(integer: int) -> str:
 def _integer(text: str) -> int:
     digits, _, zeros = text.partition("p")
     if int(zeros) > _MAX_ZEROS:
-        message = f"{text} is not an exact sum"
-        raise ValueError(message)
+        raise ValueError(f"{text} is not an exact sum")
     return int(digits, 16) << int(zeros)

@@ -54,8 +54,7 @@ class Samples(ABC):
 
     def __init__(self, every: float, keep: int | None = None) -> None:
         if not 0 < every < float("inf"):
-            message = f"every={every!r}; give the seconds between two samples, above 0"
-            raise ValueError(message)
+            raise ValueError(f"every={every!r}; give the seconds between two samples, above 0")
         if keep is not None and keep < 2:
             message = f"{keep} samples of each series are too few for any rate; keep 2 or more"
             raise ValueError(message)
@@ -77,11 +76,10 @@ class Samples(ABC):
             return known
         for track in self.tracks.values():
             if track.exposed.keys() & set(whole.names):
-                message = (
+                raise ValueError(
                     f"{metric.name!r} is declared twice: as {track.metric!r} and as {whole!r}; "
                     "rename one"
                 )
-                raise ValueError(message)
         track = track_of(whole, self.every, self._keep)
         self._add(track)
         self.tracks[type(metric), metric.name] = track
@@ -194,8 +192,7 @@ class Samples(ABC):
             metric = self._named(metric)
         track = self.declare(metric)
         if not isinstance(track, HistogramTrack | SummaryTrack):
-            message = f"{metric.name!r} is a {type(metric).__name__}; declare a Histogram"
-            raise TypeError(message)
+            raise TypeError(f"{metric.name!r} is a {type(metric).__name__}; declare a Histogram")
         self._update()
         exposed = next(iter(track.exposed.values()))
         chosen = {row // exposed.rows for row, _, _ in _rows(track, exposed, metric.selected)}

@@ -242,11 +242,10 @@ class CounterTrack(Track[Counter]):
         if (period.values < 0).any():
             place = int(np.argmax(period.values < 0))
             tick = (int(period.columns[place]) + period.first) * self._every
-            message = (
+            raise ValueError(
                 f"counter {self.metric.name!r} was given {period.values[place]:g} in the "
                 f"{self._every:g} s before {tick:g} s, but a counter never falls; declare a Gauge"
             )
-            raise ValueError(message)
         (total,) = self.exposed.values()
         self._add(total, period)
 

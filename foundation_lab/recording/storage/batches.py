@@ -2,18 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Generator, Iterable, Iterator
 from itertools import chain
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 import polars as pl
 
-from foundation_lab.recording.storage.parts import MemoryPart, stamped
-
-if TYPE_CHECKING:
-    from collections.abc import Generator, Iterable, Iterator
-    from pathlib import Path
-
-    from foundation_lab.recording.storage.parts import Part
+from foundation_lab.recording.storage.parts import MemoryPart, Part, stamped
 
 ROWS = 131_072
 """The number of rows in a batch, and in a row group of a Parquet file."""

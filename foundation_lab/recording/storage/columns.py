@@ -10,14 +10,12 @@ from __future__ import annotations
 import json
 import math
 import struct
+from collections.abc import Sequence
 from numbers import Integral, Real
-from typing import TYPE_CHECKING, Any, Final, get_args, get_origin
+from typing import Any, Final, get_args, get_origin
 
 from foundation_lab._core import accelerated
 from foundation_lab.errors import FoundationLabError
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 NO_CODE: Final = 2**32 - 1
 NO_FLAG: Final = -1
@@ -43,8 +41,7 @@ class Codebook(dict[str, int]):
             UnicodeEncodeError: `text` contains a lone surrogate, which cannot be written to a file.
         """
         if not isinstance(text, str):
-            message = f"{text!r} is not a string"
-            raise TypeError(message)
+            raise TypeError(f"{text!r} is not a string")
         plain = str.__str__(text)  # for an enumeration its value, not its name
         plain.encode()
         code = len(self.texts)
@@ -145,8 +142,7 @@ class Column:
         if kind in _TEXTS:
             values, place, width = list(map(_TEXTS[kind], values[place::width])), 0, 1
         elif kind == "bool" and not _FLAGS.issuperset(values[place::width]):
-            message = "a flag is True or False"
-            raise TypeError(message)
+            raise TypeError("a flag is True or False")
         null = NULLS.get(kind, NO_CODE) if self.optional else None
         self.values.extend(values, place, width, null, None if kind in NULLS else self._codebook)
 
@@ -249,8 +245,7 @@ def kind_of(annotation: Any) -> str:
     """Return the column kind for a Python type; raise `TypeError` if no column supports it."""
     kind = _KINDS.get(get_origin(annotation) or annotation)
     if kind is None or (kind == "list" and get_args(annotation) != (str, ...)):
-        message = f"no column holds values of type {annotation!r}; use {', '.join(_NAMES)}"
-        raise TypeError(message)
+        raise TypeError(f"no column holds values of type {annotation!r}; use {', '.join(_NAMES)}")
     return kind
 
 
@@ -300,8 +295,7 @@ def _plain(value: Any) -> Any:
         return int(value) if isinstance(value, Integral) else float(value)
     text = str(value)
     if " at 0x" in text:
-        message = f"{text} would be recorded by its address, which differs in every run"
-        raise TypeError(message)
+        raise TypeError(f"{text} would be recorded by its address, which differs in every run")
     return text
 
 
@@ -315,8 +309,7 @@ def _list_text(value: Any) -> str | None:
     if value is None or isinstance(value, Frozen):
         return value
     if not isinstance(value, tuple | list) or not all(isinstance(item, str) for item in value):
-        message = "give a tuple of strings"
-        raise TypeError(message)
+        raise TypeError("give a tuple of strings")
     return canonical_json(value)
 
 

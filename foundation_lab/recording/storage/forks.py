@@ -41,9 +41,8 @@ if hasattr(os, "register_at_fork"):
 def require_threads() -> None:
     """Raise `RuntimeError` if this process was forked after polars had started its threads."""
     if _FORK.lost_threads:
-        message = (
+        raise RuntimeError(
             "no frame can be computed in this process: it was forked when polars had started its "
             "threads, which are missing here. Start processes afresh, with ProcessPoolExecutor("
             "mp_context=multiprocessing.get_context('spawn')) or with loky"
         )
-        raise RuntimeError(message)

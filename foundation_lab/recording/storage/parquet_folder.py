@@ -104,8 +104,7 @@ def read_manifest(folder: Path) -> Manifest:
     if not folder.is_dir():
         remove_abandoned(folder.parent)  # restores a folder that a killed process was replacing
     if not folder.is_dir():
-        message = f"{folder}: no such recording; give the folder that a run wrote"
-        raise InvalidRecording(message)
+        raise InvalidRecording(f"{folder}: no such recording; give the folder that a run wrote")
     if not path.is_file():
         message = f"{folder}: no {MANIFEST}; this is not a recording, or it was cut short"
         raise InvalidRecording(message)
@@ -127,11 +126,10 @@ def require_version(path: Path, text: bytes, newest: int) -> None:
     """Raise `InvalidRecording` if the JSON text of a file has a newer ``format_version``."""
     version = msgspec.json.decode(text, type=_Version).format_version
     if version > newest:
-        message = (
+        raise InvalidRecording(
             f"{path}: format_version is {version}, and this version of foundation-lab reads up "
             f"to {newest}; upgrade foundation-lab to read it"
         )
-        raise InvalidRecording(message)
 
 
 def versions() -> dict[str, str]:
@@ -198,8 +196,7 @@ def _version(package: str) -> str:
 
 def _check_rows(path: Path, rows: int, columns: dict[str, pl.DataType]) -> None:
     if not path.is_file():
-        message = f"{path}: missing; the recording was cut short"
-        raise InvalidRecording(message)
+        raise InvalidRecording(f"{path}: missing; the recording was cut short")
     try:
         frame = scan(path)
         found = frame.select(pl.len()).collect().item()
@@ -209,8 +206,7 @@ def _check_rows(path: Path, rows: int, columns: dict[str, pl.DataType]) -> None:
         raise InvalidRecording(message) from error
     wrong = [name for name, dtype in columns.items() if schema.get(name) != dtype]
     if wrong:
-        message = f"{path}: column {wrong[0]!r} is missing or of the wrong type"
-        raise InvalidRecording(message)
+        raise InvalidRecording(f"{path}: column {wrong[0]!r} is missing or of the wrong type")
     if found != rows:
         message = f"{path}: {found} rows, but the manifest says {rows}; the recording was cut short"
         raise InvalidRecording(message)
@@ -274,11 +270,10 @@ class Integrity:
         except InvalidRecording:
             return  # the caller names the file that it needs
         if digest != self._digest:
-            message = (
+            raise InvalidRecording(
                 f"{self._folder}: another run was saved in this folder after the recording was "
                 f"loaded; load the new one with Recording.load({str(self._folder)!r})"
             )
-            raise InvalidRecording(message)
 
     def _require_digest(self, path: Path, verify: Callable[[], None]) -> None:
         suspect = self._folder if self._expected[path] is None else path

@@ -205,6 +205,5 @@ def table_path(folder: Path, name: str) -> Path:
         InvalidRecording: The name would lead to a path outside of the folder.
     """
     if not name or name.startswith(".") or any(c in name for c in "/\\\0:"):
-        message = f"{folder}: {name!r} is not an event name; the manifest was changed"
-        raise InvalidRecording(message)
+        raise InvalidRecording(f"{folder}: {name!r} is not an event name; the manifest was changed")
     return folder / "events" / f"{name}.parquet"

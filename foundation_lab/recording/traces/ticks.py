@@ -10,15 +10,12 @@ removes these overlaps, which is always less than a tick. Durations do not chang
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import numpy as np
 import polars as pl
 
-from foundation_lab.recording.traces.trees import NO_ROW
-
-if TYPE_CHECKING:
-    from foundation_lab.recording.traces.trees import Numbers
+from foundation_lab.recording.traces.trees import NO_ROW, Numbers
 
 NANO: Final = 1e-9
 """Times are compared as whole nanoseconds."""

@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from foundation_lab.analytics.changes.private import for_pages
+from foundation_lab.analytics.changes.result import Changes
 from foundation_lab.analytics.changes.verdict import verdict
 from foundation_lab.reporting.cells import without_advice
 from foundation_lab.reporting.of_results.change_plots import changes
 from foundation_lab.reporting.picture.page import picture
 from foundation_lab.reporting.tables import table_of
 from foundation_lab.reporting.views.view import Opening, View
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.changes.result import Changes
 
 
 def comparison(result: Changes, title: str = "What changed?") -> View:

@@ -2,19 +2,29 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import numpy as np
 
 from foundation_lab.recording.overview import sample_text
-from foundation_lab.reporting.drawing.chart import USUAL_MARGINS, Axis, Chart, Margins, Panel
+from foundation_lab.reporting.drawing.chart import (
+    USUAL_MARGINS,
+    Arrangement,
+    Axis,
+    Chart,
+    Margins,
+    Panel,
+)
 from foundation_lab.reporting.drawing.incidents import alerts_of, faults_of
 from foundation_lab.reporting.drawing.marks import (
     Bars,
+    Guide,
     Heat,
     Label,
     Line,
+    Mark,
     Marker,
     Position,
     Series,
@@ -25,12 +35,6 @@ from foundation_lab.reporting.drawing.thinning import thinned
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.palette import SOFT
 from foundation_lab.reporting.units import count_text
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.reporting.drawing.chart import Arrangement
-    from foundation_lab.reporting.drawing.marks import Guide, Mark
 
 MAX_POINTS: Final = 2_000
 """The largest number of points in a mark: about two for each pixel of a chart's width."""

@@ -10,13 +10,11 @@ at the end. The work grows with the arrows times the layers, so maps limit their
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from itertools import accumulate, pairwise
 from statistics import fmean
-from typing import TYPE_CHECKING, Final, Generic, NamedTuple, TypeAlias, TypeVar
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping
+from typing import Final, Generic, NamedTuple, TypeAlias, TypeVar
 
 Node = TypeVar("Node")
 Point: TypeAlias = tuple[float, float]

@@ -3,14 +3,21 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar, assert_never
+from typing import Any, Final, TypeAlias, TypeVar, assert_never
 
 import numpy as np
 
-from foundation_lab.reporting.drawing.marks import Band, Bars, Heat, Intervals, Line, Marker, Points
-
-if TYPE_CHECKING:
-    from foundation_lab.reporting.drawing.marks import Mark, Values
+from foundation_lab.reporting.drawing.marks import (
+    Band,
+    Bars,
+    Heat,
+    Intervals,
+    Line,
+    Mark,
+    Marker,
+    Points,
+    Values,
+)
 
 Indices: TypeAlias = np.ndarray[Any, Any]
 LineOrPoints = TypeVar("LineOrPoints", Line, Points)

@@ -4,21 +4,18 @@ from __future__ import annotations
 
 import sys
 import warnings
+from collections.abc import Callable
 from functools import wraps
 from inspect import signature
-from typing import TYPE_CHECKING, Any, Final, ParamSpec
+from typing import Any, Final, ParamSpec
 
 import plotly.graph_objects as go
 
+from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.figures.reading import from_plotly
 from foundation_lab.reporting.figures.theme import notebook_style
 from foundation_lab.reporting.figures.writing import to_plotly
 from foundation_lab.reporting.picture.page import picture
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from foundation_lab.reporting.drawing.chart import Chart
 
 Arguments = ParamSpec("Arguments")
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import html
 import math
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, assert_never
+from collections.abc import Sequence
+from typing import Any, Final, TypeAlias, assert_never
 
 import numpy as np
 
-from foundation_lab.reporting.drawing.chart import USUAL_MARGINS
+from foundation_lab.reporting.drawing.chart import USUAL_MARGINS, Axis, Chart, Panel
 from foundation_lab.reporting.drawing.incidents import with_incidents_drawn
 from foundation_lab.reporting.drawing.marks import (
     Arrow,
@@ -16,29 +17,22 @@ from foundation_lab.reporting.drawing.marks import (
     Bars,
     Box,
     Heat,
+    Intervals,
     Label,
     Line,
+    Mark,
+    Marker,
     Points,
+    Position,
     Rule,
+    Series,
     Share,
     Steps,
+    Value,
+    Values,
 )
 from foundation_lab.reporting.drawing.texts import LONGEST_NAME, shortened
 from foundation_lab.reporting.palette import BLACK, GRID, SOFT
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.reporting.drawing.chart import Axis, Chart, Panel
-    from foundation_lab.reporting.drawing.marks import (
-        Intervals,
-        Mark,
-        Marker,
-        Position,
-        Series,
-        Value,
-        Values,
-    )
 
 Attributes: TypeAlias = dict[str, Any]
 

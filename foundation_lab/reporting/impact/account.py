@@ -2,25 +2,21 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+import polars as pl
 
 from foundation_lab.errors import InvalidRecording
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import Work
+from foundation_lab.reporting.impact.effect import Effect
 from foundation_lab.reporting.impact.excess import rows_of
-from foundation_lab.reporting.impact.faults import faults_by_time
+from foundation_lab.reporting.impact.faults import InjectedFault, faults_by_time
 from foundation_lab.reporting.impact.measuring import effects_on
 from foundation_lab.reporting.impact.periods import compared_periods, figures_during
 from foundation_lab.reporting.impact.sentences import sentence
 from foundation_lab.reporting.impact.twins import model_for_twins
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    import polars as pl
-
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.recording.work.kinds import Work
-    from foundation_lab.reporting.impact.effect import Effect
-    from foundation_lab.reporting.impact.faults import InjectedFault
 
 MOST_REPEATED_EVENTS: Final = 1_000_000
 """The events of a run times its faults, up to which it is repeated; that takes a few seconds."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterator
 
 import polars as pl
 
@@ -21,15 +21,10 @@ from foundation_lab.recording.work.own_events import own_work_of
 from foundation_lab.reporting.impact.amplifiers import amplifiers
 from foundation_lab.reporting.impact.effect import Comparison, Effect
 from foundation_lab.reporting.impact.excess import are_equal, excess_of, rows_of
-from foundation_lab.reporting.impact.faults import fault_of
+from foundation_lab.reporting.impact.faults import InjectedFault, fault_of
 from foundation_lab.reporting.impact.result import Impact
 from foundation_lab.reporting.impact.twins import model_for_twins, twin_without
 from foundation_lab.reporting.summary.spans import fault_spans
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.reporting.impact.faults import InjectedFault
 
 
 @explains_keywords

@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import polars as pl
 
 from foundation_lab.analytics.display import Redirecting, as_sentence
-from foundation_lab.reporting.impact.effect import Figures
+from foundation_lab.recording.recording import Recording
+from foundation_lab.reporting.impact.effect import Effect, Figures
 from foundation_lab.reporting.impact.sentences import sentence
-
-if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.impact.effect import Effect
 
 _COLUMNS: Final = {
     "fault": pl.String,

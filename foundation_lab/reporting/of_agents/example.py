@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import msgspec
 
+from foundation_lab.analytics.calls.session_causes import Explanation
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.guessed_in_old_recordings import NO_RESULT
 from foundation_lab.recording.sessions.table import noun_for
 from foundation_lab.recording.texts.secrets import without_secrets
@@ -15,10 +17,6 @@ from foundation_lab.reporting.of_agents.findings import role_of, telling_session
 from foundation_lab.reporting.picture.page import picture
 from foundation_lab.reporting.sequence_diagram import traces_and_layout
 from foundation_lab.reporting.sequence_rows import Row, places_of, rows_of
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.calls.session_causes import Explanation
-    from foundation_lab.recording.recording import Recording
 
 _MOST_EVENTS: Final = 1_000_000
 """Finding the messages of a larger recording would double the time of its report."""

@@ -3,23 +3,25 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.calls.session_causes import absences, ending_text, explain
+from foundation_lab.analytics.calls.session_causes import (
+    Explanation,
+    absences,
+    ending_text,
+    explain,
+)
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import later_ends, noun_for, open_sessions, sessions_of
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.work.kinds import OVERDUE
 from foundation_lab.reporting.of_agents import idle_agents
 from foundation_lab.reporting.of_agents.models import failed_calls
+from foundation_lab.reporting.summary.summary import Summary
 from foundation_lab.reporting.units import count_text, duration_text
 from foundation_lab.telemetry.events import agent, fault
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.calls.session_causes import Explanation
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.summary.summary import Summary
 
 _NAMED: Final = 2
 """The number of reasons for failures that the answer describes."""

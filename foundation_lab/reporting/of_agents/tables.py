@@ -2,23 +2,18 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterable
+from typing import Final
 
 import polars as pl
 
 from foundation_lab.analytics.calls.session_causes import absences
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of
 from foundation_lab.reporting.of_agents.models import token_tables
-from foundation_lab.reporting.summary.description import Column, columns_of
-from foundation_lab.reporting.summary.summary import Protocol
+from foundation_lab.reporting.summary.description import Column, Kind, columns_of
+from foundation_lab.reporting.summary.summary import Protocol, Summary
 from foundation_lab.reporting.tables import Table
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.summary.description import Kind
-    from foundation_lab.reporting.summary.summary import Summary
 
 _OF_PROTOCOLS: Final = (
     "protocol, sessions = started, completed, failed, open = running, p50 = duration.p50, "

@@ -2,28 +2,23 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterator
+from typing import Final
 
 import polars as pl
 
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.recording.calls import OUTCOMES
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import TOO_LATE, noun_for
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
-from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.marks import Bars, Line, Marker, Points
+from foundation_lab.reporting.drawing.chart import Axis, Chart
+from foundation_lab.reporting.drawing.marks import Bars, Dash, Line, Marker, Points
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.of_recordings.comparison import windows_of
 from foundation_lab.reporting.palette import BLUE, GREY, OUTCOME_COLOURS, PINK
 from foundation_lab.reporting.units import duration_text, nice_width, unit_of
 from foundation_lab.telemetry.events.coordination import MessageDropped, MessageSent
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.drawing.marks import Dash
 
 _SESSIONS_PER_WINDOW: Final = 4
 """With fewer, a bar has one outcome or none, and the chart looks like a barcode."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from itertools import cycle
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import polars as pl
 
@@ -12,7 +12,7 @@ from foundation_lab.alerting import Assessment
 from foundation_lab.analytics.frames import Timed, require_result
 from foundation_lab.recording.dataframes import is_frame, to_polars
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
-from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.incidents import FAULT_FILL
 from foundation_lab.reporting.drawing.marks import (
     Arrow,
@@ -21,6 +21,7 @@ from foundation_lab.reporting.drawing.marks import (
     Marker,
     Points,
     Position,
+    Symbol,
     horizontal_rule,
     period,
 )
@@ -33,10 +34,6 @@ from foundation_lab.reporting.palette import (
     SERIES_COLOURS,
 )
 from foundation_lab.reporting.units import number_text, share_text, unit_of
-
-if TYPE_CHECKING:
-    from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.drawing.marks import Symbol
 
 MOST_ALERTS = 2_000
 """The largest number of alerts in a chart; the longest ones are drawn."""

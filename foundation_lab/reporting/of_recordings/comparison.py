@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING
+from collections.abc import Mapping
 
 import polars as pl
 
@@ -12,8 +12,9 @@ from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.overview import sample_text
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
-from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.marks import Line, Marker
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
@@ -21,13 +22,6 @@ from foundation_lab.reporting.palette import SERIES_COLOURS
 from foundation_lab.reporting.summary.measures import QUANTILES
 from foundation_lab.reporting.units import duration_text, unit_of
 from foundation_lab.telemetry import events
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.drawing.chart import Chart
-
 
 MAX_RUNS = len(SERIES_COLOURS)
 """The largest number of runs in a figure: one per colour."""
@@ -72,8 +66,7 @@ def comparison(
         )
     recordings = {name: as_recording(each) for name, each in recordings.items()}
     if not 1 <= len(recordings) <= MAX_RUNS:
-        message = f"{len(recordings)} recordings; give 1 to {MAX_RUNS}"
-        raise ValueError(message)
+        raise ValueError(f"{len(recordings)} recordings; give 1 to {MAX_RUNS}")
     finished = {name: finished_by(each, client) for name, each in recordings.items()}
     if all(frame.is_empty() for frame in finished.values()):
         return empty_chart(title, "No request finished in these recordings.")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import polars as pl
 
@@ -10,8 +10,8 @@ from foundation_lab.analytics import Investigation
 from foundation_lab.analytics.frames import require_result
 from foundation_lab.recording.dates import dates
 from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import Axis, Margins
-from foundation_lab.reporting.drawing.marks import Bars, Line, Marker, Points, period
+from foundation_lab.reporting.drawing.chart import Axis, Chart, Margins
+from foundation_lab.reporting.drawing.marks import Bars, Line, Marker, Points, Symbol, period
 from foundation_lab.reporting.drawing.texts import LONGEST_ROW_NAME, LONGEST_TITLE, shortened
 from foundation_lab.reporting.drawing.timeline import TimeColumn
 from foundation_lab.reporting.palette import (
@@ -24,10 +24,6 @@ from foundation_lab.reporting.palette import (
     translucent,
 )
 from foundation_lab.reporting.units import duration_text, share_text
-
-if TYPE_CHECKING:
-    from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.drawing.marks import Symbol
 
 _MOST_SERVICES: Final = 6
 _MOST_EVENTS: Final = 100

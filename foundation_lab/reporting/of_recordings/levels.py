@@ -2,29 +2,24 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterator, Mapping
+from typing import Final
 
 import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.frames import require_recording
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
-from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.marks import Line, Marker, Steps
+from foundation_lab.reporting.drawing.chart import Axis, Chart
+from foundation_lab.reporting.drawing.marks import Dash, Line, Marker, Steps
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.of_recordings.comparison import windows_of
 from foundation_lab.reporting.palette import SERIES_COLOURS
 from foundation_lab.reporting.units import duration_text
 from foundation_lab.telemetry import events
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.drawing.marks import Dash
-    from foundation_lab.telemetry.event import Event
+from foundation_lab.telemetry.event import Event
 
 MAX_SERVICES: Final = 6
 """The largest number of services in a chart."""

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Collection, Iterator
+from typing import Final
 
 import numpy as np
 import polars as pl
@@ -10,9 +11,10 @@ import polars as pl
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.errors import UnknownName
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
-from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.drawing.marks import Bars, Line, Marker, Steps
+from foundation_lab.reporting.drawing.chart import Axis, Chart
+from foundation_lab.reporting.drawing.marks import Bars, Dash, Line, Marker, Steps
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.of_recordings.comparison import finished_by, windows_of
@@ -31,13 +33,6 @@ from foundation_lab.reporting.summary.spans import (
     waiting_owners,
 )
 from foundation_lab.reporting.units import duration_text, unit_of
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
-
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.drawing.marks import Dash
 
 MAX_POOLS = 4
 """The largest number of pools in a chart."""

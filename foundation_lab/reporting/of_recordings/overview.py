@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+import polars as pl
+
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import Kind
 from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.of_recordings.comparison import windows_of
 from foundation_lab.reporting.of_recordings.line_charts import outcome_bars, percentile_lines
 from foundation_lab.reporting.units import duration_text, window_for
-
-if TYPE_CHECKING:
-    import polars as pl
-
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.recording.work.kinds import Kind
-    from foundation_lab.reporting.drawing.chart import Chart
 
 _PERCENTILES: Final = ("p50", "p99")
 """Those of the key figures."""

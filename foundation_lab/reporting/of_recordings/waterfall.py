@@ -5,7 +5,7 @@ The order, the choice and the names of the calls are those of the waterfalls in 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import polars as pl
 
@@ -14,17 +14,13 @@ from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.recording.traces.attributes import shown_calls
 from foundation_lab.recording.traces.placed import served_calls
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
-from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.marks import Bars
 from foundation_lab.reporting.drawing.texts import call_name
 from foundation_lab.reporting.palette import OUTCOME_COLOURS
-from foundation_lab.reporting.units import duration_text, moment_text, unit_of
+from foundation_lab.reporting.units import Unit, duration_text, moment_text, unit_of
 from foundation_lab.reporting.views.examples import Example, in_tree_order
 from foundation_lab.reporting.views.waterfalls import by_importance
-
-if TYPE_CHECKING:
-    from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.units import Unit
 
 MAX_CALLS = 200
 """The largest number of bars."""

@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import polars as pl
 
+from foundation_lab.analytics.display import About
 from foundation_lab.analytics.frames import holds_seconds
 from foundation_lab.analytics.subjects import measures_of
 from foundation_lab.recording.work.kinds import kind_of_rows
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.analytics.display import About
 
 _ADDING: Final = {
     "is_start": "anomalies",
@@ -116,8 +113,7 @@ def value_column(rows: pl.DataFrame, time: str, given: str | None) -> str:
     numeric = [name for name in measures_of(rows) if name not in {time, *_RESULTS}]
     if given is not None:
         if given not in rows.columns:
-            message = f"column={given!r} is not a column of the frame; it has {numeric}"
-            raise ValueError(message)
+            raise ValueError(f"column={given!r} is not a column of the frame; it has {numeric}")
         return given
     usual = [name for name in _USUAL_NAMES if name in numeric]
     if not usual and len(numeric) != 1:

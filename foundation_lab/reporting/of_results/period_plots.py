@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 from itertools import product
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.display import About
 from foundation_lab.analytics.series.unusual_periods import IS_OK
-from foundation_lab.reporting.drawing.canvas import MAX_POINTS
-from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas
+from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.marks import (
     Label,
     Line,
@@ -22,6 +23,7 @@ from foundation_lab.reporting.drawing.marks import (
     period,
 )
 from foundation_lab.reporting.drawing.texts import shortened
+from foundation_lab.reporting.drawing.timeline import TimeColumn
 from foundation_lab.reporting.of_results.parts import (
     ValueAxis,
     add_line,
@@ -32,12 +34,6 @@ from foundation_lab.reporting.of_results.parts import (
 )
 from foundation_lab.reporting.palette import BLACK, BLUE, FAULT_COLOUR, GREY, RED, translucent
 from foundation_lab.reporting.units import count_text, number_text, share_text
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.display import About
-    from foundation_lab.reporting.drawing.canvas import Canvas
-    from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.drawing.timeline import TimeColumn
 
 _MOST_WINDOWS: Final = 100
 _IN_WINDOW: Final = 20

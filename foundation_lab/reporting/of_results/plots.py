@@ -6,8 +6,9 @@ from elsewhere, `guesses` makes one from the names of its columns.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from dataclasses import asdict, replace
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import Any, Final, TypeVar
 
 import polars as pl
 
@@ -28,6 +29,7 @@ from foundation_lab.recording.dates import dated
 from foundation_lab.recording.overview import text_of_sample_rate
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.canvas import empty_chart
+from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.drawing.marks import Points
 from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened
 from foundation_lab.reporting.impact.result import Impact
@@ -45,11 +47,6 @@ from foundation_lab.reporting.of_results import (
     usage_plots,
 )
 from foundation_lab.reporting.of_results.parts import uncovered
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from foundation_lab.reporting.drawing.chart import Chart
 
 Rows = TypeVar("Rows", pl.DataFrame, pl.DataFrame | None)
 

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.display import About
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.relations.correlation_matrix import SIGNIFICANT
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas
-from foundation_lab.reporting.drawing.chart import Axis
+from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.marks import (
     Bars,
     Heat,
@@ -32,10 +33,6 @@ from foundation_lab.reporting.units import (
     event_text,
     unit_of,
 )
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.display import About
-    from foundation_lab.reporting.drawing.chart import Chart
 
 _CORRELATION_COLOURS: Final = (
     (0, translucent(ORANGE, 0.65)),

@@ -9,26 +9,21 @@ from __future__ import annotations
 
 import math
 import re
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 import polars as pl
 
 from foundation_lab.reporting.drawing.canvas import Canvas
-from foundation_lab.reporting.drawing.chart import Axis, Margins
-from foundation_lab.reporting.drawing.layout import Layout, Room, layers
+from foundation_lab.reporting.drawing.chart import Axis, Chart, Margins
+from foundation_lab.reporting.drawing.layout import Layout, Point, Room, layers
 from foundation_lab.reporting.drawing.marks import Arrow, Label, Line, Marker, Points, Position
 from foundation_lab.reporting.drawing.texts import SHARE_BEFORE, shortened, text_height, text_width
 from foundation_lab.reporting.palette import BLACK, GREEN, ORANGE, RED
 from foundation_lab.reporting.units import duration_text, number_text, share_text
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.drawing.layout import Point
 
 _Call: TypeAlias = dict[str, Any]
 

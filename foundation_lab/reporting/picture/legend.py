@@ -2,17 +2,24 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple, assert_never
+from typing import Final, NamedTuple, assert_never
 
 import numpy as np
 
-from foundation_lab.reporting.drawing.marks import Band, Bars, Box, Heat, Line, Points
+from foundation_lab.reporting.drawing.chart import Chart
+from foundation_lab.reporting.drawing.marks import (
+    Band,
+    Bars,
+    Box,
+    Heat,
+    Line,
+    Mark,
+    Marker,
+    Points,
+    Symbol,
+)
 from foundation_lab.reporting.picture import elements, shades
 from foundation_lab.reporting.units import number_text
-
-if TYPE_CHECKING:
-    from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.drawing.marks import Mark, Marker, Symbol
 
 KEY_WIDTH: Final = 20
 """The width in pixels of the widest shape."""

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
-from foundation_lab.reporting.drawing.chart import USUAL_MARGINS
+from foundation_lab.reporting.drawing.chart import USUAL_MARGINS, Chart, Panel
 from foundation_lab.reporting.drawing.incidents import with_incidents_drawn
 from foundation_lab.reporting.drawing.texts import shortened, text_width
 from foundation_lab.reporting.palette import SOFT, WHITE
@@ -12,12 +12,8 @@ from foundation_lab.reporting.picture import elements
 from foundation_lab.reporting.picture.elements import text
 from foundation_lab.reporting.picture.frame import Frame
 from foundation_lab.reporting.picture.legend import KEY_WIDTH, keys_of
-from foundation_lab.reporting.picture.placing import plots_of
+from foundation_lab.reporting.picture.placing import Plot, plots_of
 from foundation_lab.reporting.views.view import PICTURE_WIDTH
-
-if TYPE_CHECKING:
-    from foundation_lab.reporting.drawing.chart import Chart, Panel
-    from foundation_lab.reporting.picture.placing import Plot
 
 _X_TICKS: Final = 8
 _Y_TICKS: Final = 6

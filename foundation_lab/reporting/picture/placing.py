@@ -2,17 +2,25 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple, assert_never
+from typing import Final, NamedTuple, assert_never
 
 import numpy as np
 
-from foundation_lab.reporting.drawing.marks import Band, Bars, Heat, Label, Line, Points, Share
-from foundation_lab.reporting.drawing.scales import Scale
-
-if TYPE_CHECKING:
-    from foundation_lab.reporting.drawing.chart import Arrangement, Chart
-    from foundation_lab.reporting.drawing.marks import Guide, Intervals, Mark, Values
-    from foundation_lab.reporting.drawing.scales import Numbers
+from foundation_lab.reporting.drawing.chart import Arrangement, Chart
+from foundation_lab.reporting.drawing.marks import (
+    Band,
+    Bars,
+    Guide,
+    Heat,
+    Intervals,
+    Label,
+    Line,
+    Mark,
+    Points,
+    Share,
+    Values,
+)
+from foundation_lab.reporting.drawing.scales import Numbers, Scale
 
 _BAR_WIDTH: Final = 0.8
 """The usual width of a bar as a share of the room between two places, as in plotly."""

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Mapping
 from functools import cache
 from types import NoneType
 from typing import (
-    TYPE_CHECKING,
     Annotated,
     Any,
     Final,
@@ -18,9 +18,6 @@ from typing import (
 )
 
 from foundation_lab.reporting.units import duration_text, moment_text, number_text, share_text
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
 
 Kind = Literal["text", "count", "number", "seconds", "time", "share"]
 """The type of a value: text, integer, number, duration or point in time in virtual seconds, or

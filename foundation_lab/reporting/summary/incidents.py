@@ -3,22 +3,24 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, ClassVar
+from collections.abc import Iterable
+from typing import ClassVar
 
 import msgspec
 import polars as pl
 
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.summary.description import Description, Seconds, Time
 from foundation_lab.reporting.summary.measures import FAMILIES
-from foundation_lab.reporting.summary.spans import alert_spans, down_spans, fault_spans, merge_spans
+from foundation_lab.reporting.summary.spans import (
+    Tally,
+    alert_spans,
+    down_spans,
+    fault_spans,
+    merge_spans,
+)
 from foundation_lab.telemetry import events
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.summary.spans import Tally
-    from foundation_lab.telemetry.event import Event
+from foundation_lab.telemetry.event import Event
 
 
 class Service(msgspec.Struct, frozen=True):

@@ -249,8 +249,7 @@ class _Measure(NamedTuple):
 
     def __call__(self) -> Any:
         """Refuse to create a summary without this field."""
-        message = "a field of the summary is missing; give all of them"
-        raise TypeError(message)
+        raise TypeError("a field of the summary is missing; give all of them")
 
 
 def _measure(

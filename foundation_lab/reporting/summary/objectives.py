@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping, Sequence
 from functools import cache
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import Any, ClassVar, Final
 
 import msgspec
 
 from foundation_lab.instants import equal, passed, reached
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import Facts
 from foundation_lab.reporting.summary.description import Description
 from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL, Client, FinishedRequests
 from foundation_lab.reporting.units import duration_text, moment_text, number_text, share_text
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.recording.schema import Facts
 
 LATENCIES: Final = ("mean", "p50", "p95", "p99", "max")
 """The metrics that are latencies of successful requests, in seconds."""

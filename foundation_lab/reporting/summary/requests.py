@@ -5,23 +5,20 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from functools import cached_property
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 import msgspec
 import polars as pl
 
 from foundation_lab.instants import reached
 from foundation_lab.recording import calls
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.shown import shown_errors
+from foundation_lab.recording.work.kinds import Work
 from foundation_lab.reporting.summary.description import Description, Share, Time
 from foundation_lab.reporting.summary.measures import Latency
 from foundation_lab.reporting.summary.spans import with_service
 from foundation_lab.telemetry import events
-
-if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.recording.work.kinds import Work
-
 
 OUTCOMES = calls.OUTCOMES
 """The outcomes of a request, in the order of reports."""

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 import msgspec
 import polars as pl
 
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.traces.attributes import imported_requests
 from foundation_lab.reporting.summary.description import Description, Share
 from foundation_lab.reporting.summary.measures import Latency, latencies
 from foundation_lab.telemetry import events
-
-if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
 
 NO_ROUTE = "(no route)"
 

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import Any, ClassVar, Final
 
 import msgspec
 import polars as pl
 
 from foundation_lab.analytics.queues.resource_usage import has_first_states, resource_usage
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.summary.description import Description, Share
 from foundation_lab.telemetry.events.simpy import ProcessChanged, ProcessWaited, ResourceChanged
-
-if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
 
 OWN_UNIT: Final = "Times are in the model's own unit."
 

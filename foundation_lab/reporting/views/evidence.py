@@ -6,9 +6,9 @@ from a sample of its requests. Counts, latencies and the slowest requests are ex
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 import numpy as np
 import polars as pl
@@ -19,6 +19,7 @@ from foundation_lab.analytics.investigation.survey import is_large
 from foundation_lab.analytics.series.drift import Drift, drift_of
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.excerpt import between, excerpt, is_in_sample
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import (
     MESSAGES,
     REQUESTS,
@@ -28,13 +29,7 @@ from foundation_lab.recording.work.kinds import (
     work_named,
 )
 from foundation_lab.reporting.impact.account import Faults, faults_of
-from foundation_lab.reporting.views.examples import EXAMPLES, chosen, examples, windows_of
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.views.examples import Example
+from foundation_lab.reporting.views.examples import EXAMPLES, Example, chosen, examples, windows_of
 
 MOST_EVENTS = 500_000
 """The number of events above which the calls of a simulation are sampled."""

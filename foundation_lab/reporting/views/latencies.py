@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import groupby
 from numbers import Integral
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import numpy as np
 import polars as pl
@@ -13,9 +13,12 @@ from foundation_lab import analytics
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.overview import sample_text
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.scales import Scale, Tick
 from foundation_lab.reporting.units import duration_text, share_text
 from foundation_lab.reporting.views.drawing import (
+    Numbers,
+    Row,
     Windows,
     area,
     cells,
@@ -30,13 +33,14 @@ from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.examples import (
     EXAMPLES,
     SHOWN,
+    Example,
     chosen,
     examples,
     slowest_first,
     slowest_of,
     windows_of,
 )
-from foundation_lab.reporting.views.filters import Filters, filters_of
+from foundation_lab.reporting.views.filters import Filter, Filters, filters_of
 from foundation_lab.reporting.views.incidents import timeline
 from foundation_lab.reporting.views.listing import listing
 from foundation_lab.reporting.views.view import (
@@ -44,12 +48,6 @@ from foundation_lab.reporting.views.view import (
     View,
     output_bytes,
 )
-
-if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.views.drawing import Numbers, Row
-    from foundation_lab.reporting.views.examples import Example
-    from foundation_lab.reporting.views.filters import Filter
 
 _ROOM: Final = 355_000
 """The bytes of a notebook's output without script and styles; with them it stays below 400 kB."""

@@ -2,18 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from foundation_lab.reporting.units import duration_text, event_text
-from foundation_lab.reporting.views.drawing import safe
-from foundation_lab.reporting.views.examples import MOST_ROWS, SHOWN
+from foundation_lab.reporting.views.drawing import Row, Windows, safe
+from foundation_lab.reporting.views.examples import MOST_ROWS, SHOWN, Example
 from foundation_lab.reporting.views.view import output_bytes
-from foundation_lab.reporting.views.waterfalls import Waterfalls, by_importance
-
-if TYPE_CHECKING:
-    from foundation_lab.reporting.views.drawing import Row, Windows
-    from foundation_lab.reporting.views.examples import Example
-    from foundation_lab.reporting.views.waterfalls import Waterfall
+from foundation_lab.reporting.views.waterfalls import Waterfall, Waterfalls, by_importance
 
 _MOST_CALLS: Final = 1_000
 """The calls of one request that a page holds; they take about 13 kB."""

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Final, Self
+from collections.abc import Callable, Iterator, Mapping
+from pathlib import Path
+from typing import Annotated, Any, ClassVar, Final, Self
 
 from pydantic import ConfigDict, Field, model_validator
 
@@ -21,15 +23,8 @@ from foundation_lab.scenario.alerts.series_rules import (
     Title,
     is_true,
 )
-from foundation_lab.scenario.documents.diagnostics import Problem, refuse
-from foundation_lab.scenario.documents.document import read_documents, validated
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
-    from pathlib import Path
-
-    from foundation_lab.scenario.documents.diagnostics import DataPath
-    from foundation_lab.scenario.documents.document import Document
+from foundation_lab.scenario.documents.diagnostics import DataPath, Problem, refuse
+from foundation_lab.scenario.documents.document import Document, read_documents, validated
 
 Texts = Annotated[list[Text], Field(default_factory=list)]
 Labels = Annotated[dict[str, Text], Field(default_factory=dict)]

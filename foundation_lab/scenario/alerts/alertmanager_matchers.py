@@ -7,13 +7,11 @@ Alertmanager has two grammars. The classic one prevails wherever it accepts a te
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterable, Mapping
+from typing import Final
 
 from foundation_lab.alerting.on_events.alert import matchers, unescaped
 from foundation_lab.telemetry.metrics.selector import Matcher
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
 
 _QUOTED: Final = r'"(?:[^"\\]|\\.)*+"'
 _CLASSIC = re.compile(

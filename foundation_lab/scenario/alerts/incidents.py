@@ -2,27 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Final
+from pathlib import Path
+from typing import Final
 
 import msgspec
 
 from foundation_lab.alerting import Incident
-from foundation_lab.clock import clock_time
+from foundation_lab.clock import Clock, clock_time
 from foundation_lab.errors import InvalidFile
 from foundation_lab.instants import reached
 from foundation_lab.tables.files import read_table
 from foundation_lab.tables.numbers import DAY, extremes
 from foundation_lab.tables.parse_options import ParseOptions
+from foundation_lab.tables.table import Table
 from foundation_lab.tables.times.number_times import YEAR_1970, YEAR_2100
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from foundation_lab.clock import Clock
-    from foundation_lab.tables.table import Table
 
 _TIMESTAMP: Final = 1e9
 """The number from which a time is a Unix timestamp; no recording is 31 years long."""
@@ -112,8 +108,7 @@ def _seconds(table: Table, name: str, clock: Clock) -> list[float]:
     except InvalidFile as error:
         # The remedies of tables name options that only scenarios have.
         problem = str(error).rpartition("; ")[0] or str(error)
-        message = f"{problem}; write each time as 2026-01-31T12:00:00Z"
-        raise InvalidFile(message) from None
+        raise InvalidFile(f"{problem}; write each time as 2026-01-31T12:00:00Z") from None
     return [each - clock.origin(name).timestamp() for each in instants]
 
 

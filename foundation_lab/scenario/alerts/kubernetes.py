@@ -4,15 +4,10 @@ from __future__ import annotations
 
 import re
 from base64 import b64decode
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
-from foundation_lab.scenario.documents.document import read_documents
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
-    from foundation_lab.scenario.documents.document import Document
+from foundation_lab.scenario.documents.document import Document, read_documents
 
 
 def unpacked(documents: Iterable[Document], key: str) -> Iterator[Document]:

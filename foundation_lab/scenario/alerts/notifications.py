@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import fields, is_dataclass
 from math import inf
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, TypeAlias
@@ -15,13 +16,16 @@ from foundation_lab.alerting import (
     HttpNotifier,
     Inhibit,
     InMemoryNotifier,
+    Notification,
     Notifier,
     PagerDutyNotifier,
+    PatternRule,
     Recipients,
     Route,
     Secret,
     Silence,
     SlackNotifier,
+    ThresholdRule,
     TimeInterval,
     WebhookNotifier,
 )
@@ -37,11 +41,6 @@ from foundation_lab.scenario.schema.section import (
     Section,
 )
 from foundation_lab.telemetry.metrics.selector import Matcher
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-
-    from foundation_lab.alerting import Notification, PatternRule, ThresholdRule
 
 
 class SecretSpec(Section):
@@ -212,8 +211,7 @@ class Missing:
 
     def notify(self, notification: Notification) -> None:
         """Refuse a notification."""
-        message = f"the run has no notifier of this name for {notification.alert_id!r}"
-        raise LookupError(message)
+        raise LookupError(f"the run has no notifier of this name for {notification.alert_id!r}")
 
     def flush(self) -> None:
         """Do nothing."""
@@ -285,8 +283,7 @@ def _real(name: str, spec: Any) -> Notifier:
     try:
         notifier: Notifier = spec.notifier(name)
     except ValueError as error:
-        message = f"notifiers.{name}: {error}"
-        raise InvalidFile(message) from None
+        raise InvalidFile(f"notifiers.{name}: {error}") from None
     return notifier
 
 

@@ -3,23 +3,23 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, cast
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import cast
 
 from foundation_lab.alerting.on_series.rules import already_checked, refused_patterns
 from foundation_lab.alerting.templates import Template
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.alerts.kubernetes import unpacked
-from foundation_lab.scenario.alerts.series_rules import GroupFile, duration_problems
+from foundation_lab.scenario.alerts.series_rules import (
+    GroupEntry,
+    GroupFile,
+    RuleEntry,
+    duration_problems,
+)
 from foundation_lab.scenario.documents.diagnostics import Problem
-from foundation_lab.scenario.documents.document import validated
+from foundation_lab.scenario.documents.document import Document, validated
+from foundation_lab.telemetry.metrics.expression import Expression
 from foundation_lab.telemetry.metrics.notation import quoted
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
-
-    from foundation_lab.scenario.alerts.series_rules import GroupEntry, RuleEntry
-    from foundation_lab.scenario.documents.document import Document
-    from foundation_lab.telemetry.metrics.expression import Expression
 
 
 def usable_groups(documents: Sequence[Document], note: Callable[[str], object]) -> list[GroupEntry]:

@@ -34,8 +34,7 @@ def _duration(value: Any) -> Any:
     """Return a duration of Prometheus, which has a unit unless it is 0."""
     text = _text(value)
     if isinstance(text, str) and seconds(text) and not text.rstrip()[-1].isalpha():
-        message = f"a duration needs a unit: write {text}s for seconds"
-        raise ValueError(message)
+        raise ValueError(f"a duration needs a unit: write {text}s for seconds")
     return text
 
 
@@ -93,8 +92,7 @@ class RuleEntry(ForeignSection, of=AlertRule, without=("name",)):
     @model_validator(mode="after")
     def _has_one_kind(self) -> Self:
         if (self.alert is None) == (self.record is None):
-            message = "a rule has either 'alert' or 'record', with its name"
-            raise ValueError(message)
+            raise ValueError("a rule has either 'alert' or 'record', with its name")
         if self.record is not None and (keys := self.arguments().keys() - {"expr", "labels"}):
             message = f"rule {self.record!r}: a recording rule has no {min(keys).strip('_')!r}"
             raise ValueError(message)

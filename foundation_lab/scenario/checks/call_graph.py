@@ -4,17 +4,13 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
+from collections.abc import Container, Mapping
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from foundation_lab.scenario.services.server import EndpointSpec, behind
-from foundation_lab.scenario.services.steps import EndpointStep, call_sites, own_seconds
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Mapping
-
-    from foundation_lab.scenario.services.service import ServiceSection
-    from foundation_lab.scenario.services.steps import Steps
+from foundation_lab.scenario.services.service import ServiceSection
+from foundation_lab.scenario.services.steps import EndpointStep, Steps, call_sites, own_seconds
 
 _CERTAIN: Final = 1 - 1e-9
 """A mean number of recursive calls that counts as 1, allowing for rounding."""

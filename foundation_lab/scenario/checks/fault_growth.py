@@ -91,11 +91,10 @@ def limit_load(sim: Simulation, scenario: Scenario, step: LoadStepSpec, rate: fl
         repeats = sum(each.fault == fault for each in active) - 1
         escalates = is_unlimited(step) and power(step.factor, repeats) > MAX_STEPS_FACTOR
         if escalates or rate * factor * (end - sim.now) > scenario.max_requests:
-            message = (
+            raise RuntimeError(
                 f"{path}: {len(active)} overlapping load steps make {factor:.2g} times the load of "
                 f"{step.workload!r}; {FEWER_TIMES}, or a smaller factor"
             )
-            raise RuntimeError(message)
 
     where = {"service": step.workload, "kind": step.tag()}
     sim.telemetry.attach(
@@ -132,10 +131,9 @@ def _trigger_counter(path: str, delay: float, kinds: set[str]) -> Callable[[Reco
         if record.get("kind") in kinds:
             times.append(record.time)
             if len(times) == MAX_WAITING and not passed(times[0] + delay, record.time):
-                message = (
+                raise RuntimeError(
                     f"{path}: its occurrences multiply: faults have triggered it {MAX_WAITING:,} "
                     f"times within {delay:g} s; {FEWER_TIMES}"
                 )
-                raise RuntimeError(message)
 
     return count

@@ -8,16 +8,13 @@ from __future__ import annotations
 import json
 import re
 import reprlib
+from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from typing import NamedTuple, TypeAlias
 
 from pydantic_core import PydanticCustomError
 
 from foundation_lab.errors import nearest
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
 
 Data: TypeAlias = "bool | int | float | str | list[Data] | dict[str, Data] | None"
 DataPath: TypeAlias = tuple[str | int, ...]

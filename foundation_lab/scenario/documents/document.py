@@ -17,9 +17,10 @@ import json
 import os
 import pathlib
 import re
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import Any, TypeVar, cast
 
 from pydantic import BaseModel, ValidationError
 from pydantic.json_schema import GenerateJsonSchema
@@ -28,6 +29,8 @@ from foundation_lab._shell import quoted
 from foundation_lab.errors import InvalidFile, nearest
 from foundation_lab.output.reservation import expanded
 from foundation_lab.scenario.documents.diagnostics import (
+    Data,
+    DataPath,
     Place,
     Problem,
     dotted,
@@ -37,12 +40,6 @@ from foundation_lab.scenario.documents.diagnostics import (
 from foundation_lab.scenario.documents.validation_errors import explain
 from foundation_lab.scenario.documents.yaml_text import Node, end_of, parsed, parsed_documents
 from foundation_lab.tables.encodings import unicode_encoding
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from foundation_lab.scenario.documents.diagnostics import Data, DataPath
-
 
 M = TypeVar("M", bound=BaseModel)
 

@@ -3,24 +3,27 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import cache
-from typing import TYPE_CHECKING, Any, cast
+from types import UnionType
+from typing import Any, cast
+
+from pydantic import BaseModel, ValidationError
+from pydantic_core import ErrorDetails
 
 from foundation_lab.quantities import HOW_TO_WRITE_SECONDS, as_seconds
 from foundation_lab.scenario.documents.data_paths import data_path, value_at
-from foundation_lab.scenario.documents.diagnostics import Problem, shortened, suggestion
+from foundation_lab.scenario.documents.diagnostics import (
+    Data,
+    DataPath,
+    Place,
+    Problem,
+    shortened,
+    suggestion,
+)
 from foundation_lab.scenario.documents.schema_keys import keys_by_kind, known_keys, known_tags
 from foundation_lab.scenario.schema.section import NAME, TARGET, per_second
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
-    from types import UnionType
-
-    from pydantic import BaseModel, ValidationError
-    from pydantic_core import ErrorDetails
-
-    from foundation_lab.scenario.documents.diagnostics import Data, DataPath, Place
 
 
 def explain(

@@ -7,10 +7,11 @@ execute code.
 from __future__ import annotations
 
 import re
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, NoReturn, TypeAlias
+from typing import Any, NoReturn, TypeAlias
 
-from ruamel.yaml.error import MarkedYAMLError, YAMLError
+from ruamel.yaml.error import MarkedYAMLError, StreamMark, YAMLError
 from ruamel.yaml.events import (
     AliasEvent,
     DocumentStartEvent,
@@ -23,16 +24,8 @@ from ruamel.yaml.events import (
 from ruamel.yaml.reader import ReaderError
 
 from foundation_lab.errors import InvalidFile
-from foundation_lab.scenario.documents.diagnostics import DataPath, Place, Problem, shortened
+from foundation_lab.scenario.documents.diagnostics import Data, DataPath, Place, Problem, shortened
 from foundation_lab.scenario.documents.yaml_tabs import parser_of
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
-
-    from ruamel.yaml.error import StreamMark
-
-    from foundation_lab.scenario.documents.diagnostics import Data
-
 
 # -- Scalars of YAML 1.2 ---------------------------------------------------------------------------
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from contextlib import suppress
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from pathlib import Path
+from typing import Any, Final, NamedTuple
 
 import msgspec
 import polars as pl
@@ -14,14 +15,9 @@ from foundation_lab.errors import InvalidRecording, UnknownName
 from foundation_lab.formats.reading import read
 from foundation_lab.output.ownership import MANIFEST
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.traces.requests import NANO, Traces, traces_of
+from foundation_lab.recording.traces.requests import NANO, Request, Traces, traces_of
 from foundation_lab.scenario.schema.coarse_times import spread_of
 from foundation_lab.telemetry import events
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from foundation_lab.recording.traces.requests import Request
 
 _WITH_KEYS: Final = (
     "queue.published", "rate_limiter.denied", "rate_limiter.allowed", "cache.miss", "cache.hit",

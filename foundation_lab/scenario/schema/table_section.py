@@ -115,8 +115,7 @@ class TimesSection(TableSection):
     def _exists(cls, time_zone: str | None) -> str | None:
         if time_zone is not None and time_zone not in available_timezones():
             near = nearest(time_zone, available_timezones(), most=1) or ["Europe/Berlin"]
-            message = f"there is no time zone {time_zone!r}; write it as {near[0]}"
-            raise ValueError(message)
+            raise ValueError(f"there is no time zone {time_zone!r}; write it as {near[0]}")
         return time_zone
 
     def parse_options(self) -> ParseOptions:

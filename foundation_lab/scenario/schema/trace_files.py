@@ -248,10 +248,9 @@ def _interval(table: Table, given: float | None, times: pl.Series, order: pl.Ser
     distances = times.diff().drop_nulls().round(6)
     usual = distances.filter(distances > 0).mode().sort()
     if given is None and usual.is_empty():
-        message = (
+        raise InvalidFile(
             f"{table.path}: the times do not determine the length of an interval; set interval"
         )
-        raise InvalidFile(message)
     interval = float(usual[0]) if given is None else given
     overlaps = (distances < interval * (1 - ROUNDING)).arg_true()
     if len(overlaps):

@@ -174,8 +174,7 @@ class LastingSection(FaultSection):
             _refuse_two_schedules(start=self.start, duration=self.duration)
             return self.when.build()  # type: ignore[no-any-return]
         if self.start is None:
-            message = "the time of the fault is missing; add start (and duration), or when"
-            raise ValueError(message)
+            raise ValueError("the time of the fault is missing; add start (and duration), or when")
         return faults.Once(at=self.start, duration=inf if self.duration is None else self.duration)
 
 
@@ -191,8 +190,7 @@ class InstantSection(FaultSection):
             _refuse_two_schedules(at=self.at)
             return self.when.build()  # type: ignore[no-any-return]
         if self.at is None:
-            message = "the time of the fault is missing; add at, or when"
-            raise ValueError(message)
+            raise ValueError("the time of the fault is missing; add at, or when")
         return faults.Once(at=self.at)
 
 
@@ -214,8 +212,7 @@ class OnServices(FaultSection):
             what = (
                 f"{' and '.join(given)} exclude each other" if given else "the fault has no target"
             )
-            message = f"{what}; give one of service, services and node"
-            raise ValueError(message)
+            raise ValueError(f"{what}; give one of service, services and node")
         names = self.services or []
         refuse(
             (("services", number), f"{name!r} is listed twice; remove one")

@@ -60,12 +60,10 @@ class ObjectiveSpec(Section):
     @model_validator(mode="after")
     def _has_limit_and_period(self) -> ObjectiveSpec:
         if self.at_least is None and self.at_most is None:
-            message = "an objective needs at_least or at_most"
-            raise ValueError(message)
+            raise ValueError("an objective needs at_least or at_most")
         if self.from_ is not None and self.until is not None and self.until <= self.from_:
-            message = (
+            raise ValueError(
                 f"the period from {self.from_:g} s until {self.until:g} s is empty; count both "
                 "from the start of the run"
             )
-            raise ValueError(message)
         return self

@@ -113,13 +113,11 @@ class UserSessionsSpec(WorkloadSection, of=Sessions, without=("steps",)):
     @model_validator(mode="after")
     def _pages_are_valid(self) -> Self:
         if (self.steps is None) == (self.pages is None):
-            message = "give either steps, or pages and links"
-            raise ValueError(message)
+            raise ValueError("give either steps, or pages and links")
         if self.pages is None:
             alone = [key for key in ("links", "start") if getattr(self, key) is not None]
             if alone:
-                message = f"{alone[0]} belongs to pages; give pages instead of steps"
-                raise ValueError(message)
+                raise ValueError(f"{alone[0]} belongs to pages; give pages instead of steps")
         else:
             refuse(_unknown_pages(self.pages, self.links or {}, self.start))
             pages = {page: Step(page, _no_call) for page in self.pages}
@@ -205,14 +203,12 @@ class TraceReplaySpec(CallingSection, TimesSection, of=TraceReplay, without=("ro
     @model_validator(mode="after")
     def _has_one_source(self) -> Self:
         if (self.rows is None) == (self.file is None):
-            message = "give either rows or file"
-            raise ValueError(message)
+            raise ValueError("give either rows or file")
         self.refuse_beside_file("time_column", "key_column")
         if self.rows is None:
             return self
         if self.keys is not None and any(key is not None for _, key in self.rows):
-            message = "keys and the rows both define the keys; leave one of them out"
-            raise ValueError(message)
+            raise ValueError("keys and the rows both define the keys; leave one of them out")
         times = [time for time, _ in self.rows]
         span = max(times) - min(times)
         if self.period is not None and self.period < span and not isclose(self.period, span):

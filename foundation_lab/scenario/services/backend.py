@@ -142,8 +142,7 @@ class StepSpec(Section):
     @model_validator(mode="after")
     def _is_one_of_the_two(self) -> Self:
         if (self.cpu is None) == (self.io is None):
-            message = "a step is either a cpu or an io; write {cpu: 0.01} or {io: 0.1}"
-            raise ValueError(message)
+            raise ValueError("a step is either a cpu or an io; write {cpu: 0.01} or {io: 0.1}")
         return self
 
     def build(self) -> Step:

@@ -8,21 +8,23 @@ from collections.abc import Callable, Generator, Iterable
 from functools import partial
 from itertools import accumulate, cycle
 from operator import methodcaller
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from foundation_lab.distributions.distribution import Distribution
 from foundation_lab.errors import BackendError, DeadlinePassed
 from foundation_lab.instants import passed
 from foundation_lab.scenario.recorded import RecordedSteps, requests_in
 from foundation_lab.scenario.schema.distributions import distribution
-from foundation_lab.scenario.services.service import REQUEST_PROPERTIES, route
-from foundation_lab.scenario.services.steps import CallSite, spelled_out
+from foundation_lab.scenario.services.service import REQUEST_PROPERTIES, Parts, route
+from foundation_lab.scenario.services.steps import (
+    CallSite,
+    EndpointStep,
+    RecordedSpec,
+    Steps,
+    spelled_out,
+)
 from foundation_lab.scenario.services.strata import Strata
 from foundation_lab.services.server.call import ServerCall
-
-if TYPE_CHECKING:
-    from foundation_lab.distributions.distribution import Distribution
-    from foundation_lab.scenario.services.service import Parts
-    from foundation_lab.scenario.services.steps import EndpointStep, RecordedSpec, Steps
 
 Running = Generator[Any, Any, Any]
 Handler = Callable[[ServerCall], Running]
@@ -171,8 +173,7 @@ def _delay(seconds: Distribution, call: ServerCall) -> Running:
 
 
 def _fail(call: ServerCall) -> Running:
-    message = f"server {call.server.name!r} answered with an error"
-    raise BackendError(message)
+    raise BackendError(f"server {call.server.name!r} answered with an error")
 
 
 # -- Steps that depend on the rest of their trace --------------------------------------------------

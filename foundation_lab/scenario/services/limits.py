@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Literal, Self, TypeAlias
 
@@ -27,10 +28,6 @@ from foundation_lab.scenario.schema.section import (
 )
 from foundation_lab.scenario.services.service import ServiceSection
 from foundation_lab.services.connection_pool import options, presets
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
 
 # -- Concurrent calls ------------------------------------------------------------------------------
 
@@ -138,16 +135,13 @@ class ResourceManagerSpec(ServiceSection, of=classes.ResourceManager):
     def _resource_exists(self) -> Self:
         names = ", ".join(self.limits)
         if self.resource is None and len(self.limits) > 1:
-            message = f"calls take a token of one resource; add `resource`: {names}"
-            raise ValueError(message)
+            raise ValueError(f"calls take a token of one resource; add `resource`: {names}")
         if self.resource is not None and self.resource not in self.limits:
             near = nearest(self.resource, self.limits, most=1)
             hint = f"did you mean {near[0]!r}?" if near else f"there are: {names}"
-            message = f"there is no resource {self.resource!r} in limits; {hint}"
-            raise ValueError(message)
+            raise ValueError(f"there is no resource {self.resource!r} in limits; {hint}")
         if not self.wait and self.timeout is not None:
-            message = "timeout has no effect with wait: false; leave one of the two out"
-            raise ValueError(message)
+            raise ValueError("timeout has no effect with wait: false; leave one of the two out")
         return self
 
     def call_method(self, service: Any) -> Callable[..., Any]:
@@ -201,9 +195,8 @@ class ConnectionManagerSpec(ServiceSection, of=classes.ConnectionManager):
         idle = by_default if self.min_idle is None else min(self.min_idle, self.size)
         many("size" if idle == self.size else "min_idle", idle, 0)
         if self.opened_by == "caller" and self.min_idle and not free:
-            message = (
+            raise ValueError(
                 f"min_idle ({self.min_idle}) has no effect with opened_by: caller, which opens a "
                 "connection only when one is needed; write min_idle: 0, or opened_by: pool"
             )
-            raise ValueError(message)
         return self

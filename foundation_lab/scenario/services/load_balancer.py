@@ -83,11 +83,10 @@ class OutlierSpec(Derived, of=classes.OutlierDetector, without=("failure_on",)):
     @model_validator(mode="after")
     def _ejection_times_are_ordered(self) -> Self:
         if self.max_ejection_time < self.base_ejection_time:
-            message = (
+            raise ValueError(
                 f"max_ejection_time ({self.max_ejection_time:g}) is below base_ejection_time "
                 f"({self.base_ejection_time:g}); give at least as much"
             )
-            raise ValueError(message)
         return self
 
     def build(self, sim: Simulation, name: str) -> classes.OutlierDetector:
@@ -147,8 +146,7 @@ class LoadBalancerSpec(BalancingSection):
     def _hosts_are_consistent(self) -> Self:
         twice = next((host for host in self.hosts if self.hosts.count(host) > 1), None)
         if twice is not None:
-            message = f"the host {twice!r} is listed twice; list each host once"
-            raise ValueError(message)
+            raise ValueError(f"the host {twice!r} is listed twice; list each host once")
         unknown = next((host for host in self.weights if host not in self.hosts), None)
         if unknown is not None:
             message = f"{unknown!r} has a weight, but is not in hosts; there are: "

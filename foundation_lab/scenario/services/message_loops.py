@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Iterator, Mapping
 
 from foundation_lab.scenario.services.server import endpoint_calls
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from foundation_lab.scenario.services.service import ServiceSection
+from foundation_lab.scenario.services.service import ServiceSection
 
 SLOWING = {"cache", "client_rate_limiter", "connection_manager", "network_link", "rate_limiter"}
 """Kinds of services that can delay or end a loop of messages."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from math import inf
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self, TypeAlias
 
@@ -20,9 +21,6 @@ from foundation_lab.scenario.schema.section import (
     filled_in,
 )
 from foundation_lab.scenario.services.service import CallPosition, Parts, Reference, ServiceSection
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 # -- Retries ---------------------------------------------------------------------------------------
 
@@ -146,15 +144,13 @@ class CircuitBreakerSpec(ServiceSection, of=classes.CircuitBreaker, without=("co
             message = "use_retry_after and reset_backoff both set the open time; leave one out"
             raise ValueError(message)
         if self.max_retry_after is not None and not self.use_retry_after:
-            message = "max_retry_after needs use_retry_after; add use_retry_after: true"
-            raise ValueError(message)
+            raise ValueError("max_retry_after needs use_retry_after; add use_retry_after: true")
         return self
 
     @model_validator(mode="after")
     def _rate_rule_has_a_window(self) -> Self:
         if self.half_open_rule == "rate" and self.window is None:
-            message = "half_open_rule 'rate' uses the rates of a window; add `window`"
-            raise ValueError(message)
+            raise ValueError("half_open_rule 'rate' uses the rates of a window; add `window`")
         return self
 
     def arguments(self, services: object = None) -> dict[str, Any]:

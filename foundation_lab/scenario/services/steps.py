@@ -80,11 +80,9 @@ class EndpointStep(Section):
             message = f"hold needs the steps during which {self.hold!r} is held; write them as "
             raise ValueError(message + f"{{hold: {self.hold}, steps: [...]}}")
         if self.handover and self.hold is None:
-            message = "handover is the time in which a pool passes on a place; add hold"
-            raise ValueError(message)
+            raise ValueError("handover is the time in which a pool passes on a place; add hold")
         if not given:
-            message = f"the step does nothing; add one of the keys {', '.join(ACTIONS)}"
-            raise ValueError(message)
+            raise ValueError(f"the step does nothing; add one of the keys {', '.join(ACTIONS)}")
         if given[1:]:
             message = f"the step has {' and '.join(given)}; write a list with one step for each"
             raise ValueError(message)
@@ -119,14 +117,12 @@ class RecordedSpec(TableSection):
     @model_validator(mode="after")
     def _is_complete(self) -> Self:
         if (self.requests is None) == (self.file is None):
-            message = "give either file or requests"
-            raise ValueError(message)
+            raise ValueError("give either file or requests")
         for name in self.totals()[1]:
             if name not in self.calls:
-                message = (
+                raise ValueError(
                     f"the recorded requests call {name!r}; add it to calls, with [] to skip it"
                 )
-                raise ValueError(message)
         return self
 
     def totals(self) -> tuple[float, dict[str, float]]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from math import inf
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, Self
+from typing import Annotated, Any, ClassVar, Literal, Self
 
 from pydantic import Field, model_validator
 
@@ -15,9 +15,7 @@ from foundation_lab.scenario.schema.section import (
     Section,
 )
 from foundation_lab.scenario.services.service import Reference, ServiceSection
-
-if TYPE_CHECKING:
-    from foundation_lab.services.supervisor.children import Supervised
+from foundation_lab.services.supervisor.children import Supervised
 
 
 class ChildSpec(Section):

@@ -114,8 +114,7 @@ class _Draft:
 
     def multiply_load(self, factor: float) -> None:
         if not self._scenario.workloads:
-            message = "the scenario has no workloads; add one"
-            raise ValueError(message)
+            raise ValueError("the scenario has no workloads; add one")
         for name in self._scenario.workloads:
             self._add_fault("load_step", factor, workload=name)
 
@@ -201,11 +200,10 @@ class _Draft:
                     if isinstance(step, dict) and step["recorded"] is not None:
                         sections[f"{service}.{endpoint}"] = step["recorded"]
         if not sections:
-            message = (
+            raise ValueError(
                 "this needs the recorded requests of a learned model; learn it in the exact form "
                 f"(--form exact), or edit `{key}` in the steps of the callers"
             )
-            raise ValueError(message)
         endpoints = {target: requests_in(each["requests"]) for target, each in sections.items()}
         for target, requests in edit(endpoints).items():
             sections[target]["requests"] = msgspec.json.encode(requests).decode()

@@ -13,17 +13,15 @@ from __future__ import annotations
 
 import hashlib
 from collections import Counter
+from collections.abc import Callable, Iterable, Iterator
 from functools import reduce
 from itertools import cycle, pairwise
 from operator import and_
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from foundation_lab.scenario.recorded import Action, RecordedRequest, RecordedSteps
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
 
 Endpoints = dict[str, list[RecordedRequest]]
 """The recorded requests by ``service.endpoint``."""
@@ -66,11 +64,10 @@ def with_hit_ratio(endpoints: Endpoints, name: str, ratio: float) -> Endpoints:
     """
     caches = _find_caches(endpoints, name)
     if not caches:
-        message = (
+        raise ValueError(
             f"the recorded requests show no hits and misses of {name!r}: no call is made after "
             "some lookups and skipped after others; name the cache, or the service that has it"
         )
-        raise ValueError(message)
     return {target: cache.with_hit_ratio(ratio) for target, cache in caches.items()}
 
 
@@ -165,11 +162,10 @@ class _Cache(NamedTuple):
             needed -= Counter(_targets([sequel[start]]))
             start += 1
         if signs and start == end:
-            message = (
+            raise ValueError(
                 f"a miss calls {self.sign} in one step with calls that a hit makes too; learn the "
                 "readable form, and edit the weights of its steps"
             )
-            raise ValueError(message)
         return slice(start, end)
 
 

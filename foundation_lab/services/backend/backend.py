@@ -193,8 +193,7 @@ class Backend(QueueingResponder):
         if impairments.active:
             yield from self._in_transit(impairments.answer())
         if outcome == "error":
-            message = f"backend {self.name!r} answered with an error"
-            raise BackendError(message)
+            raise BackendError(f"backend {self.name!r} answered with an error")
 
     def requests(self) -> list[Process]:
         """Return the processes whose requests are in service, then those in the queue."""

@@ -158,8 +158,7 @@ class EventLoop(Responder):
                     self.name, outcome, spent["cpu"], spent["io"], spent["ready"], duration
                 )
         if outcome == "error":
-            message = f"event loop {self.name!r} answered with an error"
-            raise BackendError(message)
+            raise BackendError(f"event loop {self.name!r} answered with an error")
 
     @property
     def in_flight(self) -> int:
@@ -345,12 +344,10 @@ def steps_of(steps: Iterable[Step]) -> tuple[Step, ...]:
         TypeError: `steps` is not iterable, or a step is neither `Cpu` nor `Io`.
     """
     if not isinstance(steps, Iterable):
-        message = f"steps={steps!r}; give Cpu(seconds) and Io(seconds) in a list"
-        raise TypeError(message)
+        raise TypeError(f"steps={steps!r}; give Cpu(seconds) and Io(seconds) in a list")
     parts = tuple(steps)
     if not parts:
-        message = "a request to an event loop needs at least one step, Cpu or Io"
-        raise ValueError(message)
+        raise ValueError("a request to an event loop needs at least one step, Cpu or Io")
     for part in parts:
         if not isinstance(part, Cpu | Io):
             message = f"{part!r} is not a step of a request; give Cpu(seconds) or Io(seconds)"

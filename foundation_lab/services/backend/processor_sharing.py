@@ -164,8 +164,7 @@ class ProcessorSharing(Backend):
         if impairments.active:
             yield from self._in_transit(impairments.answer())
         if outcome == "error":
-            message = f"backend {self.name!r} answered with an error"
-            raise BackendError(message)
+            raise BackendError(f"backend {self.name!r} answered with an error")
 
     @property
     def cores(self) -> float:

@@ -325,8 +325,7 @@ class CircuitBreaker(CountingService):
     def _admit(self) -> None:
         if not self.up:
             self._emit(events.circuit_breaker.CallRejected(self.name, "down", None))
-            message = f"circuit breaker {self.name!r} is down"
-            raise ServiceDown(message)
+            raise ServiceDown(f"circuit breaker {self.name!r} is down")
         if self._machine.admits():
             return
         state, after = self.state.value, self.retry_after

@@ -72,11 +72,10 @@ def counting_for(breaker: str, counting: Counting) -> Counting:
     with_method("counting", counting, "record", "give a CountWindow(...) or a TimeWindow(...)")
     if isinstance(counting, RateWindow):
         if counting.breaker is not None:
-            message = (
+            raise ValueError(
                 f"the window of circuit breaker {breaker!r} is already used by "
                 f"{counting.breaker!r}; give each breaker its own window"
             )
-            raise ValueError(message)
         counting.breaker = breaker
     return counting
 

@@ -306,16 +306,14 @@ def half_open(rule: str, permitted: int, counting: Counting) -> HalfOpen:
         ValueError: The rule is unknown, or the rule is ``rate`` and `counting` is not a window.
     """
     if rule not in get_args(HalfOpenRule):
-        message = f"half_open_rule={rule!r}; use one of {', '.join(get_args(HalfOpenRule))}"
-        raise ValueError(message)
+        raise ValueError(f"half_open_rule={rule!r}; use one of {', '.join(get_args(HalfOpenRule))}")
     if rule == "every":
         return HalfOpen(permitted)
     if not isinstance(counting, RateWindow):
-        message = (
+        raise ValueError(  # noqa: TRY004 - each argument is valid, but not their combination
             "half_open_rule='rate' judges probes by the rates of a window; "
             "give counting=CountWindow(...) or TimeWindow(...)"
         )
-        raise ValueError(message)  # noqa: TRY004  (the two arguments are incompatible)
     window = CountWindow(
         permitted,
         failure_rate=counting.failure_rate,

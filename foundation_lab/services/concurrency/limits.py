@@ -325,6 +325,5 @@ def _log10(limit: int) -> int:
 
 def _bounds(least: int, most: int) -> tuple[int, int]:
     if whole("least", least) > whole("most", most):
-        message = f"least={least!r} is above most={most!r}; exchange them"
-        raise ValueError(message)
+        raise ValueError(f"least={least!r} is above most={most!r}; exchange them")
     return least, most

@@ -295,8 +295,7 @@ class ConnectionManager(Service):
             connection.released = True
             return
         if connection.released:
-            message = f"connection {connection.connection_id!r} was released twice"
-            raise RuntimeError(message)
+            raise RuntimeError(f"connection {connection.connection_id!r} was released twice")
         connection.released = True
         if connection.watching:
             connection.stop_watching()

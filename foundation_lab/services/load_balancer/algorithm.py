@@ -62,11 +62,10 @@ class Algorithm:
             key: The routing key of the request.
             stream: The random number generator.
         """
-        message = (
+        raise NotImplementedError(
             f"{type(self).__name__} needs a method pick(self, hosts, now, key, stream) "
             "that returns one of the hosts"
         )
-        raise NotImplementedError(message)
 
     def ended(self, host: Host, duration: float, now: float) -> None:
         """Record that a request ended after `duration` seconds, successfully or not."""
@@ -84,11 +83,10 @@ class Algorithm:
             ValueError: The weight is not above 0, or the algorithm does not support weights.
         """
         if weight != 1 and not self.weighs:
-            message = (
+            raise ValueError(
                 f"weight={weight!r} of {host!r}: {self.name} does not support weights; "
                 "use algorithm='weighted'"
             )
-            raise ValueError(message)
         return positive("weight", weight)
 
     def check_slow_start(self, seconds: float | None) -> None:
@@ -98,10 +96,9 @@ class Algorithm:
             ValueError: The algorithm does not support slow start.
         """
         if seconds is not None and not self.warms:
-            message = (
+            raise ValueError(
                 f"slow_start={seconds!r}: {self.name} does not support slow start; leave it out"
             )
-            raise ValueError(message)
 
 
 class Weights:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Callable
+from typing import Final
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.services.load_balancer.algorithm import (
@@ -15,10 +16,6 @@ from foundation_lab.services.load_balancer.algorithm import (
 )
 from foundation_lab.services.load_balancer.hashing import ConsistentHash, Maglev
 from foundation_lab.services.load_balancer.peak_ewma import PeakEwma
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
 
 ALGORITHMS: Final[dict[str, Callable[[], Algorithm]]] = {
     cls.name: cls

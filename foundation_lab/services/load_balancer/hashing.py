@@ -151,11 +151,10 @@ class ConsistentHash(Algorithm):
         """Return the weight if it is above 0 and the points of the host can be created."""
         weight = super().checked_weight(host, weight)
         if self.hashes * weight > MOST_OBJECTS:
-            message = (
+            raise ValueError(
                 f"weight={weight!r} of {host!r} needs more than {MOST_OBJECTS} hashes; "
                 "divide all weights by the same number"
             )
-            raise ValueError(message)
         return weight
 
     def pick(
@@ -272,8 +271,7 @@ class Maglev(Algorithm):
     def __init__(self, table_size: int = 65537) -> None:
         self.table_size = many("table_size", table_size, 2, LARGEST_TABLE)
         if any(table_size % n == 0 for n in range(2, int(table_size**0.5) + 1)):
-            message = f"table_size={table_size!r}; give a prime, such as 251, 5003 or 65537"
-            raise ValueError(message)
+            raise ValueError(f"table_size={table_size!r}; give a prime, such as 251, 5003 or 65537")
         self._seen: tuple[Host, ...] = ()
         self._table: list[Host] = []
 

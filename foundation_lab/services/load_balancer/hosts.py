@@ -108,8 +108,7 @@ def by_name(hosts: Mapping[str, Any] | Iterable[Any]) -> Iterable[tuple[str, Any
     for host in hosts:
         name = getattr(host, "name", None)
         if not isinstance(name, str):
-            message = f"host {host!r} has no name; give hosts by name: {{'a': ...}}"
-            raise TypeError(message)
+            raise TypeError(f"host {host!r} has no name; give hosts by name: {{'a': ...}}")
         named.append((name, host))
     return named
 
@@ -255,8 +254,7 @@ class Rotation:
             ValueError: There is a host of this name.
         """
         if host.name in self.hosts:
-            message = f"there is a host {host.name!r} already; give each a name of its own"
-            raise ValueError(message)
+            raise ValueError(f"there is a host {host.name!r} already; give each a name of its own")
         self.hosts[host.name] = host
         self.settle()
 

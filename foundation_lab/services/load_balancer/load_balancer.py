@@ -172,11 +172,10 @@ class LoadBalancer(Service):
         try:
             host.active += 1
         except AttributeError:
-            message = (
+            raise TypeError(
                 f"{type(algorithm).__name__}.pick returned {host!r}; "
                 "return one of the objects in its argument 'hosts'"
-            )
-            raise TypeError(message) from None
+            ) from None
         self.in_flight += 1
         try:
             self._picks(self.name, host.name, host.active)

@@ -115,18 +115,16 @@ class OutlierDetector(Service):
     ) -> None:
         names = tuple(hosts)
         if len(set(names)) < len(names):
-            message = f"hosts={names!r}; give each of the names once"
-            raise ValueError(message)
+            raise ValueError(f"hosts={names!r}; give each of the names once")
         self.consecutive_failures = consecutive_failures
         self.interval = interval
         self.base_ejection_time = base_ejection_time
         self.max_ejection_time = max_ejection_time
         if max_ejection_time < base_ejection_time:
-            message = (
+            raise ValueError(
                 f"max_ejection_time={max_ejection_time!r} is less than "
                 f"base_ejection_time={base_ejection_time!r}; give at least as much"
             )
-            raise ValueError(message)
         self.max_ejected = max_ejected
         self._stdev_factor = stdev_factor
         self._minimum_hosts = minimum_hosts
@@ -177,8 +175,7 @@ class OutlierDetector(Service):
             ValueError: The detector has a host of this name.
         """
         if host in self._records:
-            message = f"host={host!r} is already watched; give each of the names once"
-            raise ValueError(message)
+            raise ValueError(f"host={host!r} is already watched; give each of the names once")
         self._records[host] = HostRecord()
 
     def remove(self, host: str) -> None:

@@ -97,11 +97,10 @@ class Consumer(Service):
     ) -> None:
         self.prefetch = concurrency if prefetch is None else prefetch
         if self.prefetch < concurrency:
-            message = (
+            raise ValueError(
                 f"prefetch={prefetch!r} is less than concurrency={concurrency!r}; "
                 "give at least as much"
             )
-            raise ValueError(message)
         self.queue = queue
         self.handler = a_function("handler", handler, "give a function of a message")
         self.connection_bound = connection_bound

@@ -205,8 +205,7 @@ class Redrive:
     ) -> None:
         self.rate = positive_or_none("rate", rate)
         if to is queue:
-            message = f"to={to.name!r} is the queue itself; give another, or leave it out"
-            raise ValueError(message)
+            raise ValueError(f"to={to.name!r} is the queue itself; give another, or leave it out")
         remedy = "give the Queue that takes the letters"
         self.to = None if to is None else with_method("to", to, "take_letter", remedy)
         self.status = "running"

@@ -43,8 +43,7 @@ class PublisherSide:
 
     def __post_init__(self) -> None:
         if self.overflow not in OVERFLOWS:
-            message = f"overflow={self.overflow!r}; use one of {', '.join(OVERFLOWS)}"
-            raise ValueError(message)
+            raise ValueError(f"overflow={self.overflow!r}; use one of {', '.join(OVERFLOWS)}")
         self.published = 0
         self._sim = self.queue.sim
         self._room = self.store.room
@@ -109,8 +108,7 @@ class PublisherSide:
         queue, room = self.queue, self._room
         queue.require_up()
         if queue.stopping:
-            message = f"queue {queue.name!r} is stopping"
-            raise ServiceDown(message)
+            raise ServiceDown(f"queue {queue.name!r} is stopping")
         if room is None or room.try_acquire():
             return True
         emit(events.queue.Full(queue.name, self.overflow, room.capacity))
@@ -122,8 +120,7 @@ class PublisherSide:
 
     def _reject_full(self) -> NoReturn:
         queue = self.queue
-        message = f"queue {queue.name!r} is full ({queue.capacity} messages)"
-        raise QueueFull(message)
+        raise QueueFull(f"queue {queue.name!r} is full ({queue.capacity} messages)")
 
     def _refused(self, error: BaseException, waited: float) -> None:
         outcome = self._sim.outcome_of(error)

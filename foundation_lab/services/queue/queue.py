@@ -444,6 +444,5 @@ class Queue(Service):
 def _importance(importance: int, priority: int | None) -> int:
     """Return the importance of a message, under whichever name it was given."""
     if priority is not None and importance != 0:
-        message = "priority is the older name of importance; give only importance"
-        raise TypeError(message)
+        raise TypeError("priority is the older name of importance; give only importance")
     return plain(importance if priority is None else priority)

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from collections.abc import Callable
+from typing import Protocol, runtime_checkable
 
 from foundation_lab.instants import reached, window_number
 from foundation_lab.quantities import (
@@ -22,10 +23,6 @@ from foundation_lab.quantities import (
     positive,
 )
 from foundation_lab.services.rate_limiter.window_counts import WindowCounts
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
 
 CLOSE = 1e-9
 """Relative tolerance for comparing amounts of permits, because accrued fractions are inexact."""

@@ -324,11 +324,10 @@ class RateLimiter(Service):
         if not at_once:
             positive("amount", amount)
         elif not 0 < amount <= limit.largest:
-            message = (
+            raise ValueError(
                 f"rate limiter {self.name!r} can grant up to {limit.largest:g} at once, "
                 f"not amount={amount!r}"
             )
-            raise ValueError(message)
         return limit
 
     def _take(self, limit: Limit, key: str, amount: float) -> None:

@@ -118,8 +118,7 @@ class Autoscaler(Service):
         scale_down: ScalingRules = SCALE_DOWN,
     ) -> None:
         if not isinstance(replicas, ReplicaSet):
-            message = f"replicas={replicas!r}; give a ReplicaSet"
-            raise TypeError(message)
+            raise TypeError(f"replicas={replicas!r}; give a ReplicaSet")
         self.replicas = replicas
         self.target = target
         self.minimum = minimum
@@ -231,8 +230,7 @@ def _measure(
     if callable(metric):
         return metric
     if metric not in METRICS:
-        message = f"metric={metric!r}; give one of {', '.join(METRICS)}, or a function"
-        raise ValueError(message)
+        raise ValueError(f"metric={metric!r}; give one of {', '.join(METRICS)}, or a function")
     return METRICS[metric]
 
 

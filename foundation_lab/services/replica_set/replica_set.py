@@ -113,8 +113,7 @@ class ReplicaSet(Service):
         self._surge, self._unavailable = 0, 0
         self._begun = False
         if balancer is not None and balancer.hosts:
-            message = f"balancer={balancer!r} has hosts already; give one without"
-            raise ValueError(message)
+            raise ValueError(f"balancer={balancer!r} has hosts already; give one without")
         super().__init__(sim, name)
         self.balancer = LoadBalancer(sim, name) if balancer is None else balancer
         self._fleet = Fleet(

@@ -190,8 +190,7 @@ def share_of(name: str, value: float, replicas: int, *, up: bool) -> int:
     if isinstance(value, int) and not isinstance(value, bool) and value >= 0:
         return value
     if not isinstance(value, float) or not 0 <= value <= 1:
-        message = f"{name}={value!r}; give a whole number from 0, or a share such as 0.25"
-        raise ValueError(message)
+        raise ValueError(f"{name}={value!r}; give a whole number from 0, or a share such as 0.25")
     exact = value * replicas
     return math.ceil(exact - 1e-9) if up else math.floor(exact + 1e-9)
 
@@ -327,8 +326,7 @@ class Fleet:
     def _make_backend(self, name: str) -> Responder:
         backend = self.make(name)
         if backend.name != name:
-            message = f"make({name!r}) returned {backend!r}; give the backend this name"
-            raise ValueError(message)
+            raise ValueError(f"make({name!r}) returned {backend!r}; give the backend this name")
         return backend
 
     def _exited(self, replica: Replica, reason: str) -> None:

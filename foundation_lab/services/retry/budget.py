@@ -316,8 +316,7 @@ def pay(budget: RetryBudget, now: float, stream: random.Random, *, timed_out: bo
 
 def _thousandth(name: str, value: float) -> float:
     if positive(name, value) < 0.001:
-        message = f"{name}={value!r}; give 0.001 or more"
-        raise ValueError(message)
+        raise ValueError(f"{name}={value!r}; give 0.001 or more")
     return value
 
 

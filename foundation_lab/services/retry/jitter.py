@@ -123,11 +123,10 @@ def as_jitter(jitter: str | Jitter, argument: str = "jitter") -> Jitter:
     if isinstance(jitter, str):
         if jitter in _BY_NAME:
             return _BY_NAME[jitter]
-        message = (
+        raise ValueError(
             f"{argument}={jitter!r}; use one of {', '.join(_BY_NAME)}, or factor_jitter(share), or "
             "additive_jitter(extra)"
         )
-        raise ValueError(message)
     if not callable(getattr(jitter, "spread", None)):
         message = f"{argument}={jitter!r}; give a name, or something with spread(delay, stream)"
         raise TypeError(message)

@@ -293,6 +293,5 @@ def _is_answer(error: BaseException | None) -> bool:
 
 def _predicate(name: str, function: Callable[[Any], bool] | None) -> Callable[[Any], bool] | None:
     if function is not None and not callable(function):
-        message = f"{name}={function!r}; give a predicate on the value returned"
-        raise TypeError(message)
+        raise TypeError(f"{name}={function!r}; give a predicate on the value returned")
     return function

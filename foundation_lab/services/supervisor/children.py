@@ -73,20 +73,18 @@ class Children:
         """
         service = child.service if isinstance(child, Child) else child
         if not hasattr(service, "when_it_exits"):
-            message = (
+            raise TypeError(
                 f"child {service!r} of supervisor {self.name!r} is not a service; give a service "
                 "or an agent"
             )
-            raise TypeError(message)
         if not isinstance(child, Child):
             child = Child(child, "permanent" if child.kind == "supervisor" else "transient")
         child.check(self.auto_shutdown)
         if service.supervisor not in {None, self.name}:
-            message = (
+            raise ValueError(
                 f"child {service.name!r} of supervisor {self.name!r} is already supervised by "
                 f"{service.supervisor!r}; remove it there first"
             )
-            raise ValueError(message)
         return child
 
     def __iter__(self) -> Iterator[SupervisedChild]:
@@ -133,8 +131,7 @@ class Children:
             ValueError: Another child has the same name.
         """
         if any(other.name == child.name for other in self.children):
-            message = f"supervisor {self.name!r} has a child called {child.name!r} already"
-            raise ValueError(message)
+            raise ValueError(f"supervisor {self.name!r} has a child called {child.name!r} already")
         self.children.append(child)
         child.service.supervisor = self.name
 
@@ -239,8 +236,7 @@ class Child(msgspec.Struct, frozen=True, eq=False):
         """
         where = f"child {self.name!r}"
         if self.restart not in RESTARTS:
-            message = f"{where}: restart={self.restart!r}; use one of {', '.join(RESTARTS)}"
-            raise ValueError(message)
+            raise ValueError(f"{where}: restart={self.restart!r}; use one of {', '.join(RESTARTS)}")
         if isinstance(self.shutdown, str):
             good = self.shutdown == BRUTAL_KILL
         else:
@@ -249,11 +245,10 @@ class Child(msgspec.Struct, frozen=True, eq=False):
             message = f"{where}: shutdown={self.shutdown!r}; give seconds, or {BRUTAL_KILL!r}"
             raise ValueError(message)
         if self.significant and (self.restart == "permanent" or auto_shutdown == "never"):
-            message = (
+            raise ValueError(
                 f"{where} is significant; then it is transient or temporary, and its supervisor's "
                 "auto_shutdown is any_significant or all_significant"
             )
-            raise ValueError(message)
 
 
 class ChildInfo(msgspec.Struct, frozen=True):

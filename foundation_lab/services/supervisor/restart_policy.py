@@ -7,13 +7,11 @@ Source: ``lib/stdlib/src/supervisor.erl`` of Erlang/OTP (``do_restart``, ``add_r
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING, Final, TypeVar
+from collections.abc import Sequence
+from typing import Final, TypeVar
 
 from foundation_lab.instants import passed
 from foundation_lab.quantities import positive, whole
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 SHUTDOWN: Final = "shutdown"
 """Exit reason of an orderly stop."""

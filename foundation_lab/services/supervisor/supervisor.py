@@ -371,11 +371,9 @@ class Supervisor(Service):
     def _require_open(self) -> None:
         self.require_up()
         if self.stopping:
-            message = f"supervisor {self.name!r} is stopping"
-            raise ServiceDown(message)
+            raise ServiceDown(f"supervisor {self.name!r} is stopping")
 
 
 def _one_of(name: str, value: str, known: tuple[str, ...]) -> None:
     if value not in known:
-        message = f"{name}={value!r}; use one of {', '.join(known)}"
-        raise ValueError(message)
+        raise ValueError(f"{name}={value!r}; use one of {', '.join(known)}")

@@ -130,12 +130,11 @@ def require_loop_of(sim: Any) -> None:
     """Raise `RuntimeError` outside of the simulation's loops, where a wait would never end."""
     loop = asyncio._get_running_loop()
     if getattr(loop, "sim", None) is not sim:
-        message = (
+        raise RuntimeError(
             f"this coroutine runs on {loop!r}, which is not an event loop of {sim!r}: run it with "
             "sim.run_async(...), or let the test take the fixture 'virtual_time' and a loop of its "
             "own (loop_scope='function')"
         )
-        raise RuntimeError(message)
 
 
 # -- Connections of blocking code ------------------------------------------------------------------
@@ -156,12 +155,11 @@ def refuse_blocking_clients(sim: Simulation) -> Iterator[None]:
     @wraps(connect)
     def create_connection(address: Any, *args: Any, **options: Any) -> Any:
         if tuple(address) in sim.hosts:
-            message = (
+            raise RuntimeError(
                 f"{address[0]!r} is a host of the simulation, and blocking code connects to it in "
                 "virtual time only: let the test take the fixture 'virtual_time', put the code "
                 "into the block 'with virtual_time(sim):', or use an asynchronous client"
             )
-            raise RuntimeError(message)
         return connect(address, *args, **options)
 
     create_connection.__module__ = socket.__name__  # where pickle finds it

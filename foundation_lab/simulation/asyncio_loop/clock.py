@@ -259,8 +259,7 @@ def _time_functions(read: Callable[[], float], wall: Any, uptime: Any) -> dict[s
 
 def _length_of_sleep(seconds: float) -> float:
     if not seconds >= 0:
-        message = "sleep length must be non-negative"
-        raise ValueError(message)
+        raise ValueError("sleep length must be non-negative")
     return float(seconds)
 
 

@@ -56,8 +56,7 @@ class Inline:
     def __init__(self, cost: float | Callable[[], float] = 0.0) -> None:
         cost = cost if callable(cost) else seconds(cost, "cost")
         if not callable(cost) and not cost >= 0:
-            message = f"cost={cost!r}; give virtual seconds, 0 or more"
-            raise ValueError(message)
+            raise ValueError(f"cost={cost!r}; give virtual seconds, 0 or more")
         self.cost = cost
 
     def run(

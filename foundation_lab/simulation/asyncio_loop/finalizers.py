@@ -9,10 +9,8 @@ from __future__ import annotations
 import gc
 import sys
 from collections import OrderedDict
-from typing import TYPE_CHECKING, Any, Final
-
-if TYPE_CHECKING:
-    from types import FrameType
+from types import FrameType
+from typing import Any, Final
 
 PHASES: Final = OrderedDict.fromkeys(("start", "stop"))
 """The phases of the garbage collector, the present one last."""

@@ -326,12 +326,11 @@ class VirtualLoop(_Loop):
         self._reads += 1
         if self._reads > self.reads_at_once:
             self._reads = 0
-            message = (
+            raise LivelockError(
                 f"{calling_line()} has read the clock {self.reads_at_once:,} times at t={now:g}. "
                 "The clock moves only while all tasks wait: a busy wait would never end; "
                 "await asyncio.sleep(seconds)"
             )
-            raise LivelockError(message)
         lateness = self._lateness
         lateness.late += lateness.cost
         return self._reading.seconds(now + lateness.late)
@@ -358,8 +357,7 @@ class VirtualLoop(_Loop):
     ) -> TimerHandle | SleepingTasks:
         """Call a function after `delay` virtual seconds; see `call_at`."""
         if delay is None:
-            message = "delay must not be None"
-            raise TypeError(message)
+            raise TypeError("delay must not be None")
         sim = self.sim
         when = sim._now + delay
         if self._closed or self._debug or not sim._now < when < inf:
@@ -398,8 +396,7 @@ class VirtualLoop(_Loop):
             SchedulingError: The time is not a number.
         """
         if when is None:
-            message = "when cannot be None"
-            raise TypeError(message)
+            raise TypeError("when cannot be None")
         if self._closed:
             self._check_closed()
         if self._debug:
@@ -415,8 +412,7 @@ class VirtualLoop(_Loop):
         elif time < inf:
             self._schedule(handle, time)
         elif isnan(when):
-            message = f"a call cannot come at {when!r}; times are numbers of seconds"
-            raise SchedulingError(message)
+            raise SchedulingError(f"a call cannot come at {when!r}; times are numbers of seconds")
         return handle
 
     def call_at_instant(
@@ -578,8 +574,7 @@ class VirtualLoop(_Loop):
             sock.close()  # the connection continues in memory alone
             return await self._start(end, protocol_factory, options)
         if host is None or port is None:
-            message = f"host={host!r}, port={port!r}; a connection needs both"
-            raise ValueError(message)
+            raise ValueError(f"host={host!r}, port={port!r}; a connection needs both")
         host, port = str(host), int(port)
         if self._is_elsewhere(host, port):
             return await super().create_connection(protocol_factory, host, port, **options)
@@ -693,13 +688,11 @@ class VirtualLoop(_Loop):
             RuntimeError: The signal cannot be caught.
         """
         if asyncio.iscoroutine(callback) or iscoroutinefunction(callback):
-            message = "coroutines cannot be used with add_signal_handler()"
-            raise TypeError(message)
+            raise TypeError("coroutines cannot be used with add_signal_handler()")
         try:
             before = signal.signal(sig, lambda *_: self.call_soon_threadsafe(callback, *args))
         except OSError:
-            message = f"sig {sig:d} cannot be caught"
-            raise RuntimeError(message) from None
+            raise RuntimeError(f"sig {sig:d} cannot be caught") from None
         self._replaced_handlers.setdefault(sig, before)
 
     def remove_signal_handler(self, sig: int) -> bool:
@@ -748,11 +741,10 @@ class VirtualLoop(_Loop):
     def _check_running(self) -> None:
         """Check that this loop is not running; unlike in asyncio, another one may be."""
         if self.is_running():
-            message = (
+            raise RuntimeError(
                 "This event loop is already running; a process calls a coroutine with "
                 "'yield from sim.call(coroutine)', a coroutine with 'await'"
             )
-            raise RuntimeError(message)
 
     def _run_here(self) -> None:
         """Run the simulation until the loop is stopped."""

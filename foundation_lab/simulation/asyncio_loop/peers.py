@@ -9,14 +9,13 @@ import ssl
 import stat
 import sys
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 if sys.platform == "linux":
     from fcntl import ioctl
     from termios import TIOCOUTQ
 
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator
 
 Socket: Final[Any] = ssl.SSLSocket.__base__
 """The class `socket.socket`, even if a plugin has replaced that name."""

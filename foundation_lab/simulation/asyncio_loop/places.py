@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from functools import cache
 from pathlib import PurePath
-from typing import TYPE_CHECKING, Any
+from types import FrameType
+from typing import Any
 
 from foundation_lab.simulation.asyncio_loop.tasks import _frames, _is_users
-
-if TYPE_CHECKING:
-    from types import FrameType
 
 INNERMOST = 3
 """Number of calls that describe a wait; the last one alone is often a helper such as a sleep."""

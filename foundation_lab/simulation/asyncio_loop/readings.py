@@ -33,8 +33,7 @@ class Lateness:
     def __init__(self, cost: float) -> None:
         cost = length_of_time(cost, "read_cost")
         if not cost >= 0:
-            message = f"read_cost={cost!r}; give seconds, 0 or more"
-            raise ValueError(message)
+            raise ValueError(f"read_cost={cost!r}; give seconds, 0 or more")
         self.cost = cost
         self.late = 0.0
 

@@ -73,8 +73,7 @@ class Event(simpy.Event):
     def ok(self) -> bool:
         """Whether the event succeeded; raises `AttributeError` before it is triggered."""
         if self._value is PENDING:
-            message = f"{self} is not triggered yet"
-            raise AttributeError(message)
+            raise AttributeError(f"{self} is not triggered yet")
         return self._ok
 
     def succeed(self, value: Any = None) -> Self:
@@ -84,8 +83,7 @@ class Event(simpy.Event):
             RuntimeError: The event was already triggered.
         """
         if self._value is not PENDING:
-            message = f"{self} has already been triggered"
-            raise RuntimeError(message)
+            raise RuntimeError(f"{self} has already been triggered")
         self._value = value
         self.env._ready.append(self)
         return self
@@ -98,11 +96,9 @@ class Event(simpy.Event):
             TypeError: `exception` is not an exception.
         """
         if self._value is not PENDING:
-            message = f"{self} has already been triggered"
-            raise RuntimeError(message)
+            raise RuntimeError(f"{self} has already been triggered")
         if not isinstance(exception, BaseException):
-            message = f"{exception} is not an exception."
-            raise TypeError(message)
+            raise TypeError(f"{exception} is not an exception.")
         self._ok = False
         self._value = exception
         self.env.schedule(self)
@@ -280,8 +276,7 @@ def possible_delay(delay: float, now: float) -> float:
         return delay
     if reached(now, now + delay):
         return 0.0
-    message = f"Negative delay {delay!r}; delays are numbers of seconds from 0"
-    raise SchedulingError(message)
+    raise SchedulingError(f"Negative delay {delay!r}; delays are numbers of seconds from 0")
 
 
 _PLAIN: Final = (float, int)

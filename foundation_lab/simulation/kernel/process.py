@@ -61,11 +61,9 @@ class Process(Event, simpy.Process):
         daemon: bool = False,
     ) -> None:
         if not hasattr(generator, "throw"):
-            message = f"{generator} is not a generator."
-            raise ValueError(message)
+            raise ValueError(f"{generator} is not a generator.")
         if name is not None and not isinstance(name, str):
-            message = f"name={name!r}; the name of a process is a string"
-            raise TypeError(message)
+            raise TypeError(f"name={name!r}; the name of a process is a string")
         starter = env.telemetry.running
         Event.__init__(self, env)
         self._generator = generator
@@ -157,11 +155,9 @@ class Process(Event, simpy.Process):
             if self.caller:  # the caller has taken over what the process was granted
                 self.caller.interrupt(cause)
                 return
-            message = f"{self} has terminated and cannot be interrupted."
-            raise RuntimeError(message)
+            raise RuntimeError(f"{self} has terminated and cannot be interrupted.")
         if self is self.env.active_process:
-            message = "A process is not allowed to interrupt itself."
-            raise RuntimeError(message)
+            raise RuntimeError("A process is not allowed to interrupt itself.")
         Interruption(self.env, simpy.Interrupt(cause)).schedule(self)
 
     def throw(self, error: BaseException) -> None:
@@ -174,11 +170,9 @@ class Process(Event, simpy.Process):
             RuntimeError: The process has ended, or is the running one.
         """
         if not self.is_alive:
-            message = f"{self.name} has ended; nothing can be thrown into it"
-            raise RuntimeError(message)
+            raise RuntimeError(f"{self.name} has ended; nothing can be thrown into it")
         if self is self.env.active_process:
-            message = f"{self.name} cannot throw into itself; raise the exception instead"
-            raise RuntimeError(message)
+            raise RuntimeError(f"{self.name} cannot throw into itself; raise the exception instead")
         if self.env.active_process is None and not self._is_being_resumed:
             self.deliver(error)
         else:
@@ -306,11 +300,10 @@ class Process(Event, simpy.Process):
             return self._wait_for(call.start(self.env))
         else:
             self.env._active_proc = None
-            message = (
+            raise RuntimeError(
                 f'Invalid yield value "{target}": process {self.name!r} may yield events of the '
                 "simulation and numbers of seconds only; call services with 'yield from'"
             )
-            raise RuntimeError(message)
         self._target = target
         return None
 

@@ -17,10 +17,11 @@ import datetime as dt
 import sys
 import time
 import uuid
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from functools import cache
-from types import ModuleType
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from types import FrameType, ModuleType
+from typing import Any, ClassVar, Final
 
 from foundation_lab._installation import how_to_install
 from foundation_lab.simulation.patching.c_functions import Redirection
@@ -33,10 +34,6 @@ from foundation_lab.simulation.patching.originals import (
     running_thread,
 )
 from foundation_lab.simulation.patching.patches import replaced, undone_by
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping
-    from types import FrameType
 
 # At its import, time-machine takes whatever has these names for C functions, and later writes into
 # them. A mock or one of freezegun's classes must not be there.
@@ -326,11 +323,10 @@ def _require_private_names() -> None:
         },
     }
     if missing := [name for name, exists in found.items() if not exists]:
-        message = (
+        raise RuntimeError(
             f"virtual time needs {', '.join(missing)} of time-machine for its dates, which the "
             f"installed version lacks; {how_to_install(f'time-machine=={_TESTED_VERSION}.*')}"
         )
-        raise RuntimeError(message)
 
 
 _SAVED_UUID_FUNCTIONS: Final = {

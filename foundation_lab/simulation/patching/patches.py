@@ -8,14 +8,11 @@ from __future__ import annotations
 
 import gc
 import os
-from contextlib import contextmanager, nullcontext
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial, wraps
 from types import BuiltinMethodType, SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
-    from contextlib import AbstractContextManager
+from typing import Any, Final, TypeAlias
 
 Patch: TypeAlias = tuple[Any, str, Any]
 """A module, class or object, the name of an attribute, and its new value."""

@@ -217,8 +217,7 @@ class Ranked:
     def attach(self, slots: Slots) -> None:
         """Become the queue of these slots."""
         if not hasattr(self, "_heap"):
-            message = f"{type(self).__name__}.__init__ must call super().__init__()"
-            raise TypeError(message)
+            raise TypeError(f"{type(self).__name__}.__init__ must call super().__init__()")
         self.slots = only(self, slots)
 
     def refuses(self, ticket: Ticket, now: float) -> str | None:  # noqa: ARG002  (part of the interface)
@@ -301,11 +300,10 @@ def _has_nan(rank: object) -> bool:
 def only(queue: Fifo | Ranked, slots: Slots) -> Slots:
     """Return `slots`; raise `ValueError` if the queue already serves some."""
     if queue.slots is not None:
-        message = (
+        raise ValueError(
             f"this {type(queue).__name__} is already the queue of {queue.slots.description}; "
             "make another"
         )
-        raise ValueError(message)
     return slots
 
 
@@ -317,12 +315,10 @@ def ticket_for(priority: int, deadline: float | None, size: float = 1.0) -> Tick
     """
     rank = priority if type(priority) is int else as_whole_number(priority)
     if rank is None:
-        message = f"priority={priority!r}; give a whole number, smaller is more urgent"
-        raise ValueError(message)
+        raise ValueError(f"priority={priority!r}; give a whole number, smaller is more urgent")
     if deadline is None:
         return Ticket(rank, math.inf, size)
     deadline = seconds(deadline, "deadline")
     if math.isnan(deadline):
-        message = f"deadline={deadline!r}; give a virtual time in seconds, or None"
-        raise ValueError(message)
+        raise ValueError(f"deadline={deadline!r}; give a virtual time in seconds, or None")
     return Ticket(rank, deadline, size)

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable
 from heapq import heapreplace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from foundation_lab._core import accelerated
 from foundation_lab.quantities import as_seconds, whole
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 
 def waits_in_queue(
@@ -48,10 +46,9 @@ def waits_in_queue(
     servers = whole("servers", servers)
     gaps, services = _as_list(gaps), _as_list(services)
     if len(gaps) != len(services):
-        message = (
+        raise ValueError(
             f"{len(gaps)} gaps and {len(services)} services; give one of each for every customer"
         )
-        raise ValueError(message)
     return _waits(gaps, services, min(servers, len(gaps)))
 
 
@@ -85,6 +82,5 @@ def _seconds(argument: str, values: list[Any]) -> list[float]:
 def _checked(argument: str, value: Any) -> float:
     found = as_seconds(value)
     if found is None or not 0 <= found < math.inf:
-        message = f"{argument}={value!r}; give a finite number of seconds from 0"
-        raise ValueError(message)
+        raise ValueError(f"{argument}={value!r}; give a finite number of seconds from 0")
     return found

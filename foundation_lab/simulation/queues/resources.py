@@ -82,8 +82,7 @@ class Release(resource.Release, Event):
 
     def __init__(self, resource: Resource, request: Request) -> None:
         if getattr(request, "given_back", False):
-            message = f"{request} was released twice"
-            raise RuntimeError(message)
+            raise RuntimeError(f"{request} was released twice")
         request.given_back = request in resource.users
         super().__init__(resource, request)
 

@@ -143,8 +143,7 @@ class CoDel(Shedding):
         now = self.slots.now
         waiter = self.control.dequeue(now, self._leave, self._shed)
         if waiter is None:
-            message = "the queue is empty"
-            raise IndexError(message)
+            raise IndexError("the queue is empty")
         return waiter
 
     def clear(self) -> None:
@@ -256,8 +255,7 @@ class DeadlineAware(Shedding):
         order: QueueDiscipline | None = None,
     ) -> None:
         if earliest_first and order is not None:
-            message = "earliest_first and order both set the order; give one of them"
-            raise ValueError(message)
+            raise ValueError("earliest_first and order both set the order; give one of them")
         super().__init__(EarliestDeadline() if earliest_first else order)
         self.needs = needs
 

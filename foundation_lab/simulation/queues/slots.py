@@ -103,8 +103,7 @@ class Slots:
         discipline: QueueDiscipline | None = None,
     ) -> None:
         if isinstance(capacity, bool) or not isinstance(capacity, int | Integral) or capacity < 1:
-            message = f"capacity={capacity!r} for {description}; give a whole number from 1"
-            raise ValueError(message)
+            raise ValueError(f"capacity={capacity!r} for {description}; give a whole number from 1")
         self.capacity = capacity
         self.used = 0
         self.waiting = 0
@@ -244,8 +243,7 @@ class Slots:
             RuntimeError: No slot is in use: one was released twice.
         """
         if self.used < 1:
-            message = f"{self.description}: a slot was released twice"
-            raise RuntimeError(message)
+            raise RuntimeError(f"{self.description}: a slot was released twice")
         if not self.waiting or self.used > self.capacity:
             self.used -= 1
             return

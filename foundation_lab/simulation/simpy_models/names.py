@@ -8,20 +8,17 @@ from __future__ import annotations
 import os
 import sys
 from collections import Counter, defaultdict, deque
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from enum import Enum
 from functools import lru_cache
 from itertools import islice
 from numbers import Real
 from pathlib import Path
-from types import FunctionType, MemberDescriptorType, MethodType, ModuleType
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from types import CodeType, FrameType, FunctionType, MemberDescriptorType, MethodType, ModuleType
+from typing import Any, Final, TypeAlias
 
 import simpy
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Mapping, Sequence
-    from types import CodeType, FrameType
 
 Route: TypeAlias = tuple[str, ...]
 """The way from a variable to an object, such as ``("clinic", "wards[2]", "beds")``."""

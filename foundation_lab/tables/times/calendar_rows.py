@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from datetime import UTC, datetime, time, timedelta, tzinfo
 from itertools import pairwise
 from statistics import multimode
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from foundation_lab.quantities import date_of
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
 
 DAY = timedelta(days=1)
 SHORTEST_DAY = 23 * 3600

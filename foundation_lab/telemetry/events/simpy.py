@@ -5,7 +5,8 @@ A SimPy model does not state its unit of time, so times and durations are the mo
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated, ClassVar, Final
+from collections.abc import Iterable
+from typing import Annotated, ClassVar, Final
 
 from foundation_lab.telemetry.event import (
     NAMESPACE,
@@ -16,9 +17,6 @@ from foundation_lab.telemetry.event import (
     OptionalLabel,
     Ratio,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 PREFIX: Final = "foundation.simpy."
 """The beginning of the names of these events."""

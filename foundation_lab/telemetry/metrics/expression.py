@@ -6,15 +6,12 @@ Python operators build them: ``errors.increase("5m").sum() / requests.increase("
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal, TypeAlias
 
 from foundation_lab.quantities import as_number
 from foundation_lab.telemetry.metrics.notation import label_text, number_text, quoted
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 Names: TypeAlias = str | Sequence[str]
 """One name of a label, or several."""
@@ -84,8 +81,7 @@ class Expression(Operators):
             message = f"on={on!r} and ignoring={ignoring!r} exclude each other; give one of them"
             raise ValueError(message)
         if operator not in PRECEDENCE:
-            message = f"{operator!r} is not an operator; use one of {' '.join(PRECEDENCE)}"
-            raise ValueError(message)
+            raise ValueError(f"{operator!r} is not an operator; use one of {' '.join(PRECEDENCE)}")
         many: Literal["", "left", "right"] = ""
         if group_left is not None or group_right is not None:
             many = "right" if group_left is None else "left"
@@ -141,10 +137,9 @@ class Expression(Operators):
         return Negation(self)
 
     def __bool__(self) -> bool:
-        message = (
+        raise TypeError(
             f"{self} has no truth value; join conditions with & and |, each one in parentheses"
         )
-        raise TypeError(message)
 
     def call(self, function: str, *arguments: float) -> Call:
         """Return a function of PromQL with this expression as its first argument."""
@@ -220,8 +215,7 @@ class Number(Expression):
     def __post_init__(self) -> None:
         number = as_number(self.value)
         if number is None or isinstance(number, bool):
-            message = f"{self.value!r} is neither a number nor an expression"
-            raise TypeError(message)
+            raise TypeError(f"{self.value!r} is neither a number nor an expression")
         object.__setattr__(self, "value", number)
 
     def __str__(self) -> str:

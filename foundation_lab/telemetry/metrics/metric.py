@@ -7,25 +7,18 @@ drawn in a report and read by alert rules.
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
+from typing import Any, ClassVar, Final, Self
 
 from foundation_lab.errors import UnknownName
 from foundation_lab.quantities import seconds
-from foundation_lab.telemetry.event import catalogue, fields_of
-from foundation_lab.telemetry.metrics.expression import Operators
-from foundation_lab.telemetry.metrics.notation import METRIC_NAME
-from foundation_lab.telemetry.metrics.selector import selector
+from foundation_lab.telemetry.event import Event, Field, catalogue, fields_of
+from foundation_lab.telemetry.metrics.expression import Call, Names, Operators
+from foundation_lab.telemetry.metrics.notation import METRIC_NAME, Duration
+from foundation_lab.telemetry.metrics.selector import Selector, Window, selector
 from foundation_lab.telemetry.pattern import resolve
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from foundation_lab.telemetry.event import Event, Field
-    from foundation_lab.telemetry.metrics.expression import Call, Names
-    from foundation_lab.telemetry.metrics.notation import Duration
-    from foundation_lab.telemetry.metrics.selector import Selector, Window
 
 
 class Operand(Operators):
@@ -104,11 +97,10 @@ class Metric(Operand):
 
     def __post_init__(self) -> None:
         if not METRIC_NAME.fullmatch(self.name):
-            message = (
+            raise ValueError(
                 f"{self.name!r} is not a name of a metric; use letters, digits and underscores, "
                 "such as 'requests_total'"
             )
-            raise ValueError(message)
         by = (self.by,) if isinstance(self.by, str) else tuple(self.by)
         for name, value in (
             ("event", resolve(self.event)),
@@ -120,11 +112,10 @@ class Metric(Operand):
         labels = [label_name(each) for each in by]
         for label in labels:
             if label in COLUMNS or labels.count(label) > 1:
-                message = (
+                raise ValueError(
                     f"{self._title}: by={list(by)!r} gives a label {label!r}, the name of another "
                     "column; leave it out"
                 )
-                raise ValueError(message)
         cls = catalogue.get(self.event)
         if cls is not None:
             self._check_fields(cls)
@@ -181,17 +172,15 @@ class Metric(Operand):
             if name not in known:
                 raise UnknownName.among(f"field of {self.event}", name, known)
             if not is_label(known[name]):
-                message = (
+                raise ValueError(
                     f"{self._title}: field {name!r} of {self.event} is a {known[name].type_name}; "
                     "labels and conditions are texts, flags or whole numbers"
                 )
-                raise ValueError(message)
         if self.value is None and self.needs_value:
-            message = (
+            raise ValueError(
                 f"{self._title} needs value=, a measurement of {self.event}: "
                 f"{', '.join(measurements) or 'it has none'}"
             )
-            raise ValueError(message)
         if self.value is not None and self.value not in measurements:
             raise UnknownName.among(f"measurement of {self.event}", self.value, measurements)
 
@@ -305,8 +294,7 @@ class Summary(Metric):
         super().__post_init__()
         object.__setattr__(self, "quantiles", tuple(self.quantiles))
         if not self.quantiles or not all(0 <= q <= 1 for q in self.quantiles):
-            message = f"{self._title}: quantiles={self.quantiles!r}; write the 99th as 0.99"
-            raise ValueError(message)
+            raise ValueError(f"{self._title}: quantiles={self.quantiles!r}; write the 99th as 0.99")
         object.__setattr__(self, "window", seconds(self.window, "window"))
         if not self.window > 0:
             message = f"{self._title}: window={self.window!r}; give a number of seconds above 0"

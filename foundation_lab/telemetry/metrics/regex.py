@@ -90,8 +90,7 @@ def pattern(text: str, *, dotall: bool = False) -> re.Pattern[str]:
         return re.compile(_translated(text), re.ASCII | (re.DOTALL if dotall else 0))
     except (re.error, ValueError, OverflowError) as error:
         reason = getattr(error, "msg", error)  # without the position, which is in the translation
-        message = f"{text!r} is not a regular expression: {reason}"
-        raise ValueError(message) from None
+        raise ValueError(f"{text!r} is not a regular expression: {reason}") from None
 
 
 def refusal(text: str) -> Refusal | None:
@@ -212,8 +211,7 @@ def _characters(text: str) -> str:
     if text.startswith((r"\p", r"\P")) and re.fullmatch("[LMNPSZC][a-z]?|Any", name):
         return _category(name.removeprefix("Any"), wanted=(text[1] == "p") != ("^" in text))
     if text.startswith((r"\p", r"\P", "[:")):
-        message = rf"the class {text} is not supported; use one such as [[:alpha:]] or \pL"
-        raise ValueError(message)
+        raise ValueError(rf"the class {text} is not supported; use one such as [[:alpha:]] or \pL")
     return text if text[0] == "\\" else re.escape(text)
 
 

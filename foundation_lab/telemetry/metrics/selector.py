@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from foundation_lab.telemetry.metrics.expression import Call, Expression, Number, operand_text
+from foundation_lab.telemetry.metrics.expression import (
+    Call,
+    Expression,
+    Number,
+    Operation,
+    operand_text,
+)
 from foundation_lab.telemetry.metrics.notation import (
     METRIC_NAME,
+    Duration,
     duration_text,
     label_text,
     number_text,
@@ -15,12 +23,6 @@ from foundation_lab.telemetry.metrics.notation import (
     seconds,
 )
 from foundation_lab.telemetry.metrics.regex import pattern
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from foundation_lab.telemetry.metrics.expression import Operation
-    from foundation_lab.telemetry.metrics.notation import Duration
 
 
 @dataclass(frozen=True, slots=True)
@@ -211,8 +213,7 @@ class Window(Expression):
 
     def __post_init__(self) -> None:
         if self.length <= 0:
-            message = f"{self}: a window is longer than 0 s"
-            raise ValueError(message)
+            raise ValueError(f"{self}: a window is longer than 0 s")
 
     @property
     def parts(self) -> tuple[Expression, ...]:

@@ -75,8 +75,7 @@ class Expectation(Listener):
             RuntimeError: There is none (yet).
         """
         if self._decisive is None:
-            message = f"nothing has settled {self}; look at its record after the block"
-            raise RuntimeError(message)
+            raise RuntimeError(f"nothing has settled {self}; look at its record after the block")
         return self._decisive
 
     @property
@@ -109,8 +108,7 @@ class Expectation(Listener):
             AssertionError: The expectation was not met.
         """
         if not self._is_attached:
-            message = f"{self} listens only inside of its block; call wait() there"
-            raise RuntimeError(message)
+            raise RuntimeError(f"{self} listens only inside of its block; call wait() there")
         self._waited = True
         ending = DONE
         if not self._settled and self._receives_events:
@@ -271,11 +269,10 @@ class Expectation(Listener):
             return
         self._raise_unseen()
         if self._decisive is None and not self._receives_events:
-            message = (
+            raise AssertionError(
                 f"{self} receives no events at t={seconds(self._sim.now)}: telemetry was "
                 "disabled, or detach_all() removed its handler"
             )
-            raise AssertionError(message)
         if self._decisive is None and self._guards and self._missed_events:
             message = f"{self} may have missed events: telemetry was disabled for a while"
             raise AssertionError(message)

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import threading
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
 
 from foundation_lab.quantities import as_whole_number, plain
+from foundation_lab.simulation.engine import Simulation
+from foundation_lab.telemetry.pattern import EventName
+from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.configuration import current
 from foundation_lab.testing.expecting.block import Expectation
-from foundation_lab.testing.expecting.expected_event import wanted_event
+from foundation_lab.testing.expecting.expected_event import Wanted, wanted_event
 from foundation_lab.testing.expecting.failure_message import (
     compose,
     describe_ending,
@@ -16,20 +20,12 @@ from foundation_lab.testing.expecting.failure_message import (
     earlier,
     near_misses,
 )
+from foundation_lab.testing.expecting.history import Mark
 from foundation_lab.testing.expecting.listener import Listener
+from foundation_lab.testing.expecting.run_until import Ending
 from foundation_lab.testing.formatting import describe_record, record_lines
 from foundation_lab.testing.guarding.vacuous import warn
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
-
-    from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.telemetry.pattern import EventName
-    from foundation_lab.telemetry.record import Record
-    from foundation_lab.testing.expecting.expected_event import Wanted
-    from foundation_lab.testing.expecting.history import Mark
-    from foundation_lab.testing.expecting.run_until import Ending
 
 
 class CountExpectation(Expectation):
@@ -127,11 +123,10 @@ def bounds(
         or (at_most is not None and at_most < (at_least or 0))
         or (at_least or 0) < 0
     ):
-        message = (
+        raise ValueError(
             f"assert_count({given or '...'}) says nothing that could be checked; give exactly=n, "
             "at_least=n from 1, at_most=n, or both of these"
         )
-        raise ValueError(message)
     return plain(at_least or 0), plain(at_most)
 
 
@@ -303,11 +298,10 @@ class Capture(Listener):
             period, has_run = self._period, self._sim._runs > 0
             self._warn_if_vacuous(period.why_idle(only_new_work=has_run) if period else None)
         if self._consume and (self._missed_events or not self._receives_events):
-            message = (
+            raise AssertionError(
                 f"{self} may have missed events at t={self._sim.now:.9g}: telemetry was "
                 "disabled, or detach_all() removed its handler"
             )
-            raise AssertionError(message)
         if self._consume and self.records:
             message = compose(
                 f"captured events that were not popped: {len(self.records)}",

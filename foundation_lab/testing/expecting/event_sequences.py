@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Self
+from collections.abc import Callable, Sequence
+from typing import Self
 
+from foundation_lab.simulation.engine import Simulation
+from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.expecting.block import Expectation
 from foundation_lab.testing.expecting.failure_message import (
     compose,
@@ -12,18 +15,10 @@ from foundation_lab.testing.expecting.failure_message import (
     earlier,
     near_misses,
 )
-from foundation_lab.testing.expecting.history import past_records
-from foundation_lab.testing.expecting.steps import Rules, Search
+from foundation_lab.testing.expecting.history import Mark, past_records
+from foundation_lab.testing.expecting.run_until import Ending
+from foundation_lab.testing.expecting.steps import Rules, Search, SequenceStep
 from foundation_lab.testing.formatting import describe_record
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.telemetry.record import Record
-    from foundation_lab.testing.expecting.history import Mark
-    from foundation_lab.testing.expecting.run_until import Ending
-    from foundation_lab.testing.expecting.steps import SequenceStep
 
 
 class SequenceExpectation(Expectation):

@@ -16,8 +16,12 @@ Every function here returns an expectation, which has several forms:
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
 
+from foundation_lab.simulation.engine import Simulation
+from foundation_lab.telemetry.pattern import EventName
+from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.expecting.event_counts import (
     CountExpectation,
     EventExpectation,
@@ -26,17 +30,9 @@ from foundation_lab.testing.expecting.event_counts import (
 )
 from foundation_lab.testing.expecting.event_sequences import SequenceExpectation
 from foundation_lab.testing.expecting.expected_event import wanted_event
+from foundation_lab.testing.expecting.history import Mark
 from foundation_lab.testing.expecting.run_until import require_seconds
-from foundation_lab.testing.expecting.steps import ORDERS, Rules, Step, as_step
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
-
-    from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.telemetry.pattern import EventName
-    from foundation_lab.telemetry.record import Record
-    from foundation_lab.testing.expecting.history import Mark
-    from foundation_lab.testing.expecting.steps import Order
+from foundation_lab.testing.expecting.steps import ORDERS, Order, Rules, Step, as_step
 
 
 def assert_event(
@@ -243,8 +239,7 @@ def assert_sequence(
     """
     __tracebackhide__ = True
     if order not in ORDERS:
-        message = f"order={order!r}; use 'simple', 'strict' or 'none'"
-        raise ValueError(message)
+        raise ValueError(f"order={order!r}; use 'simple', 'strict' or 'none'")
     found = [as_step(each) for each in _some(steps, "assert_sequence")]
     if order == "none" and (causal or any(each.within < math.inf for each in found)):
         message = "order='none': no step is before another, so leave out causal and step(within)"
@@ -295,10 +290,8 @@ assert_telemetry_any = assert_any
 
 def _some(steps: Iterable[Step], call: str) -> list[Step]:
     if isinstance(steps, str | type):
-        message = f"{call} is given {steps!r}; give a list of events"
-        raise TypeError(message)
+        raise TypeError(f"{call} is given {steps!r}; give a list of events")
     found = list(steps)
     if not found:
-        message = f"{call} is given no event; name one at least"
-        raise ValueError(message)
+        raise ValueError(f"{call} is given no event; name one at least")
     return found

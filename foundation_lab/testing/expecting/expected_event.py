@@ -3,22 +3,17 @@
 from __future__ import annotations
 
 import keyword
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, ClassVar
+from collections.abc import Callable, Mapping
+from typing import Any, ClassVar
 
 import msgspec
 
 from foundation_lab.errors import UnknownName
-from foundation_lab.telemetry.event import NAMESPACE, RESERVED_FIELDS, catalogue, fields_of
+from foundation_lab.telemetry.event import NAMESPACE, RESERVED_FIELDS, Event, catalogue, fields_of
 from foundation_lab.telemetry.pattern import EventName, dotted, matcher
 from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.formatting import describe_got, describe_record, describe_wanted
 from foundation_lab.testing.matching import agrees, holds
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from foundation_lab.telemetry.event import Event
 
 
 class Absent(msgspec.Struct, frozen=True):
@@ -76,8 +71,7 @@ def bind(name: str, matcher: Any = ...) -> Bind:
         {'n': 'a'}
     """
     if not isinstance(name, str):
-        message = f"bind({name!r}): give the value a name, as in bind('service')"
-        raise TypeError(message)
+        raise TypeError(f"bind({name!r}): give the value a name, as in bind('service')")
     return Bind(name, _ANYTHING if matcher is ... else matcher)
 
 
@@ -259,10 +253,9 @@ def wanted_event(
         TypeError: `where` is not callable.
     """
     if where is not None and not callable(where):
-        message = (
+        raise TypeError(
             f"where={where!r} is not a predicate; give wanted fields by keyword or as a mapping"
         )
-        raise TypeError(message)
     text, matches_name = dotted(name), matcher(name)
     exact = catalogue.get(text)
     pattern = text if exact is None else exact.event_name

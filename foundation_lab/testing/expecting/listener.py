@@ -47,11 +47,10 @@ class Listener:
         self, sim: Simulation, wanted: Sequence[Wanted], since: Mark | int | None = None
     ) -> None:
         if not hasattr(sim, "telemetry"):
-            message = (
+            raise TypeError(
                 f"sim={sim!r}; give a Simulation, which the assertion then runs. "
                 "The events of a finished run are in recording.frame(name)"
             )
-            raise TypeError(message)
         self.records: list[Record] = []
         self.since = 0
         self._sim = sim
@@ -71,8 +70,7 @@ class Listener:
 
     def __enter__(self) -> Self:
         if self._entered:
-            message = f"{self} was entered before; make a new one for each block"
-            raise RuntimeError(message)
+            raise RuntimeError(f"{self} was entered before; make a new one for each block")
         self._entered = True
         self.since = self._sim.telemetry.sequence
         self._pauses = self._sim.telemetry.pauses

@@ -147,8 +147,7 @@ def require_seconds(seconds: object, name: str = "within") -> float:
     if isinstance(length, bool) or length is None or not length >= 0:
         other = ", or text such as '200ms' or '5m'" if isinstance(seconds, str) else ""
         other = ", or math.inf" if seconds is None else other
-        message = f"{name}={seconds!r}; give virtual seconds, 0 or more{other}"
-        raise ValueError(message)
+        raise ValueError(f"{name}={seconds!r}; give virtual seconds, 0 or more{other}")
     return length
 
 
@@ -175,11 +174,9 @@ def require_outside(sim: Simulation, remedy: str) -> None:
     """
     process = sim.active_process
     if process is not None:
-        message = f"the process {process.name!r} cannot run its own simulation: {remedy}"
-        raise RuntimeError(message)
+        raise RuntimeError(f"the process {process.name!r} cannot run its own simulation: {remedy}")
     if sim.running:
-        message = f"{sim.name!r} is running, and cannot be run from inside: {remedy}"
-        raise RuntimeError(message)
+        raise RuntimeError(f"{sim.name!r} is running, and cannot be run from inside: {remedy}")
 
 
 def require_its_loop(sim: Simulation, what: str) -> None:
@@ -203,8 +200,7 @@ def require_its_loop(sim: Simulation, what: str) -> None:
             f"on that of {other.name!r}: give that one, asyncio.get_running_loop().sim, or run it "
             "by sim.run_async(...)"
         )
-    message = f"{what} needs the clock of {sim.name!r}, and this coroutine runs {remedy}"
-    raise RuntimeError(message)
+    raise RuntimeError(f"{what} needs the clock of {sim.name!r}, and this coroutine runs {remedy}")
 
 
 def require_no_driven_loop(sim: Simulation, what: str) -> None:

@@ -8,8 +8,8 @@ match that can still be completed. Partial matches that no later event can tell 
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Literal, TypeAlias
 
 import msgspec
 
@@ -18,10 +18,6 @@ from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.expecting.expected_event import Wanted, wanted_event
 from foundation_lab.testing.expecting.run_until import require_seconds
 from foundation_lab.testing.formatting import describe_wanted
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
 
 Order = Literal["simple", "strict", "none"]
 

@@ -13,15 +13,13 @@ from functools import cache, wraps
 from inspect import getattr_static, isgeneratorfunction
 from itertools import islice
 from types import CodeType, FunctionType, MethodType
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from foundation_lab.services import Server
+from foundation_lab.simulation.component import Component
+from foundation_lab.simulation.engine import Simulation
 from foundation_lab.testing.guarding.activity import is_unstarted, unstarted
 from foundation_lab.testing.guarding.vacuous import VacuousWait
-
-if TYPE_CHECKING:
-    from foundation_lab.simulation.component import Component
-    from foundation_lab.simulation.engine import Simulation
 
 
 class Place(NamedTuple):

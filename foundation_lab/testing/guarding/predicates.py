@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import dis
+from collections.abc import Iterator
 from itertools import pairwise, takewhile
 from types import FunctionType
-from typing import TYPE_CHECKING, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
+from typing import Final
 
 _READS: Final = frozenset({"LOAD_ATTR", "LOAD_METHOD", "LOAD_CONST"})
 _BETWEEN: Final = frozenset({"BINARY_SUBSCR", "BINARY_OP", "PRECALL", "CALL"})

@@ -126,8 +126,7 @@ class Monitor:
             RuntimeError: The monitor was attached before.
         """
         if self._machines:
-            message = "this monitor has been attached before; make a new one for each run"
-            raise RuntimeError(message)
+            raise RuntimeError("this monitor has been attached before; make a new one for each run")
         self._machines = [one.begin(float(self._sim.now)) for one in self._properties]
         self._period = Period(self._sim)
         telemetry = self._sim.telemetry
@@ -163,11 +162,10 @@ class Monitor:
             self._raised = True
             raise self._broken
         if self._last is None and not self._receives_events:
-            message = (
+            raise AssertionError(
                 f"the monitor receives no events at t={self._sim.now:.9g}: it is not attached, or "
                 "telemetry was disabled"
             )
-            raise AssertionError(message)
         self._read = self._verdicts() if self._last is None else self._last
         return self._judgement(self._read)
 
@@ -388,5 +386,4 @@ def explained(verdict: Verdict) -> list[str]:
 
 def _some(properties: tuple[Property | Invariant, ...]) -> None:
     if not properties:
-        message = "no property is given; name one at least, such as never('fault.injected')"
-        raise ValueError(message)
+        raise ValueError("no property is given; name one at least, such as never('fault.injected')")

@@ -7,11 +7,14 @@ verdicts are the same, unless a predicate reads more than its record.
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Mapping
+from typing import Any
 
+from foundation_lab.telemetry.pattern import EventName
+from foundation_lab.telemetry.record import Invariant, Record
 from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.expecting.run_until import require_seconds
-from foundation_lab.testing.expecting.steps import as_step
+from foundation_lab.testing.expecting.steps import Step, as_step
 from foundation_lab.testing.monitoring.machines import (
     Always,
     Eventually,
@@ -22,13 +25,6 @@ from foundation_lab.testing.monitoring.machines import (
     Property,
     Sometimes,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from foundation_lab.telemetry.pattern import EventName
-    from foundation_lab.telemetry.record import Invariant, Record
-    from foundation_lab.testing.expecting.steps import Step
 
 
 def always(

@@ -155,11 +155,10 @@ def _bound(name: str) -> Any:
         def call(*args: Any, **kwargs: Any) -> Any:
             __tracebackhide__ = True
             if args and isinstance(args[0], Simulation):
-                message = (
+                raise TypeError(
                     f"the fixture {name} has the simulation of the test already: write {name}(...) "
                     f"without it, or import foundation_lab.testing.{name} for another simulation"
                 )
-                raise TypeError(message)
             return function(sim, *args, **kwargs)
 
         return call

@@ -32,8 +32,7 @@ def wall_limit(config: pytest.Config) -> float | None:
 
     seconds = as_seconds(limit)
     if seconds is None or not 0 <= seconds < math.inf:
-        message = f"{where}={limit}: give seconds of real time, 0 for no limit"
-        raise pytest.UsageError(message)
+        raise pytest.UsageError(f"{where}={limit}: give seconds of real time, 0 for no limit")
     return seconds
 
 

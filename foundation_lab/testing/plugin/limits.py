@@ -6,19 +6,17 @@ function in its traceback uses a name that belongs to it.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dis import get_instructions
 from inspect import unwrap
 from traceback import walk_tb
 from types import CodeType, FunctionType
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.tasks import ASYNCIO, OURS
 from foundation_lab.simulation.patching.originals import TOOLS
 from foundation_lab.virtual_runtime.threads.scheduler import ENDED
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 NAMES: Final = {
     Limit.COMPUTING: {"time", "monotonic", "perf_counter", "time_ns", "monotonic_ns", "now"},

@@ -257,8 +257,7 @@ def _check_failures(marker: pytest.Mark) -> None:
     try:
         declared(marker.kwargs["failures"])
     except (TypeError, ValueError) as error:
-        message = f"@pytest.mark.lab: {error}"
-        raise ValueError(message) from None
+        raise ValueError(f"@pytest.mark.lab: {error}") from None
 
 
 def _check(holds: object, message: str) -> None:

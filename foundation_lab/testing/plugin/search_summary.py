@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from foundation_lab._installation import missing
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
 
 PROPERTY: Final = "lab_search"
 """The prefix of the properties of a report, which reach the summary also from workers of xdist."""

@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import warnings
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from itertools import starmap
 from math import inf
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias, TypeVar
 
 import pytest
 
 from foundation_lab.simulation.streams import Streams
 from foundation_lab.testing.plugin.pacing.budget import BUDGET
 from foundation_lab.testing.plugin.pacing.pace import OutOfTime, pace_of
-from foundation_lab.testing.plugin.plan import uses_simulation
+from foundation_lab.testing.plugin.plan import Plan, uses_simulation
 from foundation_lab.testing.plugin.repetitions import (
+    Round,
     failure_of,
     log_reports,
     run_round,
@@ -31,18 +33,11 @@ from foundation_lab.testing.plugin.search_rounds.rounds import (
 )
 from foundation_lab.testing.plugin.search_summary import Verdict
 from foundation_lab.testing.plugin.sweeps import finish, swept, tear_down
+from foundation_lab.testing.searching.failures import Failure
 from foundation_lab.testing.searching.guidance import Guidance
-from foundation_lab.testing.searching.search import Search, run_in_turns
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from foundation_lab.testing.plugin.plan import Plan
-    from foundation_lab.testing.plugin.repetitions import Round
-    from foundation_lab.testing.searching.failures import Failure
-    from foundation_lab.testing.searching.points import Point
-    from foundation_lab.testing.searching.run import Survey
-    from foundation_lab.testing.searching.search import Finding, Result
+from foundation_lab.testing.searching.points import Point
+from foundation_lab.testing.searching.run import Survey
+from foundation_lab.testing.searching.search import Finding, Result, Search, run_in_turns
 
 T = TypeVar("T")
 

@@ -9,13 +9,11 @@ from __future__ import annotations
 import builtins
 import dis
 from collections import defaultdict, deque
+from collections.abc import Collection
 from contextlib import suppress
 from functools import lru_cache
-from typing import TYPE_CHECKING, Final, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-    from types import CodeType
+from types import CodeType
+from typing import Final, NamedTuple
 
 _CHANGING_METHODS: Final = frozenset(
     {"add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popitem"}

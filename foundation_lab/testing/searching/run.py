@@ -5,13 +5,18 @@ from __future__ import annotations
 import logging
 import math
 import threading
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, nullcontext
 from traceback import format_exception_only
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from foundation_lab.errors import LivelockError
+from foundation_lab.simulation.asyncio_loop.handles import TimerHandle
+from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
+from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.timer import Timer
+from foundation_lab.testing.searching.accesses import Traits
 from foundation_lab.testing.searching.deaths import Deaths
 from foundation_lab.testing.searching.failures import (
     CONNECTION_FAULTS,
@@ -25,15 +30,7 @@ from foundation_lab.testing.searching.orders import Overtaking
 from foundation_lab.testing.searching.points import FirstUseMark, Point, Site
 from foundation_lab.testing.searching.story import Step, ThreadLine
 from foundation_lab.testing.searching.threads import ThreadDisturbances
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
-
-    from foundation_lab.simulation.asyncio_loop.handles import TimerHandle
-    from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
-    from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.testing.searching.accesses import Traits
-    from foundation_lab.testing.searching.tracing import Monitoring, TraceFunction
+from foundation_lab.testing.searching.tracing import Monitoring, TraceFunction
 
 CALLBACK_STEPS: Final = 5
 """The steps that a callback counts as, since it costs about as much as five lines of a thread."""

@@ -8,16 +8,14 @@ from __future__ import annotations
 
 import sys
 import sysconfig
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache, lru_cache
 from itertools import pairwise
 from pathlib import Path, PurePath
 from traceback import walk_stack
-from typing import TYPE_CHECKING, Any, Final, Protocol
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from types import CodeType, FrameType
+from types import CodeType, FrameType
+from typing import Any, Final, Protocol
 
 _TOOLS: Final = frozenset(
     {"_pytest", "pluggy", "pytest_asyncio", "pytest_timeout.py", "coverage", "simpy", "greenlet"}

@@ -144,8 +144,7 @@ def wait_for_metric_threshold(
     """
     __tracebackhide__ = True
     if comparison not in (">=", "<="):
-        message = f"comparison={comparison!r}; use '>=' or '<='"
-        raise ValueError(message)
+        raise ValueError(f"comparison={comparison!r}; use '>=' or '<='")
 
     def value() -> float | None:
         return metrics_of(sim).get(metric) if isinstance(metric, str) else metric()

@@ -2,22 +2,19 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, TypeVar
+from collections.abc import Callable
+from typing import Any, TypeVar
 
 import msgspec
 
 from foundation_lab.errors import UnknownName, nearest
 from foundation_lab.services.service import Health, Service
+from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.expecting.history import Mark, Seen, past_records, sequence_at
 from foundation_lab.testing.guarding.activity import unstarted_users
 from foundation_lab.testing.waiting.waits import MatchingEvents, Wait, nothing_since, until
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from foundation_lab.simulation.engine import Simulation
 
 
 def wait_for_service_ready(
@@ -223,8 +220,7 @@ def _state(
 
 def _health(name: Health | str) -> Health:
     if name not in list(Health):
-        message = f"there is no health {name!r}; there are {', '.join(Health)}"
-        raise ValueError(message)
+        raise ValueError(f"there is no health {name!r}; there are {', '.join(Health)}")
     return Health(name)
 
 
@@ -259,8 +255,7 @@ def find_service(sim: Simulation, name: str, kind: str | None) -> Service | None
     ]
     if len(found) > 1:
         kinds = " or ".join(f"kind={service.kind!r}" for service in found)
-        message = f"{len(found)} services are called {name!r}; say {kinds}"
-        raise ValueError(message)
+        raise ValueError(f"{len(found)} services are called {name!r}; say {kinds}")
     return found[0] if found else None
 
 

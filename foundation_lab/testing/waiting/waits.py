@@ -15,11 +15,14 @@ process that uses the same service has been started and has not yet taken a step
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Self
+from collections.abc import Callable, Iterable
+from typing import Any, Self
 
 import msgspec
 
+from foundation_lab.simulation.engine import Simulation
+from foundation_lab.telemetry.event import Event
+from foundation_lab.telemetry.record import Record
 from foundation_lab.testing.expecting.conditions import ConditionExpectation
 from foundation_lab.testing.expecting.expected_event import wanted_event
 from foundation_lab.testing.expecting.history import Mark, past_records, sequence_at
@@ -27,13 +30,6 @@ from foundation_lab.testing.expecting.listener import free_id
 from foundation_lab.testing.expecting.run_until import is_running, require_no_driven_loop
 from foundation_lab.testing.formatting import describe_wanted
 from foundation_lab.testing.guarding.activity import services_in, unstarted_users
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from foundation_lab.simulation.engine import Simulation
-    from foundation_lab.telemetry.event import Event
-    from foundation_lab.telemetry.record import Record
 
 
 def wait_for(
@@ -116,8 +112,7 @@ def _wait_for(
 ) -> Wait:
     """Return the wait for a predicate; refuse a value, which would never change."""
     if not callable(predicate):
-        message = f"{predicate!r} is not callable; give a function, such as 'lambda: db.up'"
-        raise TypeError(message)
+        raise TypeError(f"{predicate!r} is not callable; give a function, such as 'lambda: db.up'")
     return Wait(
         predicate,
         within,

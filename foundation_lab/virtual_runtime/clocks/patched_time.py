@@ -94,11 +94,10 @@ class Clock(Lateness):
             now = self._sim.now
         if self._reads > self._at_once:
             self._reads = 0
-            message = (
+            raise LivelockError(
                 f"{calling_line()} has read the clock {self._at_once:,} times at t={now:g}. The "
                 "clock advances only while all code waits, so a busy wait never ends; sleep instead"
             )
-            raise LivelockError(message)
         self.late += self.cost
         return now + self.late
 

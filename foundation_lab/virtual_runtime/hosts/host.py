@@ -86,11 +86,10 @@ class Host:
         if inspect.iscoroutine(program):
             program.close()  # else it would warn that it was never awaited
         if not callable(program):
-            message = (
+            raise TypeError(
                 f"program={program!r}; give a function, which each start calls anew: "
                 "Host(name, serve) or Host(name, lambda: serve(port))"
             )
-            raise TypeError(message)
         _check_name(name)
         self.name = name
         self._function = program
@@ -161,8 +160,7 @@ class Host:
     def _launch(self) -> None:
         hosts = _Hosts.here()
         if self.is_up:
-            message = f"the host {self.name!r} is up already; use restart()"
-            raise RuntimeError(message)
+            raise RuntimeError(f"the host {self.name!r} is up already; use restart()")
         if hosts.sim is not self._sim:
             message = f"the host {self.name!r} belongs to another simulation; create a new host"
             raise RuntimeError(message)
@@ -212,15 +210,13 @@ class Host:
 
 def _check_name(name: str) -> None:
     if not isinstance(name, str):
-        message = f"name={name!r}; give the name of the host as text, such as 'orders.test'"
-        raise TypeError(message)
+        raise TypeError(f"name={name!r}; give the name of the host as text, such as 'orders.test'")
     is_reserved = canonical(name) in {"", DEFAULT_NODE} or is_loopback(name)
     if is_reserved or not all(letter.isalnum() or letter in ".-_" for letter in name):
-        message = (
+        raise ValueError(
             f"name={name!r}; give a name of the host's own, such as 'orders.test': without a port, "
             f"and neither localhost nor {DEFAULT_NODE!r}, which is the test itself"
         )
-        raise ValueError(message)
 
 
 def _scheduler() -> Any:

@@ -10,22 +10,18 @@ import _socket
 import os
 import selectors
 import sys
+from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from foundation_lab.simulation.asyncio_loop.peers import INTERNET, Socket
 from foundation_lab.simulation.patching.originals import fcntl
+from foundation_lab.simulation.patching.patches import Patch
 from foundation_lab.virtual_runtime.hosts.freezing import files_of, keep_forever
-from foundation_lab.virtual_runtime.hosts.program import running_program
+from foundation_lab.virtual_runtime.hosts.program import RunningProgram, running_program
 from foundation_lab.virtual_runtime.io.endpoints import endpoint_of
 from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.system_waits import descriptor_of
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from foundation_lab.simulation.patching.patches import Patch
-    from foundation_lab.virtual_runtime.hosts.program import RunningProgram
 
 
 def resource_patches() -> Iterator[Patch]:

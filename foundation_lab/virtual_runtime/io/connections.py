@@ -211,5 +211,4 @@ class BlockingSocket(asyncio.Protocol):
         if limit is not None and not limit.processed:
             sim.cancel(limit)
         if not is_ready():
-            message = "timed out"
-            raise TimeoutError(message)
+            raise TimeoutError("timed out")

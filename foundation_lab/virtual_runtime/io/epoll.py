@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import select
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import Any, Final, Self
 
+from foundation_lab.simulation.patching.patches import Patch
 from foundation_lab.virtual_runtime.threads.system_waits import Waits, descriptor_of
-
-if TYPE_CHECKING:
-    from foundation_lab.simulation.patching.patches import Patch
 
 _real_epoll: Final[Any] = getattr(select, "epoll", None)
 

@@ -6,18 +6,14 @@ For the program of a `Host`, every name is that of a host in memory.
 from __future__ import annotations
 
 import socket
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator
+from typing import Any
 
 from foundation_lab.simulation.asyncio_loop.network.memory import network_of
 from foundation_lab.simulation.asyncio_loop.network.names import ANY
 from foundation_lab.simulation.asyncio_loop.peers import is_loopback
-from foundation_lab.virtual_runtime.threads.system_waits import cooperative
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.simulation.patching.patches import Patch
-    from foundation_lab.virtual_runtime.threads.system_waits import Waits
+from foundation_lab.simulation.patching.patches import Patch
+from foundation_lab.virtual_runtime.threads.system_waits import Waits, cooperative
 
 
 def lookup_patches() -> Iterator[Patch]:

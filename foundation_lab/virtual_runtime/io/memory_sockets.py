@@ -11,12 +11,15 @@ import errno
 import os
 import socket
 import sys
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable, Iterator
+from typing import Any, Final
 
-from foundation_lab.simulation.asyncio_loop.network.memory import network_of
+from foundation_lab.simulation.asyncio_loop.network.memory import MemoryNetwork, network_of
 from foundation_lab.simulation.asyncio_loop.network.names import ANY
 from foundation_lab.simulation.asyncio_loop.network.relay import relay_to
+from foundation_lab.simulation.asyncio_loop.network.transport import Address
 from foundation_lab.simulation.asyncio_loop.peers import INTERNET, Socket, is_loopback
+from foundation_lab.simulation.patching.patches import Patch
 from foundation_lab.virtual_runtime.io.endpoints import (
     IPV6_ONLY,
     Endpoint,
@@ -26,13 +29,6 @@ from foundation_lab.virtual_runtime.io.endpoints import (
 from foundation_lab.virtual_runtime.io.sockets import wait_until_connected
 from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.system_waits import Waits, cooperative
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from foundation_lab.simulation.asyncio_loop.network.memory import MemoryNetwork
-    from foundation_lab.simulation.asyncio_loop.network.transport import Address
-    from foundation_lab.simulation.patching.patches import Patch
 
 IS_SUPPORTED: Final = sys.platform == "linux"
 """Whether sockets can move into memory. Elsewhere a client is relayed, and a host cannot listen."""

@@ -12,18 +12,14 @@ import os
 import socket
 import ssl
 import sys
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from foundation_lab.simulation.asyncio_loop.peers import Socket
-from foundation_lab.virtual_runtime.threads.system_waits import cooperative, is_ready
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from foundation_lab.simulation.patching.patches import Patch
-    from foundation_lab.virtual_runtime.threads.system_waits import Waits
+from foundation_lab.simulation.patching.patches import Patch
+from foundation_lab.virtual_runtime.threads.system_waits import Waits, cooperative, is_ready
 
 _DONTWAIT: Final = int(getattr(socket, "MSG_DONTWAIT", 0))
 

@@ -9,17 +9,14 @@ from __future__ import annotations
 import re
 import sqlite3
 import time
+from collections.abc import Callable, Iterator
 from functools import wraps
-from typing import TYPE_CHECKING, Any, Final, Literal
+from types import TracebackType
+from typing import Any, Final, Literal
 
+from foundation_lab.simulation.patching.patches import Patch
 from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock, ident_of_running
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from types import TracebackType
-
-    from foundation_lab.simulation.patching.patches import Patch
 
 PAUSE: Final = 0.01
 """Virtual seconds between attempts to access a locked file."""
@@ -100,11 +97,10 @@ class Connection(sqlite3.Connection):
         """Raise `sqlite3.ProgrammingError` for the wrong thread, as SQLite does."""
         here = ident_of_running()
         if self.thread not in {None, here}:
-            message = (
+            raise sqlite3.ProgrammingError(
                 "SQLite objects created in a thread can only be used in that same thread. The "
                 f"object was created in thread id {self.thread} and this is thread id {here}."
             )
-            raise sqlite3.ProgrammingError(message)
 
     def wait_for_others(self, act: Callable[..., Any], *args: Any) -> Any:
         """Call a function, and repeat the call while the file is locked, for up to `patience`."""

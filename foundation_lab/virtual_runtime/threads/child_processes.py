@@ -9,15 +9,16 @@ import multiprocessing.util
 import os
 import sys
 import weakref
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 from multiprocessing.synchronize import Condition, SemLock
 from subprocess import Popen, TimeoutExpired
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.asyncio_loop.poller import Hold, Watch
-from foundation_lab.simulation.patching.patches import StoredMethod
+from foundation_lab.simulation.patching.patches import Patch, StoredMethod
 from foundation_lab.virtual_runtime.threads import windows_processes as windows
 from foundation_lab.virtual_runtime.threads.locks import for_this_thread
 from foundation_lab.virtual_runtime.threads.system_waits import (
@@ -26,11 +27,6 @@ from foundation_lab.virtual_runtime.threads.system_waits import (
     has_workers,
     is_ready,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from foundation_lab.simulation.patching.patches import Patch
 
 BACKGROUND: Final = 10.0
 """Real seconds for which the clock keeps pace with a child process that no code waits for."""

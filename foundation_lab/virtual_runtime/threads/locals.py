@@ -11,13 +11,11 @@ import gc
 import sys
 import threading
 import weakref
+from collections.abc import Iterator
 from contextlib import suppress
 from itertools import pairwise
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
+from typing import Any, Final
 
 _Local: Final[Any] = _thread._local
 

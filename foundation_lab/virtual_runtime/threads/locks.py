@@ -41,11 +41,9 @@ class VirtualLock:
     def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:  # noqa: FBT001, FBT002
         """Acquire the lock, and return whether that succeeded; see `threading.Lock`."""
         if timeout != -1 and not blocking:
-            message = "can't specify a timeout for a non-blocking call"
-            raise ValueError(message)
+            raise ValueError("can't specify a timeout for a non-blocking call")
         if timeout < 0 and timeout != -1:
-            message = "timeout value must be a non-negative number"
-            raise ValueError(message)
+            raise ValueError("timeout value must be a non-negative number")
         scheduler = VirtualLock.scheduler
         virtual = scheduler is not None and scheduler.is_here()
         if virtual and self._real.locked() and _is_in_trio():
@@ -64,8 +62,7 @@ class VirtualLock:
             RuntimeError: The lock is not held.
         """
         if not self._real.locked():
-            message = "release unlocked lock"
-            raise RuntimeError(message)
+            raise RuntimeError("release unlocked lock")
         while self._waiters:
             waiter = self._waiters.popleft()
             if not waiter.triggered:
@@ -91,8 +88,7 @@ class VirtualLock:
 
     def __reduce__(self) -> NoReturn:
         """Refuse to be pickled or copied, as a real lock does."""
-        message = "cannot pickle '_thread.lock' object"
-        raise TypeError(message)
+        raise TypeError("cannot pickle '_thread.lock' object")
 
     def _at_fork_reinit(self) -> None:
         self._real = new_lock()
@@ -166,8 +162,7 @@ class VirtualRLock:
             RuntimeError: The thread does not hold the lock.
         """
         if not self._is_owned():
-            message = "cannot release un-acquired lock"
-            raise RuntimeError(message)
+            raise RuntimeError("cannot release un-acquired lock")
         self._count -= 1
         if not self._count:
             self._owner = None
@@ -192,8 +187,7 @@ class VirtualRLock:
 
     def __reduce__(self) -> NoReturn:
         """Refuse to be pickled or copied, as a real lock does."""
-        message = "cannot pickle '_thread.RLock' object"
-        raise TypeError(message)
+        raise TypeError("cannot pickle '_thread.RLock' object")
 
     def _at_fork_reinit(self) -> None:
         self._lock._at_fork_reinit()

@@ -12,12 +12,14 @@ from __future__ import annotations
 import _thread
 import sys
 import threading
+from collections.abc import Callable, Iterator
 from functools import partial, wraps
-from typing import TYPE_CHECKING, Any, Final
+from types import FrameType
+from typing import Any, Final
 
 from foundation_lab.simulation.asyncio_loop.poller import poller_of
 from foundation_lab.simulation.patching.originals import TOOLS, acquire_really, c_api
-from foundation_lab.simulation.patching.patches import MethodsInC, StoredMethod
+from foundation_lab.simulation.patching.patches import MethodsInC, Patch, StoredMethod
 from foundation_lab.virtual_runtime.threads.locks import (
     VirtualLock,
     for_this_thread,
@@ -26,12 +28,6 @@ from foundation_lab.virtual_runtime.threads.locks import (
 )
 from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from types import FrameType
-
-    from foundation_lab.simulation.patching.patches import Patch
 
 _RLock: Final[Any] = _thread.RLock
 _acquire_rlock_really: Final = _RLock.acquire

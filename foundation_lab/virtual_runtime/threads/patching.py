@@ -18,18 +18,19 @@ import reprlib
 import sys
 import threading
 import weakref
-from contextlib import contextmanager, nullcontext, suppress
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from contextvars import Context, copy_context
 from dis import opmap
 from itertools import count
 from traceback import walk_tb
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.kernel.process import MainProgramError
 from foundation_lab.simulation.kernel.waiting import trigger
 from foundation_lab.simulation.patching.originals import PRIMITIVES, keep_trio_real, start_thread
-from foundation_lab.simulation.patching.patches import outermost, replaced
+from foundation_lab.simulation.patching.patches import Patch, outermost, replaced
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
 from foundation_lab.virtual_runtime.stand_ins import in_place_of, picklable_originals
 from foundation_lab.virtual_runtime.threads.body import ThreadBody, mark_as_ended
@@ -45,12 +46,6 @@ from foundation_lab.virtual_runtime.threads.real_loops import OlderLoop
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT, ThreadScheduler
 from foundation_lab.virtual_runtime.threads.sent_exceptions import sending_patches
 from foundation_lab.virtual_runtime.threads.system_waits import Waits
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from contextlib import AbstractContextManager
-
-    from foundation_lab.simulation.patching.patches import Patch
 
 _PythonQueue: Final[Any] = vars(queue)["_PySimpleQueue"]
 
@@ -156,11 +151,9 @@ def _start(real: Any, thread: Any) -> None:
         real(thread)
         return
     if not thread._initialized:
-        message = "thread.__init__() not called"
-        raise RuntimeError(message)
+        raise RuntimeError("thread.__init__() not called")
     if thread._started.is_set():
-        message = "threads can only be started once"
-        raise RuntimeError(message)
+        raise RuntimeError("threads can only be started once")
     if _waits_in_real_time(thread):
         start_thread(thread.run, ())
         thread._started.set()
@@ -195,8 +188,7 @@ def _join(real: Any, thread: Any, timeout: float | None = None) -> None:
         real(thread, timeout)
         return
     if thread is threading.current_thread():
-        message = "cannot join current thread"
-        raise RuntimeError(message)
+        raise RuntimeError("cannot join current thread")
     if not end.triggered:
         over = scheduler.sim.timeout(max(timeout, 0.0)) if timeout is not None else None
         scheduler.block(end if over is None else end | over)
@@ -270,11 +262,10 @@ def _refuse_if_blocking(thread: Any) -> None:
         if module.startswith(refused):
             for process in getattr(thread, "processes", {}).values():
                 process.terminate()  # else the interpreter waits at exit for the pool's processes
-            message = (
+            raise RuntimeError(
                 f"{module} needs a real thread, and here all are virtual: run code that uses "
                 "process queues, process pools or socket servers in virtual_time instead"
             )
-            raise RuntimeError(message)
 
 
 def _scheduler_here() -> ThreadScheduler | None:

@@ -13,26 +13,21 @@ import sys
 import threading
 import time
 import warnings
+from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from math import inf, ulp
-from typing import TYPE_CHECKING, Any, ClassVar, Final
+from typing import Any, ClassVar, Final
 
 from foundation_lab.simulation.asyncio_loop.loop import VirtualLoop
 from foundation_lab.simulation.asyncio_loop.poller import GRACE, LAST_GRACE, PATIENCE, Hold
 from foundation_lab.simulation.asyncio_loop.tasks import Numbered
 from foundation_lab.simulation.patching.dispatch import real
 from foundation_lab.simulation.patching.originals import running_thread
-from foundation_lab.simulation.patching.patches import replaced
+from foundation_lab.simulation.patching.patches import Patch, replaced
 from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.simulation.patching.patches import Patch
-    from foundation_lab.virtual_runtime.threads.system_waits import Waits
-
+from foundation_lab.virtual_runtime.threads.system_waits import Waits
 
 LONGEST_RUN: Final = 1e7
 """Longest run of a loop, in virtual seconds, for which its clock resolution is sufficient."""

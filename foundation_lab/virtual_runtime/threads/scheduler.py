@@ -157,11 +157,10 @@ class ThreadScheduler:
             if loop is not None and getattr(loop, "sim", None) is self.sim:
                 return block_the_loop(self.sim, event)
         if running is not None:
-            message = (
+            raise RuntimeError(
                 f"{running.name!r} is not a thread and cannot block: a process yields seconds or "
                 "events, a task awaits asyncio.sleep"
             )
-            raise RuntimeError(message)
         return self._run_until(event, is_a_sleep=event is not target)
 
     def _run_until(self, event: Any, *, is_a_sleep: bool) -> Any:
@@ -222,8 +221,7 @@ class ThreadScheduler:
             real("sleep", seconds)
             return
         if not seconds >= 0:
-            message = "sleep length must be non-negative"
-            raise ValueError(message)
+            raise ValueError("sleep length must be non-negative")
         self.block(float(seconds))
 
     def get_ident(self) -> int:

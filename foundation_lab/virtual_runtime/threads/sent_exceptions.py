@@ -7,18 +7,15 @@ As in a real thread, it does not end a wait: it is raised when the thread contin
 from __future__ import annotations
 
 import signal
-from typing import TYPE_CHECKING, Any
+from collections.abc import Iterator
+from typing import Any
 
 from foundation_lab.simulation.asyncio_loop.limits import MET, Limit
 from foundation_lab.simulation.patching.originals import c_api, running_thread
+from foundation_lab.simulation.patching.patches import Patch
 from foundation_lab.virtual_runtime.stand_ins import in_place_of
 from foundation_lab.virtual_runtime.threads.locks import VirtualLock
 from foundation_lab.virtual_runtime.threads.scheduler import FIRST_IDENT
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.simulation.patching.patches import Patch
 
 
 def sending_patches() -> Iterator[Patch]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from datetime import date  # noqa: TC003 - pydantic reads it
+from datetime import date
 from enum import Enum
 from typing import TYPE_CHECKING, Annotated, Literal, TypeAlias
 

@@ -12,9 +12,10 @@ three patterns, each for the lines that the one before has left:
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from itertools import groupby, pairwise
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import polars as pl
 
@@ -29,15 +30,12 @@ from foundation_lab.formats.logs.layouts.variables import (
     URL,
     WORD,
     WORDS,
+    Piece,
+    Syntax,
     Variable,
 )
 from foundation_lab.formats.tabular.dialects import Dialect
 from foundation_lab.recording.texts.headers import MONTHS
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
-
-    from foundation_lab.formats.logs.layouts.variables import Piece, Syntax
 
 _PLAIN, _USUAL, _ANY = range(3)
 

@@ -10,13 +10,15 @@ import ast
 import os
 import re
 import shlex
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import polars as pl
 
 from foundation_lab.errors import InvalidFile
 from foundation_lab.formats.logs.layouts.compiling import (
+    LineFormat,
     compile_expression,
     compile_format,
     compile_keys,
@@ -28,15 +30,10 @@ from foundation_lab.formats.logs.layouts.variables import (
     HAPROXY,
     NGINX,
     SYNTAXES,
+    Syntax,
 )
 from foundation_lab.output.reservation import expanded
 from foundation_lab.tables.encodings import unicode_encoding
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
-
-    from foundation_lab.formats.logs.layouts.compiling import LineFormat
-    from foundation_lab.formats.logs.layouts.variables import Syntax
 
 _COMMON: Final = '$remote_addr - $remote_user [$time_local] "$request" $status $body_bytes_sent'
 _COUNTERS: Final = "%ac/%fc/%bc/%sc/%rc %sq/%bq"

@@ -8,24 +8,20 @@ from __future__ import annotations
 
 import re
 from collections import defaultdict
+from collections.abc import Container, Iterable, Mapping
 from http import HTTPStatus
 from itertools import count
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import polars as pl
 
 from foundation_lab._shell import quoted
-from foundation_lab.formats.logs.layouts.compiling import ANY_PREFIX, START_OF_WORD
+from foundation_lab.formats.logs.layouts.compiling import ANY_PREFIX, START_OF_WORD, LineFormat
 from foundation_lab.formats.logs.layouts.variables import NUMBER
 from foundation_lab.recording.texts.field_names import is_private
 from foundation_lab.recording.texts.headers import ANY_TIME
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.texts.shown import shown_error, shown_operation
-
-if TYPE_CHECKING:
-    from collections.abc import Container, Iterable, Mapping
-
-    from foundation_lab.formats.logs.layouts.compiling import LineFormat
 
 _METHOD: Final = r"\b(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)\b"
 NAMES_REQUEST: Final = rf"{_METHOD}(?:.{{1,3}}/|\W)|HTTP/[0-9]"

@@ -9,14 +9,12 @@ text, and can become an attribute.
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+from collections.abc import Callable, Iterator
+from typing import Final, NamedTuple, TypeAlias
 
 from foundation_lab.formats.tabular.columns import HEADINGS, find
 from foundation_lab.recording.texts.headers import ANY_TIME
 from foundation_lab.tables.headings import named_unit
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
 
 # The patterns of these kinds of text depend on what follows them; see `compiling`.
 WORD: Final = "a word, or a list of words"

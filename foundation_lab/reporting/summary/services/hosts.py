@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 import polars as pl
 
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.summary.description import Description, Seconds, Share, shares_text
 from foundation_lab.reporting.summary.measures import (
     Latency,
@@ -21,9 +22,6 @@ from foundation_lab.reporting.summary.measures import (
 )
 from foundation_lab.reporting.summary.services.abandoned import wasted_seconds
 from foundation_lab.telemetry import events as e
-
-if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
 
 MAX_EVENTS_OF_CALLS = 2_000_000
 """Above this number of events, summaries and reports do without the tree of calls, for speed."""

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
+from collections.abc import Iterator
+from typing import ClassVar
 
 import polars as pl
 
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.summary.description import Description, Share
 from foundation_lab.reporting.summary.measures import (
     Latency,
@@ -26,11 +28,6 @@ from foundation_lab.reporting.summary.spans import (
     waiting_owners,
 )
 from foundation_lab.telemetry import events as e
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.recording.recording import Recording
 
 
 class Bulkhead(ServiceSummary, frozen=True):

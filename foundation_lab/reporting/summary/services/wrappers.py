@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 import polars as pl
 
+from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.summary.description import Description, Seconds, Share
 from foundation_lab.reporting.summary.measures import (
     Latency,
@@ -20,10 +21,6 @@ from foundation_lab.reporting.summary.measures import (
 )
 from foundation_lab.reporting.summary.spans import breaker_spans
 from foundation_lab.telemetry import events as e
-
-if TYPE_CHECKING:
-    from foundation_lab.recording.recording import Recording
-
 
 _FIRST = pl.col("attempt") == 1
 

@@ -560,8 +560,7 @@ class MemoryNetwork:
 
 def _require_both_or_none(a: str | None, b: str | None) -> None:
     if (a is None) != (b is None):
-        message = f"a={a!r}, b={b!r}; give two hosts, or none"
-        raise ValueError(message)
+        raise ValueError(f"a={a!r}, b={b!r}; give two hosts, or none")
 
 
 def _loopback_of(host: str) -> str:

@@ -178,8 +178,7 @@ class MemoryTransport(_FlowControlMixin):
             message = f"data argument must be a bytes-like object, not {type(data).__name__!r}"
             raise TypeError(message)
         if self._end_sent:
-            message = "Cannot call write() after write_eof()"
-            raise RuntimeError(message)
+            raise RuntimeError("Cannot call write() after write_eof()")
         if not data:
             return
         if self._closed or (self._closing and not self.out.is_backed_up()):

@@ -4,20 +4,18 @@ from __future__ import annotations
 
 import signal
 import threading
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Final
+from types import FrameType
+from typing import Final
 
 import pytest
 
 from foundation_lab.simulation.patching.originals import CLOCKS
 from foundation_lab.testing.plugin.hanging import watchdog_of
 from foundation_lab.testing.plugin.pacing.progress import Progress
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-    from types import FrameType
 
 now: Callable[[], float] = partial(CLOCKS["monotonic"])
 """Returns real seconds, also while time is virtual."""

@@ -5,18 +5,16 @@ from __future__ import annotations
 import os
 import signal
 import sys
+from collections.abc import Generator, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 from queue import Empty
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 
 from foundation_lab.simulation.patching.originals import CLOCKS
 from foundation_lab.testing.plugin.pacing.pace import now
-
-if TYPE_CHECKING:
-    from collections.abc import Generator, Iterator
 
 BEGAN: Final = "lab_search_began"
 """The key under which a worker learns the time of day at which pytest began."""

@@ -8,23 +8,19 @@ The wider fixtures of pytest and of its plugins for asyncio are harmless, and do
 
 from __future__ import annotations
 
+from collections.abc import Generator
 from contextlib import suppress
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 from weakref import WeakSet
 
 import pytest
 from _pytest import runner
 
 from foundation_lab.simulation.patching.patches import replaced
-from foundation_lab.testing.plugin.repetitions import Bench, run_on
+from foundation_lab.testing.plugin.plan import Plan
+from foundation_lab.testing.plugin.repetitions import Bench, Round, run_on
 from foundation_lab.testing.plugin.search_rounds.snapshots import Snapshot, SnapshotError
-
-if TYPE_CHECKING:
-    from collections.abc import Generator
-
-    from foundation_lab.testing.plugin.plan import Plan
-    from foundation_lab.testing.plugin.repetitions import Round
 
 MOST_SNAPSHOTS: Final = 16
 """Snapshots that exist at a time; each may come to need as much memory as pytest."""
@@ -108,11 +104,10 @@ class Beginnings:
         """Count the setups of wider fixtures, and refuse them in a fork."""
         if _is_wider(fixturedef):
             if self._is_in_a_fork:  # the test has asked for it by `getfixturevalue`
-                message = (
+                raise SnapshotError(
                     f"it requests the {fixturedef.scope} fixture {fixturedef.argname!r} by "
                     "getfixturevalue; name that fixture in the test's arguments or in usefixtures"
                 )
-                raise SnapshotError(message)
             self._setups[fixturedef] = self._setups.get(fixturedef, 0) + 1
         return (yield)
 

@@ -6,19 +6,21 @@ if a first run offers points that the repeated test no longer does, and it prefe
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from math import ceil
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import pytest
 
 from foundation_lab.simulation.streams import Streams
 from foundation_lab.testing.plugin.hanging import timeout_paused
 from foundation_lab.testing.plugin.pacing.pace import SHORTEST_GRACE, pace_of
-from foundation_lab.testing.plugin.plan import runs_unchanged
+from foundation_lab.testing.plugin.plan import Plan, runs_unchanged
 from foundation_lab.testing.plugin.repetitions import Round, command_of, run_round
 from foundation_lab.testing.plugin.search_rounds.beginnings import (
+    Beginnings,
     beginnings_of,
     set_up_wider_fixtures,
     wider_fixtures,
@@ -35,17 +37,9 @@ from foundation_lab.testing.plugin.search_rounds.snapshots import SnapshotError
 from foundation_lab.testing.plugin.search_rounds.stalls import BLOCKED
 from foundation_lab.testing.searching.first_run import FirstRun, used_up
 from foundation_lab.testing.searching.guidance import Guidance
-from foundation_lab.testing.searching.points import FirstUseMark
-from foundation_lab.testing.searching.run import Conditions
+from foundation_lab.testing.searching.points import FirstUseMark, Point
+from foundation_lab.testing.searching.run import Conditions, Survey
 from foundation_lab.testing.searching.search import LostRun, Search
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from foundation_lab.testing.plugin.plan import Plan
-    from foundation_lab.testing.plugin.search_rounds.beginnings import Beginnings
-    from foundation_lab.testing.searching.points import Point
-    from foundation_lab.testing.searching.run import Survey
 
 SHARE_OF_RUNS: Final = 0.5
 """The most runs of this search, as a share of those of the repeated test."""
@@ -204,8 +198,7 @@ class FirstUse:
         def check() -> None:
             pace.check_run()
             if pace.now() > deadline:
-                message = f"a run in a fork has not ended in {patience:.0f} s"
-                raise SnapshotError(message)
+                raise SnapshotError(f"a run in a fork has not ended in {patience:.0f} s")
 
         try:
             with timeout_paused(self.item):

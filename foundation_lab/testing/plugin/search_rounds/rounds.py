@@ -7,36 +7,32 @@ import gc
 import logging
 import sys
 import warnings
+from collections.abc import Generator, Iterator
 from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
 from functools import partial
 from io import StringIO
 from math import inf
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import pytest
 
 from foundation_lab.testing.plugin.hanging import restart_timeout
+from foundation_lab.testing.plugin.plan import Plan
 from foundation_lab.testing.plugin.repetitions import (
     BENCH,
     Bench,
+    Round,
     can_have_own_clock,
     command_of,
     report_of,
     run_on,
 )
 from foundation_lab.testing.searching.first_run import FirstRun
-from foundation_lab.testing.searching.run import Conditions, Run
+from foundation_lab.testing.searching.points import Point
+from foundation_lab.testing.searching.run import Conditions, Run, Survey
 from foundation_lab.testing.searching.story import short_story, wait_lines
 from foundation_lab.testing.searching.tracing import new_tracer
 from foundation_lab.testing.watchdog import STANDS_STILL
-
-if TYPE_CHECKING:
-    from collections.abc import Generator, Iterator
-
-    from foundation_lab.testing.plugin.plan import Plan
-    from foundation_lab.testing.plugin.repetitions import Round
-    from foundation_lab.testing.searching.points import Point
-    from foundation_lab.testing.searching.run import Survey
 
 ENDLESS_FACTOR: Final = 20
 ENDLESS_STEPS: Final = 50_000

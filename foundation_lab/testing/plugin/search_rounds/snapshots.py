@@ -16,11 +16,12 @@ import stat
 import tempfile
 import warnings
 import weakref
+from collections.abc import Callable
 from contextlib import suppress
 from multiprocessing.connection import Pipe, wait
 from pathlib import Path
 from traceback import format_exception_only
-from typing import TYPE_CHECKING, Any, Final, NoReturn
+from typing import Any, Final, NoReturn
 
 from foundation_lab.simulation.patching.originals import fcntl
 from foundation_lab.testing.plugin.search_rounds.stalls import (
@@ -29,9 +30,6 @@ from foundation_lab.testing.plugin.search_rounds.stalls import (
     dump_stacks_on_request,
     explain_stall,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 POLL: Final = 0.1
 """Seconds between two checks whether the caller still waits for a call."""
@@ -60,16 +58,14 @@ class Snapshot:
 
     def __init__(self, context: object, prepare: Callable[[], object]) -> None:
         if not (hasattr(os, "fork") and _DESCRIPTORS.is_dir()):
-            message = "this system cannot fork a process"
-            raise SnapshotError(message)
+            raise SnapshotError("this system cannot fork a process")
         try:
             _refuse_databases_and_servers()
             requests, self._requests = Pipe(duplex=False)
             self._replies, replies = Pipe(duplex=False)
             pid = _fork()
         except OSError as error:
-            message = f"the process could not be forked: {error}"
-            raise SnapshotError(message) from None
+            raise SnapshotError(f"the process could not be forked: {error}") from None
         if pid == 0:
             _exit_after(_serve, requests, replies, context, prepare)
         requests.close()
@@ -106,8 +102,7 @@ class Snapshot:
                 reply = b"" if self._replies.closed else self._replies.recv_bytes()
             result = pickle.loads(reply)  # noqa: S301  (from our own fork)
         except (OSError, EOFError, pickle.UnpicklingError):
-            message = "the forked process has died"
-            raise SnapshotError(message) from None
+            raise SnapshotError("the forked process has died") from None
         if isinstance(result, SnapshotError):
             raise result
         return result
@@ -168,8 +163,7 @@ def _refuse_databases_and_servers() -> None:
             message = f"{name} is open for reading and writing, which a fork cannot share"
             raise SnapshotError(message)
         if stat.S_ISSOCK(file.st_mode) and _is_listening(number):
-            message = "a server is listening in this process, which a fork cannot share"
-            raise SnapshotError(message)
+            raise SnapshotError("a server is listening in this process, which a fork cannot share")
 
 
 def _is_listening(number: int) -> bool:
