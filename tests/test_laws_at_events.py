@@ -11,8 +11,8 @@ from foundation_lab.errors import InvariantError
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.load import load_scenario
 from foundation_lab.simulation.engine import Simulation
-from tests.services.test_compositions import Course
-from tests.test_event_coverage import SCENES, last_word
+from tests.event_scenes import SCENES, last_word
+from tests.services.world_course import Course
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

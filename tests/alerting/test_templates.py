@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from foundation_lab.alerting import AlertRule, RuleGroup, backtest_series, rule_file
+from tests.alerting.promql.by_hand import series
 from tests.alerting.promql.promtool import needs_promtool, notation, values
-from tests.alerting.promql.test_evaluation import series
 
 GIVEN = [series("depth", 1234.5, host="db.eu:90"), series("up", 1, n="a"), series("up", 2, n="b")]
 TEXTS = (

@@ -10,11 +10,11 @@ import numpy as np
 import pandas as pd
 import polars as pl
 import pytest
-import simpy
 from polars.testing import assert_frame_equal
 
 from foundation_lab import analytics, formats, lab
 from foundation_lab.reporting import charts, views
+from tests.analytics.bank import bank
 
 START = pd.Timestamp("2026-03-02 10:00", tz="UTC")
 
@@ -22,22 +22,6 @@ START = pd.Timestamp("2026-03-02 10:00", tz="UTC")
 @cache
 def recording():
     return lab.run("failing_database", until=4)
-
-
-@cache
-def bank():
-    def visit(env, counter):
-        with counter.request() as turn:
-            yield turn
-            yield env.timeout(2)
-
-    with lab.record() as runs:
-        env = simpy.Environment()
-        counter = simpy.Resource(env)
-        for _ in range(3):
-            env.process(visit(env, counter))
-        env.run()
-    return runs[0]
 
 
 @cache

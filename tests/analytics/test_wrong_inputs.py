@@ -6,7 +6,7 @@ import pytest
 
 from foundation_lab import analytics
 from foundation_lab.reporting import charts, views
-from tests.analytics.test_pandas import bank
+from tests.analytics.bank import bank
 
 CALLS = pl.DataFrame({"time": [1.0, 2.0], "duration": [0.1, 0.2], "outcome": "ok"})
 BUDGET = pl.DataFrame({"time": [1.0, 2.0], "failed": [0, 1], "left": [1.0, 0.5]})

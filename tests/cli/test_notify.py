@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from foundation_lab.alerting.notifying import http_notifier
-from tests.alerting.notifying.test_notifiers import Server
+from tests.alerting.notifying.web_server import Server
 from tests.cli.running import command_line
 
 if TYPE_CHECKING:

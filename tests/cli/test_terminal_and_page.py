@@ -10,7 +10,7 @@ from foundation_lab.cli.printing import terminal
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.report import render
 from foundation_lab.telemetry import events as e
-from tests.reporting.test_report import Page
+from tests.reporting.pages import Page
 from tests.reporting.worlds import play
 
 

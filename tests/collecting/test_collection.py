@@ -15,19 +15,8 @@ from foundation_lab.alerting import PatternRule
 from foundation_lab.collecting import collection
 from foundation_lab.collecting.environment import notes_on_environment
 from foundation_lab.output import reservation
-from tests.collecting.sending import PROTOBUF, in_json, in_protobuf, post, request_at
-
-SENDS = """
-import os, sys
-from http.client import HTTPConnection
-connection = HTTPConnection(os.environ["OTEL_EXPORTER_OTLP_ENDPOINT"].removeprefix("http://"))
-connection.request("POST", "/v1/traces", sys.argv[1], {"Content-Type": "application/json"})
-print(connection.getresponse().status, flush=True)
-"""
-
-
-def sender(then="", *spans):
-    return [sys.executable, "-S", "-c", SENDS + then, in_json(request_at(0), *spans).decode()]
+from tests.collecting.senders import sender
+from tests.collecting.sending import PROTOBUF, in_protobuf, post
 
 
 @contextmanager

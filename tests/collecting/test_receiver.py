@@ -25,7 +25,7 @@ from tests.collecting.sending import (
     request_at,
 )
 from tests.formats.samples import parent, span
-from tests.formats.traces.test_otlp_protobuf import logs, metrics
+from tests.formats.traces.signals import logs, metrics
 
 GZIP = {"Content-Encoding": "gzip"}
 

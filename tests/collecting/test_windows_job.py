@@ -10,7 +10,7 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.collecting import command
-from tests.collecting.test_collection import sender
+from tests.collecting.senders import sender
 
 pytestmark = pytest.mark.skipif(sys.platform != "win32", reason="needs the processes of Windows")
 

@@ -11,8 +11,8 @@ import pytest
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.models.scenario import ScenarioModel
 from tests.cli.running import command_line, refused
+from tests.experiments.full_disk import fill_disk
 from tests.experiments.models import shop, sweep_here
-from tests.experiments.reuse.test_store import fill_disk
 
 SLOTS = "services.db.concurrency"
 

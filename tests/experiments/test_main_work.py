@@ -2,8 +2,9 @@
 
 import pytest
 
-from foundation_lab import Backend, Consumer, Queue, Simulation, Workload, lab, poisson
+from foundation_lab import Simulation, lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from tests.experiments.messaging import messages
 
 
 def votes(seed, keep):
@@ -13,18 +14,6 @@ def votes(seed, keep):
     vote = MajorityVote("Deploy?", ["yes", "no"], ballot=lambda agent: "yes")
     Coordinator(sim, registry).repeat(team, vote, interval=5, timeout=2, times=20)
     sim.run()
-    return sim
-
-
-def messages(seed, keep, *, has_client=False):
-    sim = Simulation(seed=seed, keep=keep)
-    jobs, db = Queue(sim, "jobs"), Backend(sim, "db", service_time=12, concurrency=50)
-    Consumer(sim, "worker", jobs, lambda message: db.request(), concurrency=50)
-    if has_client:
-        Workload(sim, "web", poisson(rate=1), lambda: jobs.publish("photo"))
-    for _ in range(0 if has_client else 5):
-        sim.process(jobs.publish("photo"))
-    sim.run(until=30)
     return sim
 
 

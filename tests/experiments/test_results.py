@@ -3,13 +3,13 @@
 import math
 from collections import namedtuple
 
-import numpy as np
 import pytest
 from scipy import stats
 
 from foundation_lab import Simulation, lab
 from foundation_lab.telemetry import events as e
 from tests.experiments.failing import with_failing_runs
+from tests.experiments.made_up import shifted
 from tests.experiments.models import shop, sweep_here
 
 
@@ -87,12 +87,6 @@ def test_summary_counts_failed_runs_and_those_without_a_value():
         | {"p_value": None, "significant": None}
     )
     assert results.frame["status"].to_list() == ["complete"] * 5 + ["failed"]
-
-
-def shifted(p_value, seed):
-    """Return one of four values whose t-test against 0 has this p-value."""
-    noise = np.array([-1, 1, -1, 1])
-    return noise[seed] + stats.t.isf(p_value / 2, 3) * stats.sem(noise)
 
 
 def test_marks_are_corrected_over_all_metrics_and_settings():

@@ -4,7 +4,7 @@ import pytest
 
 from foundation_lab import Backend, Consumer, Queue, Simulation, Workload, lab, poisson
 from foundation_lab.agents import AgentRegistry, PeerSession
-from tests.experiments.test_main_work import messages
+from tests.experiments.messaging import messages
 
 FOREVER = 1e6
 KEEP = pytest.mark.parametrize("keep", ["events", "aggregates"])

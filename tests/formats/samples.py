@@ -75,3 +75,10 @@ def write_lines(path: Path, *documents: object) -> Path:
     lines = [each if isinstance(each, str) else json.dumps(each) for each in documents]
     path.write_text("\n".join(lines) + "\n", encoding="utf-8")
     return path
+
+
+SPAN = (
+    '{"resourceSpans":[{"scopeSpans":[{"spans":[{"traceId":"0a","spanId":"0b","name":"get",'
+    '"startTimeUnixNano":"1700000000000000000","endTimeUnixNano":"1700000001000000000",'
+    '"attributes":[{"key":"k","value":%s}]}]}]}]}\n'
+)

@@ -12,16 +12,12 @@ from foundation_lab import Simulation, formats
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
+from tests.formats.samples import SPAN
 
 if TYPE_CHECKING:
     from pathlib import Path
 
 DEEP = "[" * 1_000_000 + "]" * 1_000_000  # Python 3.14 decodes as deep as its stack allows
-SPAN = (
-    '{"resourceSpans":[{"scopeSpans":[{"spans":[{"traceId":"0a","spanId":"0b","name":"get",'
-    '"startTimeUnixNano":"1700000000000000000","endTimeUnixNano":"1700000001000000000",'
-    '"attributes":[{"key":"k","value":%s}]}]}]}]}\n'
-)
 DOCUMENTS = {
     "otlp": SPAN,
     "prometheus": '{"status":"success","data":{"resultType":"matrix","result":%s}}',

@@ -17,7 +17,7 @@ from foundation_lab.errors import TimedOut
 from foundation_lab.services import Hedge, Timeout
 
 if TYPE_CHECKING:
-    from tests.giving_up.test_every_way import Scene
+    from tests.giving_up.scene import Scene
 
 LIMIT = 1.5
 """Seconds from the start of the wait to the instant at which the resource becomes free."""

@@ -12,7 +12,7 @@ from foundation_lab.learning import Model, model as models
 from foundation_lab.recording.traces.requests import Table
 from foundation_lab.scenario.documents.document import read_yaml
 from tests.learning.by_hand import request, rows, sequence, traces
-from tests.learning.limits.test_workers import bursts, with_waits
+from tests.learning.limits.queued import bursts, with_waits
 
 
 @pytest.fixture

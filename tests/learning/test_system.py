@@ -10,7 +10,7 @@ from foundation_lab.learning.limits.search import Quality
 from foundation_lab.learning.limits.workers import Workers
 from foundation_lab.learning.system import System
 from tests.learning.by_hand import MS, request, sequence, snapshot, traces
-from tests.learning.limits.test_workers import behind_a_queue, bursts, with_waits
+from tests.learning.limits.queued import behind_a_queue, bursts, with_waits
 from tests.learning.random_systems import scenario
 
 

@@ -12,7 +12,7 @@ from typer.main import get_command
 
 from foundation_lab import formats, lab
 from foundation_lab.cli import app
-from tests.cli.test_examples import FILES
+from tests.cli.examples import FILES
 from tests.manual.blocks import BLOCKS, run_command, shell_lines
 
 GROUP = get_command(app)

@@ -16,7 +16,7 @@ import pytest
 
 from foundation_lab import Recording
 from foundation_lab.scenario.load import load_scenario
-from tests.cli.test_examples import SERVER_EXAMPLES
+from tests.cli.examples import SERVER_EXAMPLES
 from tests.formats.servers.programs import free_addresses, jaeger, prometheus
 from tests.manual.blocks import blocks_of, run_command, shell_lines
 

@@ -15,10 +15,9 @@ from foundation_lab.reporting.figures.figure import figure_of
 from foundation_lab.reporting.figures.theme import notebook_style
 from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS, NEEDS_CHROMIUM
 from tests.reporting.drawn import assert_near, scale_of
-from tests.reporting.test_report import ATTACK
+from tests.reporting.pages import ATTACK
 from tests.reporting.views.reading import opacities, parsed
-from tests.reporting.views.test_filters import shop
-from tests.reporting.views.test_views import burst
+from tests.reporting.views.recordings import burst, shop
 from tests.reporting.worlds import imported_incident, incident, thirty_services
 
 pytestmark = NEEDS_CHROMIUM

@@ -17,13 +17,13 @@ from foundation_lab.scenario.schema.workload_section import ZipfKeys
 from foundation_lab.scenario.services import KINDS
 from foundation_lab.scenario.services.service import CallPosition
 from foundation_lab.simulation.engine import Simulation
+from tests.scenario.parts import ARRIVALS, BACKEND, scenario
 from tests.scenario.shop import shop
 from tests.scenario.small import small
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-BACKEND: dict[str, Any] = {"kind": "backend", "service_time": 0.1}
 
 DISCIPLINES: list[Any] = [
     "fifo",
@@ -262,25 +262,6 @@ SERVICES: list[dict[str, Any]] = [
         "max_wait": None,
     },
 ]
-
-ARRIVALS: list[dict[str, Any]] = [
-    {"kind": "poisson", "rate": 1},
-    {"kind": "constant", "rate": 1},
-    {"kind": "piecewise", "table": [[0, 0], [5, 2]]},
-    {"kind": "piecewise", "table": [[0, 2], [5, 0]], "between": "linear"},
-    {"kind": "timestamps", "seconds": [5, 1, 1]},
-    {"kind": "timestamps", "seconds": []},
-    {"kind": "counts", "counts": [1, 0, 2.5], "interval": 0.1},
-    {"kind": "counts", "counts": [1, 2, 3], "interval": 0.1, "starts": [0.1, 0.2, 0.3]},
-]
-
-
-def scenario(**parts: Any) -> Scenario:
-    services = {"db": BACKEND, **parts.pop("services", {})}
-    workloads = {"web": {"arrivals": {"kind": "constant", "rate": 2}, "call": ["db"]}}
-    data = {"name": "built", "description": "?", "seed": 3, "horizon": 10}
-    data |= {"services": services, "workloads": workloads, **parts}
-    return Scenario.model_validate_json(json.dumps(data))
 
 
 @pytest.mark.parametrize("spec", SERVICES, ids=str)

@@ -8,29 +8,8 @@ from foundation_lab import lab
 from foundation_lab.errors import InvalidFile
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.documents.document import read_yaml
-from foundation_lab.scenario.load import complete_scenario, scenario_of
-
-SHOP = """
-name: shop
-description: A shop.
-seed: 1
-horizon: 10.25
-services:
-  web:
-    kind: server
-    workers: null
-    endpoints: {get: [10ms, db.read], put: {call: [retry, db.write]}}
-  db: {kind: server, workers: null, endpoints: {read: 100ms, write: 200ms}}
-  retry: {kind: retry, max_attempts: 1}
-  limit: {kind: timeout, seconds: 50ms}
-workloads:
-  readers: {arrivals: {kind: constant, rate: 1}, call: [web.get]}
-  writers: {arrivals: {kind: constant, rate: 2}, call: [web.put]}
-"""
-
-
-def shop(*changes):
-    return complete_scenario(read_yaml(SHOP), None, changes)
+from foundation_lab.scenario.load import scenario_of
+from tests.scenario.what_if_shop import SHOP, shop
 
 
 def finished(scenario, client):

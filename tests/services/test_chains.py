@@ -26,7 +26,7 @@ from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
 from foundation_lab.workloads.workload import request
 from tests.services.circuit_breaker.breakers import calls, fail, later, play, succeed, taking
-from tests.services.test_policy import WRAPPERS, work
+from tests.services.wrappers import WRAPPERS, work
 from tests.sizes import examples
 
 if TYPE_CHECKING:

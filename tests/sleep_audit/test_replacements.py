@@ -9,8 +9,8 @@ from textwrap import dedent, indent
 import pytest
 
 from foundation_lab.sleep_audit import Purpose
+from tests.sleep_audit.purposes import SAYS
 from tests.sleep_audit.suites import only
-from tests.sleep_audit.test_purposes import SAYS
 
 TESTS = {
     "a thread": """

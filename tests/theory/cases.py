@@ -30,3 +30,6 @@ def slow_but_first(names: str, cases: Mapping[str, Any] | Sequence[Any]) -> pyte
         for number, (name, case) in enumerate(named.items())
     ]
     return pytest.mark.parametrize(names, marked)
+
+
+WARM_UP = 2_000.0

@@ -27,8 +27,7 @@ from foundation_lab.simulation.queues.disciplines import Lifo, Priority
 from foundation_lab.telemetry import events
 from foundation_lab.workloads.arrivals import poisson
 from foundation_lab.workloads.workload import Workload
-from tests.theory.cases import agrees, slow_but_first
-from tests.theory.test_queues import WARM_UP
+from tests.theory.cases import WARM_UP, agrees, slow_but_first
 
 if TYPE_CHECKING:
     from collections.abc import Callable

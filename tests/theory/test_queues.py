@@ -18,12 +18,11 @@ from foundation_lab.services import Backend
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.workloads.arrivals import poisson
 from foundation_lab.workloads.workload import Workload
-from tests.theory.cases import agrees, slow_but_first
+from tests.theory.cases import WARM_UP, agrees, slow_but_first
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
-WARM_UP = 2_000.0
 UNTIL = 42_000.0
 """Virtual seconds; the mean service time is one second."""
 

@@ -14,9 +14,9 @@ from foundation_lab.alerting import (
 )
 from foundation_lab.alerting.on_series.evaluator import SeriesEvaluator
 from foundation_lab.errors import UnknownName
-from tests.alerting.on_series.test_rules import story
+from tests.alerting.on_series.changes import story
+from tests.alerting.promql.by_hand import series
 from tests.alerting.promql.drawn import Source, drawn_series
-from tests.alerting.promql.test_evaluation import series
 
 READ = ("a", "b", 'a{slo="0"}', 'b{slo="1"}', 'ALERTS{slo="0"}', '{slo="1"}', "depth", "depth")
 FORMS = (

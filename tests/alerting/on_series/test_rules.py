@@ -9,19 +9,11 @@ from foundation_lab.alerting.on_series.rules import AlertRule, RecordingRule, Ru
 from foundation_lab.alerting.promql.parsing import parse
 from foundation_lab.alerting.templates import Template
 from foundation_lab.telemetry.metrics.selector import selector
-from foundation_lab.telemetry.metrics.series import Series
+from tests.alerting.on_series.changes import story
+from tests.alerting.promql.by_hand import series
 from tests.alerting.promql.drawn import Source
-from tests.alerting.promql.test_evaluation import series
 
 DEPTH = selector("depth")
-
-
-def story(*rules: AlertRule | RecordingRule | RuleGroup, given: list[Series]) -> list[object]:
-    """Return the changes, evaluated at once; tick by tick they are the same."""
-    whole = SeriesEvaluator(rules, Source(given)).evaluate(300)
-    single = SeriesEvaluator(rules, Source(given))
-    assert [step for tick in range(21) for step in single.evaluate_at(15.0 * tick)] == whole
-    return [(step.time, step.alert_id, step.state) for step in whole]
 
 
 def test_alert_fires_after_its_for_time_and_resolves_at_once() -> None:

@@ -7,24 +7,13 @@ import pytest
 
 from foundation_lab.alerting.backtest import query
 from foundation_lab.alerting.promql.blocks import STALE
-from foundation_lab.telemetry.metrics.expression import Expression
 from foundation_lab.telemetry.metrics.selector import selector
 from foundation_lab.telemetry.metrics.series import Series
+from tests.alerting.promql.by_hand import at, series
 from tests.alerting.promql.drawn import Source, drawn_series
 
 REQUESTS = selector("requests_total")
 DEPTH = selector("depth")
-
-
-def series(name: str, *values: float | None, **labels: str) -> Series:
-    """Return samples each 15 s; ``None`` is a missing one."""
-    there = [(15.0 * tick, value) for tick, value in enumerate(values) if value is not None]
-    return Series(name, labels, [time for time, _ in there], [value for _, value in there])
-
-
-def at(time: float, expression: Expression | str, *given: Series, version: int = 3) -> list[float]:
-    frame = query(expression, Source(list(given)), start=time, until=time, prometheus=version)
-    return frame["value"].to_list()
 
 
 def test_increase_is_extrapolated_to_the_window() -> None:

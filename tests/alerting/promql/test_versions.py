@@ -14,7 +14,7 @@ from foundation_lab.alerting import (
     watch,
 )
 from tests.alerting.driving import finished, playing
-from tests.alerting.promql.test_evaluation import at, series
+from tests.alerting.promql.by_hand import at, series
 
 GIVEN = [
     *(series("big", value, n=str(n)) for n, value in enumerate((1e100, 6, -1e100))),

@@ -15,8 +15,8 @@ from foundation_lab.reporting.summary.measures import Latency
 from foundation_lab.reporting.summary.requests import client_of
 from tests.cli.running import command_line
 from tests.experiments.failing import with_failing_runs
+from tests.experiments.made_up import shifted
 from tests.experiments.models import shop, sweep_here
-from tests.experiments.test_results import shifted
 from tests.reporting.chromium import CHROMIUM, FLAGS, FLAWS
 from tests.reporting.views.reading import labels, of_class, parsed, text_of
 

@@ -5,21 +5,7 @@ import pytest
 
 from foundation_lab.experiments.comparison.verdicts import Course, judge
 from foundation_lab.experiments.outcome import Outcome
-from foundation_lab.experiments.results import Results, Runs
-from tests.experiments.test_results import shifted
-
-
-def results_of(*settings, chosen=()):
-    """Return results from a list of outcomes for each setting."""
-    runs = [
-        Runs({"n": n}, None, list(range(len(outcomes))), dict(enumerate(outcomes)))
-        for n, outcomes in enumerate(settings)
-    ]
-    return Results("shop", runs, chosen=chosen)
-
-
-def simulated(**figures):
-    return Outcome(digest="d", figures={"success": 1.0, "in_flight": 0} | figures)
+from tests.experiments.made_up import results_of, shifted, simulated
 
 
 @pytest.mark.parametrize(

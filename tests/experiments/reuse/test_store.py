@@ -1,6 +1,5 @@
 """Finished runs are used again exactly if the model is the same."""
 
-import errno
 import math
 import re
 import sys
@@ -12,6 +11,7 @@ import pytest
 from foundation_lab.errors import InvalidFile
 from foundation_lab.experiments import experiment
 from tests.experiments.failing import with_failing_runs
+from tests.experiments.full_disk import fill_disk
 from tests.experiments.models import queue, shop, sweep_here
 from tests.systems import only_on_linux
 
@@ -166,10 +166,6 @@ def test_model_that_cannot_be_checked_is_never_reused(tmp_path):
     with pytest.warns(RuntimeWarning, match="made again, because .* generator") as warned:
         again = sweep_here(lambda seed: next(numbers), seeds=2, out=tmp_path)
     assert (again.frame["value"].to_list(), len(warned), len(again.notes)) == ([2, 3], 1, 1)
-
-
-def fill_disk(*_, **__):
-    raise OSError(errno.ENOSPC, "No space left on device")
 
 
 def test_results_are_returned_if_their_table_does_not_fit_on_the_disk(tmp_path, monkeypatch):

@@ -10,26 +10,16 @@ from foundation_lab.learning.limits.visits import Visits, _best_likelihood, _nei
 from foundation_lab.learning.limits.workers import Workers, unknown_queueing
 from tests.learning.by_hand import (
     MS,
-    first_come_first_served,
     random_queue,
     request,
     snapshot,
     traces,
 )
+from tests.learning.limits.queued import behind_a_queue, bursts, with_waits
 
 
 def queueing_of(requests, **options):
     return module.find_queueing(find_instances(requests), **options)
-
-
-def with_waits(rows, **more):
-    return [request(arrival, end, **more) for arrival, _, end in rows]
-
-
-def bursts(count, size, workers, work=100):
-    """Every 100 units of work, `size` requests arrive nearly at once."""
-    arrivals = [work * (100 * n + k / 1000) for n in range(count) for k in range(size)]
-    return first_come_first_served(arrivals, [work] * len(arrivals), workers)
 
 
 def test_visits_count_the_earlier_requests_that_are_present():
@@ -158,16 +148,6 @@ def test_requests_that_only_their_callers_saw_do_not_count_beside_real_spans():
     unseen = request(1, 2, has_span=False)
     assert queueing_of([request(0, 10), unseen]).workers.least == 1
     assert queueing_of([request(0, 10, has_span=False), unseen]).workers.least == 2
-
-
-def behind_a_queue(rows, *, skew=0, turnaround=0, **more):
-    """Return calls whose spans begin after the wait; the network takes 3 ms each way."""
-    options = {"is_root": False, "is_timed_by_caller": True, **more}
-    return [
-        request(1000 + begin + turnaround + skew, 1000 + end + skew,
-                sent=997 + arrival, received=1003 + end, **options)
-        for arrival, begin, end in rows
-    ]  # fmt: skip
 
 
 @pytest.mark.parametrize("skew", [0, 500, -500])

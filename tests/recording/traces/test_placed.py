@@ -15,7 +15,7 @@ from foundation_lab.recording.traces.requests import table_of
 from foundation_lab.recording.traces.skew import remove_skew
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.views.examples import examples
-from tests.scenario.test_what_if import shop
+from tests.scenario.what_if_shop import shop
 
 INTERNAL, SERVER, CLIENT = 1, 2, 3
 

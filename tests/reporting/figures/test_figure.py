@@ -11,9 +11,9 @@ import pytest
 from foundation_lab.reporting import charts
 from foundation_lab.reporting.figures.figure import Figure
 from tests.reporting.drawn import CHARTS, Picture, assert_near, box
-from tests.reporting.picture.test_charts_as_drawn import RECORDING
-from tests.reporting.test_report import ATTACK
-from tests.reporting.views.test_views import burst
+from tests.reporting.pages import ATTACK
+from tests.reporting.picture.recorded import RECORDING
+from tests.reporting.views.recordings import burst
 from tests.reporting.worlds import incident
 
 

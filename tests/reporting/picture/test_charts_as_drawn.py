@@ -13,21 +13,9 @@ from foundation_lab.reporting.figures.figure import as_figure
 from foundation_lab.reporting.of_recordings import bars, line_charts
 from foundation_lab.reporting.of_recordings.in_report import CHARTS
 from foundation_lab.reporting.report import render
-from foundation_lab.telemetry import events as e
 from tests.reporting.drawn import InReport, Picture, assert_near, box
-from tests.reporting.worlds import checkout_under_outage, play
-
-RECORDING = play(
-    [
-        (1.0, e.request.Finished("web", "ok", None, 0.002)),
-        (2.0, e.fault.Injected("db", "f", "slow_down", {}, "plan")),
-        (3.0, e.request.Finished("web", "error", "Odd", 0.5)),
-        (4.0, e.request.Finished("web", "error", "Odd", 3.0)),
-        (5.0, e.fault.Cleared("db", "f", "slow_down", 3.0)),
-        (8.0, e.request.Finished("web", "ok", None, 0.04)),
-    ],
-    until=10.0,
-)
+from tests.reporting.picture.recorded import RECORDING
+from tests.reporting.worlds import checkout_under_outage
 
 
 @pytest.fixture(params=[Picture, lambda chart: InReport(chart, (0, 10))], ids=["picture", "report"])

@@ -7,9 +7,8 @@ from foundation_lab.clock import Clock
 from foundation_lab.reporting.drawing.scales import Tick, round_step, tick_format
 from foundation_lab.reporting.views import drawing
 from foundation_lab.reporting.views.drawing import Windows, area, cells, fault_legend, safe
-from foundation_lab.telemetry.events import fault
 from tests.reporting.views.reading import heights, labels, parsed, percents, text_of
-from tests.reporting.worlds import play
+from tests.reporting.views.recordings import with_faults
 
 DAY = 86_400
 
@@ -94,14 +93,6 @@ def test_band_covers_its_period_within_the_axis(period, left, width):
     (band,) = parsed(Windows((10, 60), Clock()).band(*period, "<why>", "change"))
     assert percents(band) == {"left": left, "width": width}
     assert (band.get("title"), band.get("class")) == ("<why>", "change")
-
-
-def with_faults(*periods, until=100):
-    script = []
-    for n, (service, start, end) in enumerate(periods):
-        script.append((start, fault.Injected(service, f"f{n}", "slow_down", {})))
-        script.append((end, fault.Cleared(service, f"f{n}", "slow_down", end - start)))
-    return play(script, until)
 
 
 def test_faults_are_bands_and_merge_across_less_than_half_a_window():

@@ -20,8 +20,7 @@ from foundation_lab.reporting.views.examples import (
     examples,
 )
 from tests.learning.random_systems import imported
-from tests.reporting.views.test_listing import call
-from tests.reporting.views.test_views import burst
+from tests.reporting.views.recordings import burst, call
 
 
 def picked(rows, most):

@@ -11,34 +11,9 @@ from foundation_lab.reporting import views
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views import filters
 from foundation_lab.reporting.views.filters import filters_of
-from tests.reporting.test_report import ATTACK, Page
+from tests.reporting.pages import Page
 from tests.reporting.views.reading import parsed
-
-ODD = f"{ATTACK}\n\\"
-
-
-def shop(count=120):
-    """Every third request is a checkout, which calls `pay`; every tenth one fails."""
-    rows = []
-    for n in range(count):
-        is_checkout = n % 3 == 0
-        ids = {"trace": f"t{n}", "start": n / 10}
-        request = {
-            "service": "web",
-            "span": f"a{n}",
-            "parent": None,
-            "operation": "POST /checkout" if is_checkout else f"GET /items/{1000 + n}",
-            "duration_ms": (300.0 if is_checkout else 100.0) + n % 7 * 10,
-            "outcome": "ok" if n % 10 else "error",
-            "region": ODD if n % 4 == 0 else "eu",
-            "build": "same",
-            "order": f"o{n}",
-        }
-        rows.append(ids | request)
-        for callee in ("db", "pay") if is_checkout else ("db",):
-            inner = {"service": callee, "span": f"{callee}{n}", "parent": f"a{n}"}
-            rows.append(ids | inner | {"duration_ms": 5.0, "outcome": "ok"})
-    return formats.read_calls(pl.DataFrame(rows))
+from tests.reporting.views.recordings import ODD, shop
 
 
 def offered(recording):

@@ -10,21 +10,10 @@ from foundation_lab.reporting.views.examples import Example
 from foundation_lab.reporting.views.listing import listing
 from foundation_lab.reporting.views.view import output_bytes
 from tests.reporting.views.reading import labels, of_class, parsed, percents, text_of
+from tests.reporting.views.recordings import call
 
 ROOM = 300_000
 WINDOWS = Windows((0, 100), Clock(), 10)
-
-
-def call(sequence, start, end, service="db", depth=1, **more):
-    row = {"sequence": sequence, "start": start, "time": end, "duration": end - start}
-    row |= {"service": service, "operation": None, "depth": depth, "correlation_id": None}
-    return row | {
-        "outcome": "ok",
-        "error": None,
-        "place": f"in {service}",
-        "admissions": [],
-        **more,
-    }
 
 
 def example(*calls, path=(), causes=(), **more):

@@ -9,7 +9,7 @@ import pytest
 from foundation_lab import Backend, Simulation, request
 from foundation_lab.reporting.views.live import Line, LiveFigure
 from foundation_lab.telemetry.events import coordination
-from tests.reporting.test_report import Page
+from tests.reporting.pages import Page
 from tests.reporting.views.reading import heights, of_class, text_of
 
 

@@ -18,8 +18,7 @@ from tests.reporting.views.reading import (
     percents,
     text_of,
 )
-from tests.reporting.views.test_drawing import with_faults
-from tests.reporting.views.test_views import burst
+from tests.reporting.views.recordings import burst, with_faults
 
 
 def levels(values):

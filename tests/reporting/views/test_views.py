@@ -8,7 +8,7 @@ from xml.etree import ElementTree as ET
 import numpy as np
 import pytest
 
-from foundation_lab import Backend, Server, Simulation, analytics, formats, lab, request, services
+from foundation_lab import Backend, Simulation, analytics, formats, lab, request, services
 from foundation_lab.clock import Clock
 from foundation_lab.reporting import views
 from foundation_lab.reporting.report import render
@@ -16,24 +16,9 @@ from foundation_lab.reporting.views.activity import activity
 from foundation_lab.reporting.views.drawing import Windows
 from foundation_lab.reporting.views.examples import chosen, examples, windows_of
 from foundation_lab.reporting.views.services import BOX, arrange
-from tests.reporting.test_report import ATTACK, Page
+from tests.reporting.pages import ATTACK, Page
+from tests.reporting.views.recordings import burst
 from tests.reporting.worlds import incident, thirty_services
-
-
-def burst(name="db", until=20):
-    """At 5 s, three requests arrive at two workers, which call a backend with one slot of 2 s."""
-    sim = Simulation(seed=7)
-    db, api = Backend(sim, name, concurrency=1, service_time=2), Server(sim, "api", workers=2)
-
-    @api.endpoint
-    def get(call):
-        yield from db.request()
-
-    sim.run(until=5)
-    for _ in range(3):
-        sim.process(request(sim, "web", get))
-    sim.run(until=until)
-    return sim.recording
 
 
 def levels(recording, most=20):

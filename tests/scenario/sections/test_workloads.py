@@ -13,8 +13,8 @@ from foundation_lab.scenario.build import build
 from foundation_lab.scenario.load import load_scenario
 from foundation_lab.scenario.sections.arrivals import AnyArrivals
 from foundation_lab.scenario.sections.workloads import KINDS
+from tests.scenario.parts import ARRIVALS, scenario
 from tests.scenario.shop import line_of, shop, wrong
-from tests.scenario.test_build import ARRIVALS, scenario
 
 if TYPE_CHECKING:
     from pathlib import Path

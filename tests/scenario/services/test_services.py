@@ -17,8 +17,8 @@ from foundation_lab.scenario.services.service import ErrorName
 from foundation_lab.services.circuit_breaker import presets as breaker_presets
 from foundation_lab.services.connection_pool import presets as pool_presets
 from foundation_lab.simulation.engine import Simulation
+from tests.scenario.parts import BACKEND, scenario
 from tests.scenario.shop import line_of, wrong
-from tests.scenario.test_build import BACKEND, scenario
 
 if TYPE_CHECKING:
     from pathlib import Path

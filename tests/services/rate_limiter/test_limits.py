@@ -21,7 +21,7 @@ from foundation_lab.services import (
     TokenBucket,
 )
 from foundation_lab.simulation.engine import Simulation
-from tests.services.rate_limiter.test_rate_limiter import acquiring
+from tests.services.rate_limiter.callers import acquiring
 from tests.sizes import examples
 
 if TYPE_CHECKING:

@@ -4,7 +4,6 @@ import math
 from typing import TYPE_CHECKING, Any
 
 import pytest
-import simpy
 from hypothesis import given, strategies as st
 
 from foundation_lab.errors import RateLimited, ServiceDown
@@ -19,35 +18,13 @@ from foundation_lab.services import (
     TokenBucket,
 )
 from foundation_lab.simulation.engine import Simulation
+from tests.services.rate_limiter.callers import acquiring
 from tests.sizes import examples
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
 
     from foundation_lab.services.rate_limiter.limits import Limit
-    from foundation_lab.simulation.kernel.process import Process
-
-
-def acquiring(
-    sim: Simulation,
-    limiter: RateLimiter,
-    at: float,
-    amount: float = 1,
-    *,
-    key: str = "",
-    timeout: float | None = None,
-) -> Process:
-    """Start a process that acquires permits; its value is the time or the error name."""
-
-    def process() -> Generator[Any, Any, float | str]:
-        try:
-            yield from sim.sleep(at - sim.now)
-            yield from limiter.acquire(key, amount, timeout=timeout)
-        except (simpy.Interrupt, ServiceDown, RateLimited) as error:
-            return type(error).__name__
-        return sim.now
-
-    return sim.process(process())
 
 
 def asking(sim: Simulation, limiter: RateLimiter, times: list[float]) -> list[bool]:

@@ -19,7 +19,7 @@ from foundation_lab.services import (
 )
 from foundation_lab.services.retry.budget import rejection_probability
 from foundation_lab.simulation.engine import Simulation
-from tests.services.retry.test_retry import Flaky, run
+from tests.services.retry.calls import Flaky, run
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

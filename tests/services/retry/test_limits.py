@@ -15,7 +15,7 @@ from foundation_lab.services import (
     fixed_backoff,
 )
 from foundation_lab.simulation.engine import Simulation
-from tests.services.retry.test_retry import Flaky, run, sleeping
+from tests.services.retry.calls import Flaky, run, sleeping
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -1,0 +1,26 @@
+"""Outcomes and results with chosen values, for which nothing is simulated."""
+
+import numpy as np
+from scipy import stats
+
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.experiments.results import Results, Runs
+
+
+def shifted(p_value, seed):
+    """Return one of four values whose t-test against 0 has this p-value."""
+    noise = np.array([-1, 1, -1, 1])
+    return noise[seed] + stats.t.isf(p_value / 2, 3) * stats.sem(noise)
+
+
+def results_of(*settings, chosen=()):
+    """Return results from a list of outcomes for each setting."""
+    runs = [
+        Runs({"n": n}, None, list(range(len(outcomes))), dict(enumerate(outcomes)))
+        for n, outcomes in enumerate(settings)
+    ]
+    return Results("shop", runs, chosen=chosen)
+
+
+def simulated(**figures):
+    return Outcome(digest="d", figures={"success": 1.0, "in_flight": 0} | figures)

@@ -1,0 +1,33 @@
+"""Reads a page as a browser does, and has a text that must never become markup."""
+
+import html.parser
+import json
+
+ATTACK = "<script>alert(1)</script></script>\"'<!--&<img src=x onerror=alert(2)>"
+
+
+class Page(html.parser.HTMLParser):
+    """The elements, scripts and text of a page, as parsed by a browser."""
+
+    def __init__(self, text: str) -> None:
+        super().__init__()
+        self.elements: list[tuple[str, dict[str, str | None]]] = []
+        self.scripts: list[str] = []
+        self.text = ""
+        self.feed(text)
+        self.close()
+
+    def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
+        self.elements.append((tag, dict(attrs)))
+        if tag == "script":
+            self.scripts.append("")
+
+    def handle_data(self, data: str) -> None:
+        if self.elements and self.elements[-1][0] == "script" and self.cdata_elem == "script":
+            self.scripts[-1] += data
+        else:
+            self.text += data
+
+    def data(self, identity: str) -> object:
+        places = [a.get("id") for tag, a in self.elements if tag == "script"]
+        return json.loads(self.scripts[places.index(identity)])
