@@ -8,7 +8,7 @@ import sys
 from foundation_lab._former_modules import FormerModules
 from foundation_lab._lazy_names import lazy_names
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 
 sys.meta_path.append(FormerModules())
 
