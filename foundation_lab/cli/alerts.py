@@ -64,9 +64,9 @@ def alerts(
         str | None,
         typer.Option(
             metavar="faults|found|FILE",
-            help="Show how well each rule finds incidents: the injected faults, those that are "
-            "found in the recording as in its report, or those in a table "
-            "with the columns start and end, as dates or in seconds of the recording.",
+            help="Show how well each rule finds incidents: the injected faults, those that a "
+            "search of the recording finds, or those in a table with the columns start and end, "
+            "as dates or in seconds of the recording.",
         ),
     ] = None,
     alertmanager: Annotated[
@@ -92,8 +92,9 @@ def alerts(
         list[str] | None,
         typer.Option(
             metavar="KEY=A,B",
-            help="Try values of for, keep_firing_for or threshold in all rules, or in one with "
-            "RULE.KEY; may be repeated. Incidents are the injected faults by default.",
+            help="Try several values of the key `for`, `keep_firing_for` or `threshold` in all "
+            "rules, or in one with RULE.KEY; may be repeated. Incidents are the injected faults "
+            "by default.",
         ),
     ] = None,
     figure: Annotated[
@@ -102,7 +103,7 @@ def alerts(
             "--figure",
             "--out",
             metavar="FILE",
-            help="Draw time to detect against false alarms, as HTML.",
+            help="Write an HTML chart of how soon each rule fires, against its false alarms.",
         ),
     ] = None,
     prometheus: Annotated[

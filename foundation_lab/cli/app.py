@@ -187,10 +187,13 @@ app = typer.Typer(
     add_completion=False,
     rich_markup_mode=None,  # importing the modules for it takes longer than everything else
     pretty_exceptions_enable=False,
-    help="Read telemetry, see what broke, learn a model, try the cure in virtual time, and keep "
-    "the alert rule and the test.",
-    epilog="\b\nBegin with your own log:  foundation-lab import access.log\n"
-    "or with a simulation:     foundation-lab run library_outage",
+    help="Simulate services and agents in virtual time, or read the telemetry of a real system. "
+    "See what happened, try a change, and keep the alert rule and the test.\n\n"
+    "A scenario is a model in a YAML file. A recording is the folder with the events of a run or "
+    "an import. Model functions, and components and protocols of your own, run from Python; "
+    "the notebooks show how.",
+    epilog="\b\nBegin with a simulation:  foundation-lab run library_outage\n"
+    "or with your own log:     foundation-lab import access.log",
 )
 
 
@@ -311,16 +314,32 @@ Overrides = Annotated[
     typer.Option(
         "--set",
         metavar="KEY=VALUE",
-        help="Change a value, such as services.db.concurrency=8; may be repeated.",
+        help="Change a value of the scenario, such as services.db.concurrency=8; may be repeated.",
     ),
 ]
-Seed = Annotated[int | None, typer.Option(help="Replaces the scenario's seed.")]
+Seed = Annotated[
+    int | None, typer.Option(metavar="N", help="Use this seed instead of the scenario's.")
+]
+Variant = Annotated[
+    str | None,
+    typer.Option(
+        metavar="NAME", help="Apply this variant: a named set of changes in the scenario."
+    ),
+]
 Until = Annotated[
     float | None,
     typer.Option(
-        help="Replaces the scenario's horizon: seconds, or a time such as 90s, 15m or 2h.",
+        help="End at this virtual time instead of the scenario's horizon, such as 90s, 15m or 2h.",
         parser=_seconds,
         metavar="TIME",
+    ),
+]
+EventPattern = Annotated[
+    str,
+    typer.Argument(
+        metavar="PATTERN",
+        help="The name of an event, a prefix such as retry, or a pattern in which * stands for one "
+        "part of a name and ** for any number of parts.",
     ),
 ]
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document and nothing else.")]

@@ -29,7 +29,7 @@ from foundation_lab.cli.app import (
 )
 def audit_sleeps(
     paths: Annotated[
-        list[Path], typer.Argument(metavar="PATH...", help="Files and folders of tests.")
+        list[Path], typer.Argument(metavar="PATH", help="Files and folders of tests.")
     ],
     as_json: AsJson = False,
     as_markdown: Annotated[bool, typer.Option("--md", help="Print Markdown.")] = False,
@@ -45,7 +45,7 @@ def audit_sleeps(
             "--max",
             metavar="N",
             min=0,
-            help="Exit with 1 if more than N sleeps have no allow-sleep comment.",
+            help="Exit with 1 if more than N sleeps lack the comment `# lab: allow-sleep REASON`.",
         ),
     ] = None,
     fix: Annotated[

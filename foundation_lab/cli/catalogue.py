@@ -12,6 +12,7 @@ import typer
 from foundation_lab.cli.app import (
     UNUSABLE,
     AsJson,
+    EventPattern,
     Overrides,
     app,
     examples,
@@ -28,13 +29,7 @@ EXTRAS = {"openai": "agent-frameworks"}
 
 
 @app.command(epilog=examples("events", "events circuit_breaker --json"))
-def events(
-    pattern: Annotated[
-        str,
-        typer.Argument(help="A name, a prefix, or a pattern with * and **."),
-    ] = "**",
-    as_json: AsJson = False,
-) -> None:
+def events(pattern: EventPattern = "**", as_json: AsJson = False) -> None:
     """List the events that can be emitted, with their fields and units."""
     from foundation_lab.telemetry import catalogue, describe, fields_of
 
@@ -74,7 +69,10 @@ def events(
 
 @app.command(epilog=examples("validate first_run"))
 def validate(
-    scenarios: Annotated[list[Path], typer.Argument(metavar="SCENARIO...", help="Scenario files.")],
+    scenarios: Annotated[
+        list[Path],
+        typer.Argument(metavar="SCENARIO", help="Scenario files, or the names of scenarios."),
+    ],
     overrides: Overrides = None,
     as_json: AsJson = False,
 ) -> None:

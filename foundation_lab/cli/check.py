@@ -28,7 +28,8 @@ def check(
         typer.Option(
             "--set",
             metavar="KEY=VALUE",
-            help="What else differed then, such as services.db.workers=8; may be repeated.",
+            help="A value that was different in that period, such as services.db.workers=8; may be "
+            "repeated.",
         ),
     ] = None,
     sample_rate: SampleRate = None,
@@ -37,7 +38,10 @@ def check(
     workers: Workers = None,
     as_json: AsJson = False,
 ) -> None:
-    """Check a learned model: forecast another period, and compare with that period's traces."""
+    """Check a learned model: forecast another period, and compare with that period's traces.
+
+    The exit code is 1 if the forecast is wrong.
+    """
     from foundation_lab import lab
     from foundation_lab.cli.printing.sweep_tables import render_tables
 

@@ -22,7 +22,7 @@ def collect(
     command: Annotated[
         list[str] | None,
         typer.Argument(
-            metavar="[-- COMMAND...]",
+            metavar="-- COMMAND",
             help="An application with OpenTelemetry's SDK, such as opentelemetry-instrument python "
             "app.py. Without one, telemetry is received until Ctrl-C.",
         ),
@@ -40,14 +40,17 @@ def collect(
     ] = None,
     port: Annotated[
         int | None,
-        typer.Option(help=f"On 127.0.0.1; by default {_USUAL_PORT}, or a free one for a command."),
+        typer.Option(
+            metavar="N",
+            help=f"The port on 127.0.0.1; by default {_USUAL_PORT}, or a free one for a command.",
+        ),
     ] = None,
     keep: Annotated[
         str | None, typer.Option(metavar="TIME", help="Keep only the last period, such as 2h.")
     ] = None,
     keep_received: Annotated[
         bool,
-        typer.Option("--keep-received", help="Keep the requests as they came, in DIR.received."),
+        typer.Option("--keep-received", help="Also keep the raw telemetry, in DIR.received."),
     ] = False,
     with_report: Annotated[
         bool, typer.Option("--report/--no-report", help="Write report.html into the folder.")
@@ -56,7 +59,8 @@ def collect(
 ) -> None:
     """Record a running application through OpenTelemetry's protocol (OTLP over HTTP).
 
-    Signals go to the command, and its exit code is passed on. After a kill, import DIR.received.
+    Signals such as Ctrl-C go to the command, and collect ends with the command's exit code. If
+    collect itself is killed, you can recover the telemetry by importing the folder DIR.received.
     """
     from foundation_lab import collecting, lab
     from foundation_lab.output.ownership import RECORDING, REPORT_NAME

@@ -11,7 +11,6 @@ from foundation_lab.cli.app import (
     AsJson,
     Force,
     Overrides,
-    ScenarioFile,
     Seed,
     Until,
     app,
@@ -49,23 +48,35 @@ BASELINE_KEY = "as it is"
 )
 def compare(
     context: typer.Context,
-    scenario: ScenarioFile,
+    scenario: Annotated[
+        Path,
+        typer.Argument(
+            metavar="SCENARIO|BEFORE",
+            help="A scenario file (YAML) or the name of a scenario. With AFTER: the earlier "
+            "telemetry (a file or folder) or recording.",
+        ),
+    ],
     after: After = None,
     variants: Annotated[
         list[str] | None,
         typer.Option(
-            "--variant", help="A variant to run; may be repeated. All variants by default."
+            "--variant",
+            metavar="NAME",
+            help="A variant to run; may be repeated. All variants by default.",
         ),
     ] = None,
     seed: Seed = None,
     until: Until = None,
     overrides: Overrides = None,
     client: Annotated[
-        str | None, typer.Option(help="The client whose requests the page shows; all by default.")
+        str | None,
+        typer.Option(
+            metavar="NAME", help="The workload whose requests the page shows; all by default."
+        ),
     ] = None,
     out: Annotated[
         Path | None,
-        typer.Option("--out", metavar="FILE", help="Write an HTML page: which change helped?"),
+        typer.Option("--out", metavar="FILE", help="Write the comparison as an HTML page."),
     ] = None,
     as_json: AsJson = False,
     force: Force = False,
@@ -82,8 +93,8 @@ def compare(
     """Compare two logs, files of traces or recordings, or a scenario with its variants.
 
     With two files of telemetry or two recordings, say for which routes and attributes latency,
-    errors or traffic changed; --set is then that of import. The exit code is 1 if requests became
-    slower or fail more often, and 2 if that is undecided.
+    errors or traffic changed; --set then says how to read the files, as it does for import. The
+    exit code is 1 if requests became slower or fail more often, and 2 if that is undecided.
     """
     from foundation_lab import lab
     from foundation_lab.errors import UnknownName

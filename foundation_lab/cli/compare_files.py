@@ -20,7 +20,7 @@ After = Annotated[
     Path | None,
     typer.Argument(
         metavar="AFTER",
-        help="Later telemetry (a file or folder) or a recording; SCENARIO is then the earlier one.",
+        help="The later telemetry (a file or folder) or recording.",
     ),
 ]
 By = Annotated[

@@ -111,7 +111,10 @@ def import_files(
     scheduler: Scheduler = None,
     force: Force = False,
 ) -> None:
-    """Save telemetry of other tools as a recording with a report; say what was understood.
+    """Save logs, traces or metrics as a recording with a report, and say what went wrong.
+
+    The command first says how it understood the files. It then searches them for incidents and
+    their causes, unless you give --no-report.
 
     Files that are larger than the memory are read in parts, by several workers.
     """

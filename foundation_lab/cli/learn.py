@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 Traces = Annotated[
     list[Path],
     typer.Argument(
-        metavar="TRACES...",
+        metavar="TRACES",
         help="Files of traces or logs (- is standard input), or the folder of a recording.",
     ),
 ]
@@ -28,13 +28,17 @@ SampleRate = Annotated[
     float | None,
     typer.Option(
         metavar="SHARE",
-        help="The share of traces kept: 0.1 for one in ten. By default what they state, or 1.",
+        help="The share of all traces that the files have, such as 0.1 for one in ten; by default "
+        "what the traces state, or 1.",
     ),
 ]
 Users = Annotated[
     int | None,
     typer.Option(
-        metavar="N", min=1, help="The users of a load test, who each wait for their response."
+        metavar="N",
+        min=1,
+        help="The traces are those of a load test with N users, who each wait for a response "
+        "before they send the next request.",
     ),
 ]
 
@@ -46,7 +50,13 @@ class Form(StrEnum):
     READABLE = "readable"
 
 
-@app.command(epilog=examples("learn first_run --out learned.yaml --form readable"))
+@app.command(
+    epilog=examples(
+        "learn traces.jsonl --out learned.yaml",
+        "learn traces.jsonl --users 20 --out load_test.yaml",
+        "learn first_run --out learned.yaml --form readable",
+    )
+)
 def learn(
     traces: Traces,
     out: Annotated[
@@ -55,7 +65,10 @@ def learn(
     ] = None,
     form: Annotated[
         Form,
-        typer.Option(help="exact repeats the recorded requests; readable has quantiles to edit."),
+        typer.Option(
+            help="An exact model repeats the recorded requests. A readable one has steps and "
+            "times that you can edit."
+        ),
     ] = Form.EXACT,
     sample_rate: SampleRate = None,
     users: Users = None,
@@ -64,14 +77,18 @@ def learn(
         typer.Option(
             metavar="N",
             min=1000,
-            help="The size of the sample that gives steps and limits; by default 150000.",
+            help="Learn from a sample of about N requests if there are more; by default 150000.",
         ),
     ] = None,
     options: ReadingOptions = None,
     force: Force = False,
     as_json: AsJson = False,
 ) -> None:
-    """Learn a scenario from traces, and print how well it reproduces them."""
+    """Learn a scenario from traces, and print how well it reproduces them.
+
+    To forecast a change, give the saved scenario to run, sweep or find, for example with
+    --set what_if.load=2.
+    """
     from foundation_lab import formats, lab
     from foundation_lab.learning.model import MAX_REQUESTS, SCENARIO, TABLE, table_beside
     from foundation_lab.output.reservation import expanded, require_replaceable

@@ -10,6 +10,7 @@ import typer
 from foundation_lab.cli.app import (
     MISSED,
     AsJson,
+    EventPattern,
     Folder,
     Force,
     Format,
@@ -50,7 +51,13 @@ def report(
 @app.command(epilog=examples("export first_run --format csv"))
 def export(
     folder: Folder,
-    form: Annotated[Format, typer.Option("--format", help="The file format.")],
+    form: Annotated[
+        Format,
+        typer.Option(
+            "--format",
+            help="The file format; otlp is for tracing servers, and chrome for Perfetto.",
+        ),
+    ],
     out: Annotated[
         Path | None,
         typer.Option("--out", metavar="PATH", help="The folder; by default export-FORMAT in DIR."),
@@ -58,10 +65,10 @@ def export(
     force: Force = False,
     start: Annotated[
         str | None,
-        typer.Option(metavar="TIME", help="For otlp, when the recording begins, such as now-15m."),
+        typer.Option(metavar="TIME", help="For otlp: when the recording begins, such as now-15m."),
     ] = None,
 ) -> None:
-    """Export a recording's frames to another format."""
+    """Export the events of a recording as tables or as traces."""
     from foundation_lab.output.ownership import export_of
     from foundation_lab.output.reservation import expanded, require_replaceable
     from foundation_lab.reporting import export as write_export
@@ -89,7 +96,10 @@ def _check_start(start: str, form: str) -> None:
 
 @app.command(epilog=examples("reproduce first_run"))
 def reproduce(folder: Folder, as_json: AsJson = False) -> None:
-    """Run the scenario of a recording again, and print the first event that differs."""
+    """Run the scenario of a recording again, and print the first event that differs.
+
+    The exit code is 1 if an event differs.
+    """
     from foundation_lab import lab
 
     _, recording = load_recording(folder)
@@ -119,8 +129,10 @@ def reproduce(folder: Folder, as_json: AsJson = False) -> None:
 @app.command("print-events", epilog=examples("print-events first_run retry"))
 def print_events(
     folder: Folder,
-    pattern: Annotated[str, typer.Argument(help="A name, prefix or pattern of events.")] = "**",
-    limit: Annotated[int | None, typer.Option(min=1, help="The maximum number of events.")] = None,
+    pattern: EventPattern = "**",
+    limit: Annotated[
+        int | None, typer.Option(metavar="N", min=1, help="Print at most N events.")
+    ] = None,
     as_json: Annotated[
         bool, typer.Option("--json", help="Print one JSON object per line.")
     ] = False,

@@ -23,6 +23,7 @@ from foundation_lab.cli.app import (
     ScenarioFile,
     Seed,
     Until,
+    Variant,
     app,
     examples,
     print_json,
@@ -49,8 +50,8 @@ if TYPE_CHECKING:
 
 @app.command(
     epilog=examples(
-        "run first_run",
-        "run first_run --until 2m",
+        "run library_outage",
+        "run first_run --until 2m --set what_if.load=2",
         "run retry_storm --seed 4 --set services.client_retry.max_attempts=1",
     )
 )
@@ -58,17 +59,17 @@ def run(
     scenario: ScenarioFile,
     arguments: Annotated[
         list[str] | None,
-        typer.Argument(metavar="[-- ARGUMENTS]", help="The arguments of a SimPy script."),
+        typer.Argument(metavar="-- ARGUMENTS", help="The arguments of a SimPy script."),
     ] = None,
-    variant: Annotated[str | None, typer.Option(help="One of the scenario's variants.")] = None,
+    variant: Variant = None,
     seed: Seed = None,
     until: Until = None,
     overrides: Overrides = None,
     keep: Annotated[
         Keep | None,
         typer.Option(
-            help="Keep all events, or only aggregates, in bounded memory; by default as the "
-            "scenario says."
+            help="Keep all events, or only their counts and histograms, which need little memory; "
+            "by default as the scenario says."
         ),
     ] = None,
     out: Annotated[
@@ -77,12 +78,15 @@ def run(
             "--out",
             metavar="PATH",
             help="The folder of the recording, or the file of the aggregates; by default "
-            "runs/NAME-SEED-HASH or runs/NAME-SEED-HASH.json.",
+            "runs/NAME-SEED-HASH or runs/NAME-SEED-HASH.json. The hash stands for the scenario "
+            "with its changes.",
         ),
     ] = None,
     row_limit: Annotated[
         int | None,
-        typer.Option(min=1, help="Events kept in memory; further ones are written to disk."),
+        typer.Option(
+            metavar="N", min=1, help="Keep at most N events in memory, and the others on disk."
+        ),
     ] = None,
     report: Annotated[
         bool | None,
@@ -102,16 +106,21 @@ def run(
     ] = False,
     warm_up: Annotated[
         float | None,
-        typer.Option(help="For a SimPy script: the time of the model from which figures count."),
+        typer.Option(
+            metavar="NUMBER",
+            help="For a SimPy script: figures count from this time on, in the model's own unit.",
+        ),
     ] = None,
 ) -> None:
-    """Run a scenario or a SimPy script, save its recording and report, and print a summary.
+    """Run a scenario or a SimPy script, save its recording and report, and say what happened.
+
+    The summary ends with what each fault did, and when the system recovered. To measure this, a
+    short run is repeated without each fault. For a long run, the periods before, during and after
+    the fault are compared. The exit code is 1 if an objective of the scenario is not met.
 
     A file that ends in .py runs as it does with python, and its SimPy model is recorded: with
     `foundation-lab run clinic.py -- --nurses 3`, the script gets the arguments after the `--`. The
-    seed, by default 0, seeds random and numpy.
-
-    The hash in the default folder name includes the changes made with --set.
+    seed, by default 0, seeds random and numpy. To run a model function, call lab.run in Python.
 
     If you press Ctrl-C while the recording is being saved, the command finishes saving first.
     A second Ctrl-C abandons the save.

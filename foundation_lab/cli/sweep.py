@@ -21,6 +21,7 @@ from foundation_lab.cli.app import (
     ScenarioFile,
     Seed,
     Until,
+    Variant,
     app,
     examples,
     print_json,
@@ -55,7 +56,12 @@ def _option(name: str, metavar: str, text: str, **more: Any) -> Any:
 Texts = list[str] | None
 Metrics = Annotated[
     Texts,
-    _option("--metric", "NAME", "Such as p95, goodput or an event to count; may be repeated."),
+    _option(
+        "--metric",
+        "NAME",
+        "What to measure, such as success, p95, goodput, or the name of an event to count; may be "
+        "repeated.",
+    ),
 ]
 AtMost = Annotated[
     Texts, _option("--at-most", "METRIC=LIMIT", "An upper limit: p99=200ms; may be repeated.")
@@ -75,7 +81,7 @@ Out = Annotated[
     _option(
         "--out",
         "DIR",
-        "Folder for finished runs, which are not repeated; by default runs/SCENARIO-sweep.",
+        "The folder that keeps finished runs for reuse; by default runs/SCENARIO-sweep.",
     ),
 ]
 RetryFailed = Annotated[
@@ -122,7 +128,11 @@ def sweep(
         Path | None, _option("--page", "FILE", "Write an HTML page with a slider for each key.")
     ] = None,
 ) -> None:
-    """Run a scenario with several settings and seeds on all cores, and show intervals."""
+    """Run a scenario with several settings and seeds on all cores, and compare the results.
+
+    Each estimate has a confidence interval, and * marks a significant difference. Without --vary
+    and --variant, the settings are those in the scenario's section sweep.
+    """
     from foundation_lab import lab
     from foundation_lab.cli.printing.sweep_tables import render_tables
     from foundation_lab.experiments.comparison import tables
@@ -166,7 +176,10 @@ def find(
     scenario: ScenarioFile,
     values: Annotated[
         str,
-        typer.Argument(metavar="KEY=VALUES", help=f"From the worst to the best: {_VALUES}."),
+        typer.Argument(
+            metavar="KEY=VALUES",
+            help=f"A key, and its values in order from the worst to the best: {_VALUES}.",
+        ),
     ],
     at_most: AtMost = None,
     at_least: AtLeast = None,
@@ -180,7 +193,10 @@ def find(
     retry_failed: RetryFailed = False,
     as_json: AsJson = False,
 ) -> None:
-    """Find the first value with which limits hold, such as the smallest pool."""
+    """Find the first value with which limits hold, such as the smallest pool.
+
+    Give at least one limit, with --at-most or --at-least. The exit code is 1 if no value is found.
+    """
     from foundation_lab import lab
     from foundation_lab.cli.printing.sweep_tables import render_tables
     from foundation_lab.experiments.comparison import tables
@@ -222,11 +238,11 @@ def sensitivity(
     scenario: ScenarioFile,
     ranges: Annotated[
         list[str],
-        typer.Argument(metavar="KEY=LOW..HIGH...", help="The range of each key that may matter."),
+        typer.Argument(metavar="KEY=LOW..HIGH", help="The range of each key that may matter."),
     ],
     metrics: Metrics = None,
     trajectories: Annotated[
-        int, typer.Option(metavar="N", help="How often each key is changed.")
+        int, typer.Option(metavar="N", help="How often each key is changed; more is more precise.")
     ] = 10,
     seed: Seed = None,
     until: Until = None,
@@ -237,7 +253,7 @@ def sensitivity(
     retry_failed: RetryFailed = False,
     as_json: AsJson = False,
 ) -> None:
-    """Rank settings by their effect on success and latency."""
+    """Rank keys of a scenario by their effect on success and latency, or on other metrics."""
     from foundation_lab import lab
     from foundation_lab.cli.printing.sweep_tables import render_tables
     from foundation_lab.experiments.comparison import tables
@@ -274,7 +290,7 @@ def gate(
     seeds: Annotated[int, typer.Option(min=1, metavar="N", help="The number of runs.")] = 20,
     at_most: AtMost = None,
     at_least: AtLeast = None,
-    variant: Annotated[str | None, typer.Option(help="One of the scenario's variants.")] = None,
+    variant: Variant = None,
     seed: Seed = None,
     until: Until = None,
     overrides: Overrides = None,
