@@ -31,16 +31,18 @@ nav:
   - Models:
       - learning.md
       - scenarios.md
-      - scenarios_workloads.md
-      - scenarios_faults.md
+      - model_functions.md
       - systems.md
       - workloads.md
       - faults.md
       - simpy.md
       - own_component.md
+  - Agents:
+      - agents.md
+      - own_protocol.md
+      - agent_frameworks.md
   - Experiments:
       - gallery.md
-      - model_functions.md
       - experiments.md
       - replay.md
       - cluster.md
@@ -60,8 +62,6 @@ nav:
       - testing/hosts.md
       - testing/sleeps.md
       - objectives.md
-      - agents.md
-      - own_protocol.md
   - Reference:
       - reference/commands.md
       - tables.md

@@ -10,7 +10,7 @@ from foundation_lab.scenario.load import load_scenario
 from tests.manual.blocks import BLOCKS, RECIPES, run_command, run_python
 
 TESTED_ELSEWHERE = {
-    "agents": "tests/agents/recipes/test_recipes.py",
+    "agent_frameworks": "tests/agents/recipes/test_recipes.py",
     "start/find_a_race": "tests/manual/test_recipes.py",
 }
 """The pages whose pytest examples have a test of their own."""

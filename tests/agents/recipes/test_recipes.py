@@ -1,4 +1,4 @@
-"""The recipes in docs/agents.md: tests that use real agent frameworks."""
+"""The recipes in docs/agent_frameworks.md: tests that use real agent frameworks."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from foundation_lab.simulation.engine import Simulation
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-PAGE = Path(__file__).parents[3] / "docs" / "agents.md"
+PAGE = Path(__file__).parents[3] / "docs" / "agent_frameworks.md"
 SECTION = PAGE.read_text(encoding="utf-8").split("\n## Recipes\n")[1].split("\n## ")[0]
 RECIPES = dict(
     re.findall(r"^### ([^\n]+)\n.*?```python\n(.*?)```", SECTION, re.DOTALL | re.MULTILINE)
