@@ -93,7 +93,7 @@ class PeerSession:
         self.error: str | None = None
         agent._refuse_if_down("starts no session")
         self._started = self.sim.now
-        self._carriers: dict[str, dict[PeerSession, None]] = {}
+        self._dependencies: dict[str, dict[PeerSession, None]] = {}
         self._directory = _Directory.of(self.sim)
         self.session_id = self._directory.add(self, subject)
         if not outlives_leader:
@@ -101,7 +101,7 @@ class PeerSession:
         self._timer: Timer | None = None
         if timeout is not None:  # as with a request, an end at the instant of the limit is in time
             self._timer = Timer(self.sim, self._started + timeout, self._time_out, last=True)
-        self._state(self.Started(self.session_id, protocol, self.leader, self.agents))
+        self._announce(self.Started(self.session_id, protocol, self.leader, self.agents))
 
     @classmethod
     def find(cls, agent: Participant, protocol: str, subject: object) -> Self | None:
@@ -127,9 +127,9 @@ class PeerSession:
         if self.running:
             self.result = text
             self._close()
-            self._state(self.Completed(self.session_id, text, self._age))
+            self._announce(self.Completed(self.session_id, text, self._age))
         elif text != self.result:
-            self._state(self.EndedAgain(self.session_id, text, None, self._age))
+            self._announce(self.EndedAgain(self.session_id, text, None, self._age))
 
     def fail(self, reason: str | BaseException, detail: str | None = None) -> None:
         """End the session without a result.
@@ -149,9 +149,9 @@ class PeerSession:
             self.error = reason
             self._close()
             text = str(detail) if detail else None
-            self._state(self.Failed(self.session_id, reason, self._age, text))
+            self._announce(self.Failed(self.session_id, reason, self._age, text))
         elif self.error is None:
-            self._state(self.EndedAgain(self.session_id, None, reason, self._age))
+            self._announce(self.EndedAgain(self.session_id, None, reason, self._age))
 
     def progress(self, reached: int, goal: int) -> None:
         """State how far a running session has come, such as 17 of 50 agents.
@@ -160,7 +160,7 @@ class PeerSession:
         """
         counts = whole("reached", reached, least=0), whole("goal", goal, least=0)
         if self.running:
-            self._state(self.Progressed(self.session_id, *counts))
+            self._announce(self.Progressed(self.session_id, *counts))
 
     def __deepcopy__(self, _memo: object) -> Self:
         """Return the session itself, so that it can be sent in a body and kept on a disk."""
@@ -196,24 +196,24 @@ class PeerSession:
 
     def _depend_on(self, agent: Participant) -> None:
         """Have `_lose` called when the present incarnation of an agent ends."""
-        dependants = self._carriers[agent.name] = agent._life.sessions
+        dependants = self._dependencies[agent.name] = agent._life.sessions
         dependants[self] = None
 
     def _release(self, name: str) -> None:
         """Stop depending on an agent."""
-        self._carriers.pop(name, {}).pop(self, None)
+        self._dependencies.pop(name, {}).pop(self, None)
 
     def _time_out(self) -> None:
         self.fail(SessionTimedOut.reason)
 
     def _close(self) -> None:
         self._directory.running.discard(self.session_id)
-        for name in list(self._carriers):
+        for name in list(self._dependencies):
             self._release(name)
         if self._timer is not None:
             self._timer.cancel()
 
-    def _state(self, event: Event) -> None:
+    def _announce(self, event: Event) -> None:
         """Emit an event that is not the cause of the emitter's next one."""
         emitter = self.sim.telemetry.running
         before = emitter.cause

@@ -20,16 +20,20 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.outcome import Outcome
     from foundation_lab.reporting.summary.requests import Client
 
-_FEW: Final = 10
-"""So much work may be open in a sound run, because arrivals come in bunches."""
+_SPARE_WORK: Final = 10
+"""The pieces of work that may be open at the end of a healthy run, however light its load, because
+several may have arrived together just before the end."""
 
-_MUCH: Final = 0.1
-"""The open share that gets a caution, and the overdue share with which a run meets no limit."""
+_NOTABLE_SHARE: Final = 0.1
+"""A run gets a caution if more than this share of its work is open, and meets no limit if as much
+is overdue. The value is a convention; it is enough to hide all work beyond the true p90."""
 
-_MOST: Final = 0.5
-"""The open share with which a run meets no limit: its figures describe a minority."""
+_MAJORITY: Final = 0.5
+"""A run meets no limit if more than this share of its work is open, because its figures then
+describe only a minority."""
 
 _MOST_LISTED: Final = 5
+"""The settings that a caution lists, so that it stays one readable sentence."""
 
 
 class Backlog(NamedTuple):
@@ -41,12 +45,12 @@ class Backlog(NamedTuple):
 
     def exceeds(self, share: float) -> bool:
         """Return whether more than a share is open, and more than the last few arrivals."""
-        return self.open > share * self.started and self.open >= min(_FEW, self.started)
+        return self.open > share * self.started and self.open >= min(_SPARE_WORK, self.started)
 
     @property
     def is_mostly_open(self) -> bool:
         """Whether the work that ended is a minority."""
-        return self.exceeds(_MOST)
+        return self.exceeds(_MAJORITY)
 
 
 def overdue_in_aggregates(work: Client, pauses: Sequence[float]) -> int:
@@ -72,7 +76,7 @@ def too_few_ended(whose: str, outcome: Outcome) -> bool:
     else:
         chosen = [backlogs[client.name] for client in outcome.clients]
     total = _total(chosen)
-    return total.is_mostly_open or total.overdue > _MUCH * total.started
+    return total.is_mostly_open or total.overdue > _NOTABLE_SHARE * total.started
 
 
 def cautions_of(settings: Mapping[str, Sequence[Outcome]]) -> list[str]:
@@ -95,6 +99,7 @@ def ended_twice(settings: Mapping[str, Sequence[Outcome]]) -> list[str]:
 
 
 def _on_open_work(settings: Mapping[str, Sequence[Outcome]]) -> Iterator[str]:
+    """Yield a caution for the main work, and for each client and consumer, that left much open."""
     backlogs = {label: [_backlogs(each) for each in runs] for label, runs in settings.items()}
     outcomes = [each for runs in settings.values() for each in runs]
     main = next((each.work for each in outcomes if each.work), None)
@@ -110,7 +115,7 @@ def _on_open_work(settings: Mapping[str, Sequence[Outcome]]) -> Iterator[str]:
         shares = {}
         for label, runs in backlogs.items():
             own = [each[whose] for each in runs if whose in each]
-            if any(each.overdue or each.exceeds(_MUCH) for each in own):
+            if any(each.overdue or each.exceeds(_NOTABLE_SHARE) for each in own):
                 total = _total(own)
                 shares[label] = share_text(total.open / total.started)
         if shares:
@@ -125,7 +130,7 @@ def _on_open_work(settings: Mapping[str, Sequence[Outcome]]) -> Iterator[str]:
 def _backlogs(outcome: Outcome) -> dict[str, Backlog]:
     """Return the backlog of each client and consumer, and under an empty name of the main work."""
     found = {
-        each.name: Backlog(each.started, each.in_flight, _beyond_littles_law(each, _FEW))
+        each.name: Backlog(each.started, each.in_flight, _beyond_littles_law(each, _SPARE_WORK))
         for each in (*outcome.clients, *outcome.consumers)
     }
     return found if outcome.backlog is None else {"": outcome.backlog, **found}
@@ -134,8 +139,8 @@ def _backlogs(outcome: Outcome) -> dict[str, Backlog]:
 def _beyond_littles_law(work: Client, spare: int) -> int:
     """Return how much more work is open than its rate and its longest duration explain.
 
-    By Little's law, the rate of starts times the duration is under way at any time. Another `spare`
-    pieces may have begun together just before the end.
+    By Little's law, the amount of work under way is the rate of its starts times its duration.
+    Another `spare` pieces may have begun together just before the end.
     """
     if not work.throughput or work.latency.max is None:
         return 0
@@ -145,7 +150,11 @@ def _beyond_littles_law(work: Client, spare: int) -> int:
 
 
 def _total(backlogs: Sequence[Backlog]) -> Backlog:
-    return Backlog(*map(sum, zip((0, 0, 0), *backlogs, strict=True)))
+    return Backlog(
+        started=sum(each.started for each in backlogs),
+        open=sum(each.open for each in backlogs),
+        overdue=sum(each.overdue for each in backlogs),
+    )
 
 
 def _listed(texts: Mapping[str, str], settings: Mapping[str, object]) -> str:

@@ -88,7 +88,7 @@ def _is_related(stem: list[str], name: str) -> bool:
     """Return whether some words begin with the family of a name, or are its last word."""
     *groups, last = name.split(".")[1:]
     short = [group.rpartition("_")[2] for group in groups]  # "breaker" for "circuit_breaker"
-    first = re.sub(r"ies$", "y", stem[0])  # other plurals differ by one letter, as slips do
+    first = re.sub(r"ies$", "y", stem[0])  # other plurals pass as a typo of one letter
     if any(is_misspelt(first, group) for group in groups) or letters(first) in short:
         return True
     return len(stem) == 1 and is_misspelt(stem[0], last)

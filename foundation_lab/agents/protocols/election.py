@@ -229,7 +229,7 @@ class _Term(PeerSession):
     def withdraw(self, agent: Participant) -> None:
         """Remove a candidate; the session fails with its last one."""
         self._release(agent.name)
-        if not self.running or self._carriers:
+        if not self.running or self._dependencies:
             return
         if self._most["vote"]:
             reason, count, what = "no_leader", self._most["vote"], "votes"

@@ -163,7 +163,7 @@ class _Rumour(PeerSession):
         self._end_if_quiet()
 
     def _end_if_quiet(self) -> None:
-        if self.running and not self._carriers and not self._under_way:
+        if self.running and not self._dependencies and not self._under_way:
             reached, goal = self._reach()
             self.progress(reached, goal)
             if reached == goal:

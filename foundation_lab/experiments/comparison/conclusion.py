@@ -28,6 +28,7 @@ _MOST_NAMED: Final = 4
 """The names in a list, before the number of the others."""
 
 _LEAST_FOR_A_CURVE: Final = 3
+"""The settings that are described as a curve; two are better described as alternatives."""
 
 _KINDS: Final = ("better", "partly better and partly worse", "worse")
 """How a setting can be rated against the baseline, in the order of the sentences."""

@@ -37,20 +37,30 @@ _WIDE_RANGE: Final = 15
 """The ratio of the largest to the smallest value from which an axis may be logarithmic. On a linear
 axis, the smallest value is then within about one marker of 0."""
 
+_FEWEST_FOR_LOGARITHMS: Final = 3
+"""Two values lie at the ends of any axis, so it takes a third to show which axis suits them."""
+
 _MOST_SINGLE_RUNS: Final = 50
-"""The runs of a setting that are drawn one by one; more merge and hide the interval."""
+"""The most runs of a setting that are drawn as points. More would merge and hide the interval."""
 
 _MOST_POINTS: Final = 500
-"""The single runs in a panel; more make a cloud, and a large page."""
+"""The most single runs that a panel draws. More would form a cloud, and make the page large."""
 
 _LEAST_HEIGHT: Final = 0.2
-"""The share of a panel's height that single runs must leave to the estimates and intervals."""
+"""The share of a panel's height that single runs must leave to the estimates and intervals.
+Otherwise, one outlying run would squeeze all estimates into a flat line."""
 
 _MOST_KEYS: Final = 20
-"""The curves in a legend, which then takes about four lines."""
+"""The most curves that a legend lists. With so many, it takes about four lines."""
 
 _AXIS_PIXELS: Final = 760
-"""The width of a panel in a picture."""
+"""The width of a panel in a picture, from which the room for labels is computed."""
+
+_SINGLE_PANEL_PIXELS: Final = 320
+"""The height of a chart's only panel."""
+
+_STACKED_PANEL_PIXELS: Final = 200
+"""The height of each of several panels, which is lower so that they can be seen together."""
 
 _SYMBOLS: Final[tuple[Symbol, ...]] = (
     "circle", "square", "diamond", "triangle-up", "triangle-down", "x", "triangle-left",
@@ -126,7 +136,7 @@ def estimates_chart(results: Results, names: Sequence[str], options: Options) ->
         for metric, intervals in zip(metrics, found, strict=True)
     ]
     headings = [panel.remark for panel in panels]
-    height = 320 if len(panels) == 1 else 200
+    height = _SINGLE_PANEL_PIXELS if len(panels) == 1 else _STACKED_PANEL_PIXELS
     canvas = Canvas(title, axis, headings=headings, panel_height=height, most_points=None)
     canvas.notes += _notes(results, panels, options.confidence)
     canvas.notes += [f"{each.title} always {_constant(each, results)}" for each in constants]
@@ -191,7 +201,9 @@ def calls_for_logarithms(values: Iterable[float]) -> bool:
     [True, False, False]
     """
     ordered = sorted({value for value in values if math.isfinite(value)})
-    if len(ordered) < 3 or ordered[0] <= 0 or ordered[-1] < _WIDE_RANGE * ordered[0]:
+    if len(ordered) < _FEWEST_FOR_LOGARITHMS:
+        return False
+    if ordered[0] <= 0 or ordered[-1] < _WIDE_RANGE * ordered[0]:
         return False
     return max(_gaps(ordered, is_log=True)) < max(_gaps(ordered, is_log=False))
 
@@ -253,7 +265,7 @@ def _have_room(values: Sequence[float], *, is_log: bool) -> bool:
 
 
 def _scale_of_latencies(metrics: Sequence[Metric], found: Sequence[Sequence[Interval]]) -> float:
-    """Return the time whose unit all panels of latencies share, so that they can be compared."""
+    """Return a time that chooses one unit for all panels of latencies, so that they compare."""
     longest = (
         max(_finite(each.estimate for each in intervals), default=0)
         for metric, intervals in zip(metrics, found, strict=True)
@@ -333,12 +345,12 @@ class _Panel:
         single = _finite(value for values in self._by_seed for value in values.values())
         most = max(map(len, self._by_seed))
         are_few = most <= _MOST_SINGLE_RUNS and len(single) <= _MOST_POINTS
-        are_telling = most > 1 and metric.kind != "flag"
-        self.shows_runs = are_telling and are_few and self._leave_room(single)
+        add_information = most > 1 and metric.kind != "flag"
+        self.shows_runs = add_information and are_few and self._leave_room(single)
         remarks = []
         if missing := sum(metric.missing(runs.finished) for runs in results.runs):
             remarks.append(f"{count_text(missing, 'run')} without a value")
-        if are_telling and single and not self.shows_runs:
+        if add_information and single and not self.shows_runs:
             remarks.append(f"single runs: {metric.range_text(min(single), max(single))}")
         self.remark = "; ".join(remarks)
 
@@ -379,7 +391,10 @@ class _Panel:
         )
 
     def _low(self, interval: Interval) -> float | None:
-        """Return the lower end of an interval; one without a logarithm ends below all others."""
+        """Return the lower end of an interval.
+
+        A logarithmic axis has no place for 0 or less, so such an interval ends below all others.
+        """
         if not self._is_log or interval.low is None or interval.low > 0:
             return interval.low
         return min(self._ends(), default=0.0) / 2

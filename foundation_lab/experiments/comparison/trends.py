@@ -13,13 +13,18 @@ if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results
 
 _CONFIDENCE: Final = 0.95
+"""The conventional level, which is also the default of the tables."""
 
 _MOST_OF_A_CHANGE: Final = 0.9
-"""The share of a change after which a curve counts as flat."""
+"""A curve has reached its plateau once it has made this share of its whole change. The value is a
+convention, as in the rise time of a signal."""
 
 
 class Trend:
-    """The estimates of a metric in the order of a parameter; settings are named by their places."""
+    """The estimates of a metric, in the order of a parameter's values.
+
+    A setting is identified by its *place*, which is its index in `Results.runs`.
+    """
 
     def __init__(self, results: Results, column: Judged, parameter: Parameter) -> None:
         self._runs, self._metric, self._parameter = results.runs, column.metric, parameter
@@ -29,7 +34,7 @@ class Trend:
             if row["estimate"] is not None
         }
         self._order = sorted(self._estimates, key=(parameter.numbers or []).__getitem__)
-        self._marked = [
+        self._unlike_baseline = [
             place for place, each in enumerate(column.verdicts) if each not in {None, "same"}
         ]
 
@@ -53,15 +58,15 @@ class Trend:
             return self._leg(*legs[0]) + later
         if self._differ(first, last):
             return self._leg(first, last) + self._plateau()
-        if self._marked:  # as in the table, which compares each setting with the first
-            farthest = max(self._marked, key=lambda place: abs(self._change(0, place)))
+        if self._unlike_baseline:  # as in the table, which compares each setting with the first
+            farthest = max(self._unlike_baseline, key=lambda place: abs(self._change(0, place)))
             return f"is {self._at(0)}, but {self._at(farthest)}"
         return None
 
     def _differ(self, one: int, other: int) -> bool:
-        """Return whether two settings clearly differ; with the first, the table has decided."""
+        """Return whether two settings clearly differ; for the baseline, the table has decided."""
         if 0 in {one, other}:
-            return max(one, other) in self._marked
+            return max(one, other) in self._unlike_baseline
         pairs = self._runs[one].paired_with(self._runs[other])
         if len(pairs) == 1:
             return is_large(self._metric, self._change(one, other), self._estimates[one])
@@ -80,7 +85,8 @@ class Trend:
                 break
             reached = place
         numbers = self._parameter.numbers or []
-        if reached == first or numbers[reached] > (numbers[first] + numbers[last]) / 2:
+        middle = (numbers[first] + numbers[last]) / 2
+        if reached == first or numbers[reached] > middle:
             return ""
         value = self._metric.text(self._estimates[reached])
         return f", most of it by {self._parameter.label(reached)} ({value})"

@@ -139,7 +139,7 @@ class FunctionSource:
                 f"the simulation of {self.name} keeps aggregates only, so a run has no recording; "
                 "call lab.aggregate, or create it with keep='events'"
             )
-        return source._signed(result, obstacle)
+        return source._with_origin(result, obstacle)
 
     def repeat(self, prepare: Callable[[Any], object] | None = None) -> Recording:
         """Make the run of a recording again; see `Repeatable`."""
@@ -154,7 +154,7 @@ class FunctionSource:
                 raise
             result, obstacle = error.recording, self.obstacle
         recording: Recording = result
-        return self._signed(recording, obstacle) if prepare is None else recording
+        return self._with_origin(recording, obstacle) if prepare is None else recording
 
     # -- Calling the function ------------------------------------------------------------------
 
@@ -163,8 +163,10 @@ class FunctionSource:
         given = self._given()
         passing = self.passing or parameters.seed_passing(self.function, given, guesses=guesses)
         parameters.require_fit(self.function, given, passing)
-        taker = parameters.seed_parameter(self.function, passing)
-        needs_seed = self.seed is None and taker is not None and taker.default is taker.empty
+        parameter = parameters.seed_parameter(self.function, passing)
+        needs_seed = (
+            self.seed is None and parameter is not None and parameter.default is parameter.empty
+        )
         return replace(self, passing=passing, seed=0 if needs_seed else self.seed)
 
     @property
@@ -184,8 +186,10 @@ class FunctionSource:
         """Return the seed for `random` and numpy, which is the one that the function has."""
         if self.seed is not None:
             return self.seed
-        taker = parameters.seed_parameter(self.function, self.passing)
-        return taker.default if taker is not None and isinstance(taker.default, int) else 0
+        parameter = parameters.seed_parameter(self.function, self.passing)
+        return (
+            parameter.default if parameter is not None and isinstance(parameter.default, int) else 0
+        )
 
     def _require_seed(self, sim: Simulation) -> None:
         if self.passing is None and self.seed not in {None, sim.seed}:
@@ -216,7 +220,7 @@ class FunctionSource:
                     self._finish(returned, end, **watching)
                 except SimulationFailed as error:
                     if error.recording is not None:
-                        error.recording = self._signed(error.recording, obstacle)
+                        error.recording = self._with_origin(error.recording, obstacle)
                     raise
                 is_kept = returned.keep == "events"
                 return returned.recording if is_kept else returned.aggregates, obstacle
@@ -293,8 +297,8 @@ class FunctionSource:
             "simulation itself and say when it ends, as in until='5m'"
         )
 
-    def _signed(self, recording: Recording, obstacle: str | None) -> Recording:
-        """Return a recording that notes this call, and can be run again."""
+    def _with_origin(self, recording: Recording, obstacle: str | None) -> Recording:
+        """Return a copy of a recording that names this call as its origin, and can be run again."""
         bound = self.function.keywords if isinstance(self.function, partial) else {}
         arguments = {**bound, **self.arguments}
         call = FunctionCall(
@@ -303,11 +307,11 @@ class FunctionSource:
             self.seed,
             self.until,
         )
-        signed = copy(recording)  # the function may keep the original
-        signed.facts = facts = msgspec.structs.replace(recording.facts, function=call)
+        annotated = copy(recording)  # the function may keep the original
+        annotated.facts = facts = msgspec.structs.replace(recording.facts, function=call)
         is_cut_short = facts.status != "complete" and self.until is not None
         cut_short_at = facts.until if is_cut_short else None
-        return made_by(replace(self, obstacle=obstacle, cut_short_at=cut_short_at), signed)
+        return made_by(replace(self, obstacle=obstacle, cut_short_at=cut_short_at), annotated)
 
 
 @dataclass
@@ -338,7 +342,7 @@ class FunctionModel:
             return result
         # A function that only runs a scenario gives a recording that stands for that scenario.
         is_of_scenario = obstacle is not None and result.facts.scenario is not None
-        return result if is_of_scenario else source._signed(result, obstacle)
+        return result if is_of_scenario else source._with_origin(result, obstacle)
 
 
 def _copied(arguments: Setting) -> Setting:

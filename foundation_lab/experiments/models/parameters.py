@@ -18,8 +18,10 @@ _POSITIONAL: Final = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD
 _NAMED: Final = (Parameter.POSITIONAL_OR_KEYWORD, Parameter.KEYWORD_ONLY)
 _OTHER_NAMES_OF_SEEDS: Final = frozenset({"_", "s", "rng", "random_state"})
 
-_LIKENESS_OF_TYPOS: Final = 0.9
-"""Difflib gives ``concurency`` 0.95 for ``concurrency``, and ``rate_b`` 0.83 for ``rate_a``."""
+_SIMILARITY_OF_TYPOS: Final = 0.9
+"""The similarity, by difflib, from which a keyword is taken for a misspelt parameter. It lies
+between that of ``concurency`` and ``concurrency`` (0.95), and that of ``rate_b`` and ``rate_a``
+(0.83)."""
 
 
 class UnknownParameter(UnknownName, TypeError):
@@ -92,7 +94,7 @@ def require_fit(function: Callable[..., Any], arguments: Setting, passing: Passi
         if not _takes_any_keyword(signature.parameters):
             error = UnknownParameter.among("parameter", name, known)
             raise UnknownParameter(f"{owner} does not accept this argument: {error}")
-        if near := get_close_matches(name, unused, 1, _LIKENESS_OF_TYPOS):
+        if near := get_close_matches(name, unused, 1, _SIMILARITY_OF_TYPOS):
             warn(f"{owner} gets {name!r} among its further keywords; did you mean {near[0]!r}?")
     try:
         call(signature.bind, 0, passing, arguments)

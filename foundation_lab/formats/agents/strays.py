@@ -26,7 +26,9 @@ _ROUNDING: Final = 10**6
 """Nanoseconds by which the times of two tracers may disagree; some have only milliseconds."""
 
 _NEARLY_ALL: Final = 0.9
-"""The share of a call that a span must fill, if only its times show that it is the same call."""
+"""The share of a call that a span must fill, if only its times show that it is the same call. The
+rest allows for the client's own work, which is short beside a model's. The value is a
+convention."""
 
 _URL: Final = re.compile(r'"(?:[\w.]+\.)?(?:url\.full|url\.path|http\.url|http\.target)":"([^"]*)')
 _MODEL_API: Final = re.compile(
@@ -50,12 +52,12 @@ def adopt_strays(nodes: list[Node], attributes: pl.Series) -> list[Node]:
         by_process[node.trace, node.process].append(node)
     moved: list[Node] = []
     for own in by_process.values():
-        moved += _nest_twins([node for node in own if node.is_model])
+        moved += _nest_duplicates([node for node in own if node.is_model])
         moved += _adopt_requests(own, attributes)
     return moved
 
 
-def _nest_twins(models: list[Node]) -> Iterator[Node]:
+def _nest_duplicates(models: list[Node]) -> Iterator[Node]:
     """Nest the spans that two tracers have written for one call; yield those that move."""
     wrappers = {node.outer_model() for node in models}
     calls = [node for node in models if node not in wrappers]
@@ -63,7 +65,7 @@ def _nest_twins(models: list[Node]) -> Iterator[Node]:
         (outer, inner)
         for outer in calls
         for inner in _enclosed(outer, models)
-        if inner is not outer and inner.outer_model() is None and _are_twins(outer, inner)
+        if inner is not outer and inner.outer_model() is None and _are_duplicates(outer, inner)
     ]
     for outer, inner in _closest(pairs):
         if outer.outer_model() is None and outer.is_beside_or_above(inner):
@@ -71,7 +73,7 @@ def _nest_twins(models: list[Node]) -> Iterator[Node]:
         yield inner.move_to(outer)
 
 
-def _are_twins(outer: Node, inner: Node) -> bool:
+def _are_duplicates(outer: Node, inner: Node) -> bool:
     """Return whether two spans of models, one during the other, describe the same call."""
     first, second = outer.part, inner.part
     if first is None or second is None or (outer.outcome == "ok") != (inner.outcome == "ok"):
@@ -81,7 +83,7 @@ def _are_twins(outer: Node, inner: Node) -> bool:
     shorter, longer = sorted((first.name, second.name), key=len)
     if MODEL not in (shorter, longer) and not _is_version_of(longer, shorter):
         return False
-    if first.tracer == second.tracer:  # parallel calls
+    if first.tracer == second.tracer:  # a tracer records each call once, so these are two calls
         return False
     tokens, other_tokens = first.usage[:2], second.usage[:2]
     if None in (*tokens, *other_tokens):
@@ -95,7 +97,7 @@ def _is_version_of(longer: str, shorter: str) -> bool:
 
 
 def _adopt_requests(spans: list[Node], attributes: pl.Series) -> Iterator[Node]:
-    """Give each call without an HTTP request the stray ones that it has sent; yield these."""
+    """Find the stray HTTP requests of each model call that has none; yield those that move."""
     wrappers = {node.outer_model() for node in spans if node.is_model}
     calls = [
         node for node in spans if node.is_model and node not in wrappers and not node.attempts()
@@ -107,7 +109,8 @@ def _adopt_requests(spans: list[Node], attributes: pl.Series) -> Iterator[Node]:
         (call, stray)
         for call in calls
         for stray in _enclosed(call, strays)
-        if stray.is_beside_or_above(call) and _may_ask(call, stray, attributes[stray.row] or "")
+        if stray.is_beside_or_above(call)
+        and _may_be_request_of(call, stray, attributes[stray.row] or "")
     ]
     answers = [pair for pair in pairs if pair[0].outcome != "ok" or pair[1].outcome == "ok"]
     for call, last_attempt in _closest(answers):
@@ -121,7 +124,7 @@ def _adopt_requests(spans: list[Node], attributes: pl.Series) -> Iterator[Node]:
             yield stray.move_to(call)
 
 
-def _may_ask(call: Node, request: Node, attributes: str) -> bool:
+def _may_be_request_of(call: Node, request: Node, attributes: str) -> bool:
     """Return whether a client's span during a call can be its request to the provider."""
     if url := _URL.search(attributes):
         return _MODEL_API.search(url[1]) is not None

@@ -43,13 +43,14 @@ class Provider(NamedTuple):
 
 
 def find_providers(recording: Recording, rows: pl.DataFrame) -> tuple[pl.DataFrame, list[Provider]]:
-    """Return the rows of a `Table` with the calls of models as providers saw them, and these.
+    """Return the rows of a `Table` with model calls as providers saw them, and the providers.
 
     A model whose server records spans itself has no provider: that server is learned as a service.
     """
     of_models = recording.calls.filter(kind=MODEL)["sequence"]
     is_call = pl.col("sequence").is_in(of_models.implode())
     makes_calls = pl.col("sequence").is_in(rows["caller"].drop_nulls().implode())
+    # The majority decides for each model, because a collector may have lost some of the spans.
     is_hosted = (is_call & ~makes_calls).mean().over("service") > 1 / 2
     calls = rows.filter(is_hosted).select("sequence", "service", "outcome")
     if calls.is_empty():

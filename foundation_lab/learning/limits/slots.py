@@ -26,10 +26,13 @@ from foundation_lab.learning.limits.workers import (
 )
 from foundation_lab.recording.traces.requests import Request
 
-_OVERTAKING: Final = math.log(1 / 50)
-"""The log-likelihood of a call that overtakes others. That does not rule a limit out, since a span
-may hide a repeated attempt: in real recordings, 0 to 6 % of the waiting calls overtook. Without
-this cost, a busy provider without any limit would get one."""
+_OVERTAKING_PENALTY: Final = math.log(1 / 50)
+"""The log-likelihood that is added for each call which overtakes others in the supposed queue.
+
+Overtaking does not rule a limit out, because a span may hide a repeated attempt: in real
+recordings, 0 to 6 % of the waiting calls overtook. Without this penalty, a busy provider that has
+no limit would get one.
+"""
 
 
 class Slots(NamedTuple):
@@ -72,12 +75,13 @@ def find_slots(requests: list[Request], models: list[str], *, can_count: bool) -
 
 
 def _search_within_spans(calls: list[Request], models: list[str]) -> Slots:
+    """Return the most likely number of slots, or no limit if the evidence for one is weak."""
     visits = Visits(calls)
     of_times = visits.likelihood()
 
     def likelihood(slots: int) -> float:
         overtaking = int((visits.signs < visits.begins(slots)).sum())
-        return of_times(slots) + _OVERTAKING * overtaking
+        return of_times(slots) + _OVERTAKING_PENALTY * overtaking
 
     number = maximise(likelihood, 1, visits.peak)
     evidence = likelihood(number) - likelihood(visits.peak)
@@ -102,5 +106,6 @@ def _is_contended(visits: Visits, begins: Numbers, slots: int) -> bool:
     times = visits.ends - begins
     earlier = np.minimum(visits.present, slots - 1)
     arrived = np.searchsorted(visits.starts, visits.starts + np.median(visits.durations))
-    later = np.log1p((arrived - np.arange(len(times)) - 1).clip(0))
+    arrivals_after_start = (arrived - np.arange(len(times)) - 1).clip(0)
+    later = np.log1p(arrivals_after_start)
     return any(slow_each_other(each, times, visits.endpoints) for each in (earlier, later))

@@ -20,25 +20,41 @@ if TYPE_CHECKING:
     from foundation_lab.learning.limits.ceilings import Numbers
 
 _SHORTEST_THINK_TIME: Final = 1e-4
-"""Seconds. Without any, a request that fails at once would be repeated forever."""
+"""The least think time in seconds. Without any, a request that fails at once would be repeated
+forever at the same instant."""
 
 _STANDARD_ERRORS: Final = 3
-"""How clearly arrivals must avoid busy moments. Five real recordings of closed loops had 3.5 to
-6.3; those of open arrivals had at most 2.1, unless their spans began after a queue."""
+"""The standard errors by which arrivals must find fewer requests in progress than the mean over
+time. Five real recordings of closed loops had 3.5 to 6.3. Those of open arrivals had at most 2.1,
+unless their spans began after a queue."""
 
 _FEWEST_REQUESTS: Final = 50
 """Fewer requests do not make that statistic nearly normal."""
 
 _RAMP: Final = 0.1
-"""The share of the requests at the start that may belong to a ramp, which hides a closed loop."""
+"""The share of the first requests that a second test leaves out. Load tests often start their users
+one by one, and such a ramp hides the closed loop."""
 
-_PACED: Final = 0.7
-"""Arrivals are paced if their gaps vary by less than this share of the mean. They then avoid busy
-moments, too. Random arrivals have 1, and real closed loops of 20 users had over 0.9."""
+_PACED_VARIATION: Final = 0.7
+"""Arrivals are paced if the coefficient of variation of their gaps is below this. Paced arrivals
+avoid busy moments, too, without being a closed loop. Poisson arrivals have a coefficient of 1, and
+real closed loops of 20 users had over 0.9."""
+
+_MOST_REQUESTS_PER_USER: Final = 2
+"""An estimate is rejected if more than this many requests per user were ever in progress. A user
+has only one, so something else has delayed the arrivals; the factor allows for a rough estimate."""
 
 _PERIODS: Final = 5
-_OTHER_RATE: Final = 1.5
-"""The load has changed if its rate differs by this factor between two of so many periods."""
+"""The equal parts of a recording whose rates are compared. A few long parts show a ramp or a step,
+and each has enough arrivals to count."""
+
+_LEAST_RATE_RATIO: Final = 1.5
+"""The ratio of the highest to the lowest rate from which the load has changed. The value is a
+convention; without it, a long recording would show even a change of a few percent."""
+
+_STANDARD_ERRORS_OF_RATES: Final = 4
+"""The standard errors by which those two rates must differ. This is one more than the usual 3,
+because the extremes of several parts are compared."""
 
 
 class Users(NamedTuple):
@@ -97,9 +113,10 @@ def fit_users(number: int, requests: pl.DataFrame, seconds: float) -> Users:
 def estimate_users(requests: pl.DataFrame) -> int | None:
     """Return about how many users sent some requests, if these look like a closed loop.
 
-    Independent arrivals find as many requests in progress as there are on average over time. A
-    user finds fewer, because users who wait send nothing: with n of N users waiting, the rate is
-    proportional to N - n. An arrival then finds var(n) / (N - mean(n)) fewer than the mean.
+    Poisson arrivals find as many requests in progress as there are on average over time (the PASTA
+    property). A user finds fewer, because users who wait send nothing: with n of N users waiting,
+    the rate is proportional to N - n. An arrival then finds var(n) / (N - mean(n)) fewer than the
+    mean, which is solved for N.
     """
     if len(requests) < _FEWEST_REQUESTS:
         return None
@@ -122,8 +139,8 @@ def estimate_users(requests: pl.DataFrame) -> int | None:
         fewer = mean - in_progress(arrivals, "left").mean()
         if variance and fewer > _STANDARD_ERRORS * math.sqrt(variance / len(arrivals)):
             number = round(mean + variance / fewer)
-            # Far more requests at once than users show that something else delayed the arrivals.
-            return max(number, int(counts.max())) if counts.max() <= 2 * number else None
+            peak = int(counts.max())
+            return max(number, peak) if peak <= _MOST_REQUESTS_PER_USER * number else None
     return None
 
 
@@ -131,13 +148,15 @@ def find_changing_rate(starts: Numbers, horizon: float) -> tuple[float, float] |
     """Return the lowest and the highest rate of some arrivals, if chance cannot explain them."""
     counts, _ = np.histogram(starts * NANO, _PERIODS, (0, horizon))
     fewest, most = counts.min(), counts.max()
-    is_clear = most - fewest > (_STANDARD_ERRORS + 1) * math.sqrt(most + fewest)
-    if not is_clear or most < _OTHER_RATE * fewest:
+    standard_error = math.sqrt(most + fewest)  # the variance of a Poisson count equals its mean
+    is_clear = most - fewest > _STANDARD_ERRORS_OF_RATES * standard_error
+    if not is_clear or most < _LEAST_RATE_RATIO * fewest:
         return None
     period = horizon / _PERIODS
     return fewest / period, most / period
 
 
 def _is_paced(starts: Numbers) -> bool:
+    """Return whether arrivals are much more regular than random ones."""
     gaps = np.diff(starts)
-    return len(gaps) > 1 and bool(gaps.std() < _PACED * gaps.mean())
+    return len(gaps) > 1 and bool(gaps.std() < _PACED_VARIATION * gaps.mean())

@@ -165,10 +165,10 @@ def with_silent_ends(rows: pl.DataFrame, end: float) -> pl.DataFrame:
     """
     rows = rows.with_columns(duration=pl.coalesce("duration", pl.col("time") - pl.col("start")))
     last_time = pl.coalesce("last_time", "start")
-    patience = pl.max_horizontal(
+    longest_usual_silence = pl.max_horizontal(
         pl.col("duration").max().over("protocol"), last_time - pl.col("start")
     )
-    is_over = (end - last_time > patience) | ~pl.col("session_id").is_last_distinct()
+    is_over = (end - last_time > longest_usual_silence) | ~pl.col("session_id").is_last_distinct()
     gave_up = ~pl.col("has_coordinator") & pl.col("time").is_null() & is_over
     return rows.with_columns(
         time=pl.when(gave_up).then(last_time).otherwise("time"),

@@ -152,13 +152,13 @@ def agent_messages(recording: Recording) -> pl.DataFrame:
     handled = recording.frame(coordination.MessageHandled, stamps)
     dropped = recording.frame(coordination.MessageDropped, [*stamps, "reason"])
     is_late = pl.col("reason") == TOO_LATE
-    fates = [
+    endings = [
         handled.with_columns(outcome=pl.lit("ok")),
         dropped.with_columns(
             outcome=pl.when(is_late).then(pl.lit("cancelled")).otherwise(pl.lit("error"))
         ),
     ]
-    ends = pl.concat(fates, how="diagonal").unique("message_id", keep="first")
+    ends = pl.concat(endings, how="diagonal").unique("message_id", keep="first")
     described = ["time", "correlation_id", "message_id", "from", "to", "type"]
     return (
         recording.frame(coordination.MessageSent, described)

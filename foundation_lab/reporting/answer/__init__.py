@@ -1,7 +1,7 @@
 """What happened, in plain sentences: the beginning of a report and the end of a run.
 
-A simulation knows its faults, so `of_simulations` states them with their effects. Only for
-`of_imports` are incidents searched for.
+A simulation knows its faults, so `of_simulations` states them with their effects. Imported
+telemetry states no faults, so `of_imports` reports what a search for incidents has found.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """The answer on imported telemetry, which rests on a search for incidents.
 
-A wrong name costs its reader an hour, so a service is named only on strong evidence.
+Naming the wrong service sends the reader to search in the wrong place, so the answer names a
+service only on strong evidence.
 """
 
 from __future__ import annotations
@@ -28,8 +29,9 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.summary.summary import Summary
     from foundation_lab.reporting.views.evidence import Evidence
 
-_STRAGGLERS: Final = 3
-"""So few requests after a period, in a sample, show no recovery."""
+_MOST_LATE_REQUESTS: Final = 3
+"""A period lasts to the end of the recording if at most this many sampled requests end after it. So
+few may be the last requests of the period itself, and do not show a recovery."""
 
 
 def answer(evidence: Evidence, summary: Summary) -> Answer:
@@ -58,8 +60,9 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     elif "traces" not in found.examined:
         sentence = f"too few requests to find a change: {'; '.join(facts)}"
     else:
-        is_calm = not any([found.unexamined, len(found.clues), len(found.other_changes)])
-        sentence = f"{'nothing unusual' if is_calm else 'no period stands out'}: {'; '.join(facts)}"
+        has_doubts = any([found.unexamined, len(found.clues), len(found.other_changes)])
+        verdict = "no period stands out" if has_doubts else "nothing unusual"
+        sentence = f"{verdict}: {'; '.join(facts)}"
     return Answer(as_sentence(sentence), is_trouble or bool(other))
 
 
@@ -67,7 +70,7 @@ def reasons(evidence: Evidence) -> list[Line]:
     """Return what the search found beside the answer."""
     lines = [*_causes(evidence), *clues(evidence.found)]
     if evidence.examples:
-        lines += _course(evidence)
+        lines += _errors_and_recovery(evidence)
         lines += described(evidence.examples[0], "Slowest request", evidence.found.clock)
         lines += _slow_in_period(evidence)
     share = f"one request in {evidence.weight:,}"
@@ -110,6 +113,7 @@ def _change(evidence: Evidence) -> str:
 
 
 def _cause(found: Investigation) -> list[str]:
+    """Return a clause on the cause of the change, or none if it would tell the reader nothing."""
     if found.is_silence:
         return ["the system or its logging was down, or nothing reached it"]
     if found.has_one_service:  # it is often named after its file, and its callees are not recorded
@@ -153,7 +157,7 @@ def _has_alternatives(found: Investigation) -> bool:
 
 
 def _affected(found: Investigation) -> list[str]:
-    """Name the requests that became worse; with their figures only if no cause follows them."""
+    """Name the requests that became worse. Their figures are left out if a cause is named next."""
     if not found.affected or found.evidence != "strong" or not _has_alternatives(found):
         return list(found.affected[:1])
     conditions, _, _figures = found.affected[0].rpartition(": ")
@@ -161,6 +165,7 @@ def _affected(found: Investigation) -> list[str]:
 
 
 def _causes(evidence: Evidence) -> list[Line]:
+    """Return the evidence for the cause, the next best candidate, and the other incidents."""
     from foundation_lab.analytics.investigation.timeline import describe_cause  # noqa: PLC0415
 
     found = evidence.found
@@ -187,14 +192,14 @@ def _causes(evidence: Evidence) -> list[Line]:
     return [*lines, ("Other periods", f"{listed(others)}.")] if others else lines
 
 
-def _course(evidence: Evidence) -> list[Line]:
+def _errors_and_recovery(evidence: Evidence) -> list[Line]:
     """Return the errors of the changed period, and whether it lasts to the end."""
     found, rows, lines = evidence.found, evidence.requests, []
     if found.start is None or found.end is None:
         return []
     if found.during.errors > USUAL_FAILURES:
         lines += errors(evidence, rows.filter(rows["time"].is_between(found.start, found.end)))
-    if (rows["time"] > found.end).sum() <= evidence.weight * _STRAGGLERS:
+    if (rows["time"] > found.end).sum() <= evidence.weight * _MOST_LATE_REQUESTS:
         lines.append(("Recovery", "The system did not recover before the end of the recording."))
     return lines
 

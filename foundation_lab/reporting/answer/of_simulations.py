@@ -32,7 +32,7 @@ from foundation_lab.reporting.answer.work import (
     rise,
     slowest_within,
 )
-from foundation_lab.reporting.impact.periods import met
+from foundation_lab.reporting.impact.periods import overlaps_any
 from foundation_lab.reporting.of_agents.idle_agents import silence
 from foundation_lab.reporting.summary import bottleneck
 from foundation_lab.reporting.units import duration_text
@@ -73,7 +73,7 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
 def reasons(evidence: Evidence, summary: Summary) -> list[Line]:
     """Return the faults that the answer has no room for, the errors, and the slowest request."""
     faults, lines = evidence.faults, []
-    if further := [each for each in faults.accounts if each not in _foremost(evidence)]:
+    if further := [each for each in faults.accounts if each not in _most_harmful(evidence)]:
         lines.append(("Other faults", "\n".join(each.sentence for each in further)))
     if _is_about_a_model(summary):
         return [*lines, *bottleneck.evidence(summary)]
@@ -96,17 +96,18 @@ def _is_about_a_model(summary: Summary) -> bool:
 
 
 def _on_faults(evidence: Evidence) -> list[str]:
-    faults, foremost = evidence.faults, _foremost(evidence)
-    lines = [each.sentence for each in foremost]
-    if len(foremost) < len(faults.accounts):
+    """Return a sentence for each of the most harmful faults, and any limits of these sentences."""
+    faults, shown = evidence.faults, _most_harmful(evidence)
+    lines = [each.sentence for each in shown]
+    if len(shown) < len(faults.accounts):
         lines.append(f"In all, {len(faults.accounts):,} faults were injected; the report has each.")
     if faults.obstacle:
         lines.append(f"These figures compare periods of this one run, because {faults.obstacle}.")
     return lines
 
 
-def _foremost(evidence: Evidence) -> list[Account]:
-    """Return the faults of the answer in the order of time; those that did most harm come in."""
+def _most_harmful(evidence: Evidence) -> list[Account]:
+    """Return the faults that did the most harm, as many as the answer shows, in order of time."""
     every = evidence.faults.accounts
     chosen = sorted(every, key=lambda each: each.harm, reverse=True)[:_MOST_FAULTS]
     return [each for each in every if each in chosen]
@@ -123,7 +124,7 @@ def _failures_beside_faults(evidence: Evidence, summary: Summary) -> list[str]:
     spans = [span for each in evidence.faults.accounts if each.is_trouble for span in each.spans]
     if spans:
         times = rows.select(start=pl.col("time") - pl.col("duration").fill_null(0), end="time")
-        rows = rows.filter(~met(times, spans))
+        rows = rows.filter(~overlaps_any(times, spans))
     if not has_failures(rows):
         return []
     return [("at other times, " if spans else "") + overall(evidence, kind, rows)]
@@ -142,6 +143,7 @@ def _left_unfinished(evidence: Evidence) -> list[str]:
 
 
 def _without_faults(evidence: Evidence, trouble: list[str]) -> str:
+    """Return the answer on a run in which no fault was injected."""
     if not trouble and _does_nothing(evidence):
         return "No request took any time or called a service; call services with 'yield from'."
     clauses = [*trouble, *_figures(evidence)]
@@ -196,6 +198,7 @@ def _does_nothing(evidence: Evidence) -> bool:
 
 
 def _nothing_ended(evidence: Evidence) -> str:
+    """Return a clause that says why the answer has no figures."""
     work = evidence.main_work
     if work is None:
         return "this recording has no requests, messages, sessions or other timed work"

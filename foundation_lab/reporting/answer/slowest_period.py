@@ -1,7 +1,9 @@
 """The period in which the successful work of a run took longest.
 
-It is the peak of the mean duration in the windows of the report's picture, at its full width at
-half maximum. This describes the run, and claims nothing about a cause or about chance.
+The run is cut into the same windows as in the report's picture. The period begins as the window
+with the highest mean duration, and extends to both sides while the mean stays above half of that
+peak, counted from the median window (the full width at half maximum). This describes the run, and
+claims nothing about a cause or about chance.
 """
 
 from __future__ import annotations
@@ -17,8 +19,9 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.recording.work.kinds import Kind
 
-_FEWEST: Final = 5
-"""A window with less work than this is no peak, or one slow request would be a period."""
+_FEWEST_IN_PEAK: Final = 5
+"""The pieces of work that a window needs to be the peak. Otherwise, a single slow request in a
+quiet window would be reported as a period."""
 
 
 class SlowPeriod(NamedTuple):
@@ -50,10 +53,12 @@ def slowest_period(recording: Recording, ended: pl.DataFrame) -> SlowPeriod | No
         return None
     width = window_for(len(ended), end - begin)
     rows = ended.filter(outcome="ok").drop_nulls("duration")
-    number = ((pl.min_horizontal("time", end - width / 2) - begin) // width).cast(pl.Int64)
+    # As in the picture, a remainder of less than half a window joins the window before it.
+    latest = end - width / 2
+    number = ((pl.min_horizontal("time", latest) - begin) // width).cast(pl.Int64)
     rows = rows.select("duration", window=number)
     windows = rows.group_by("window").agg(pl.mean("duration"), pl.len()).sort("window")
-    candidates = windows.filter(pl.col("len") >= _FEWEST)
+    candidates = windows.filter(pl.col("len") >= _FEWEST_IN_PEAK)
     if candidates.is_empty():
         return None
     peak, highest, _ = candidates.sort("duration", maintain_order=True).row(-1)
@@ -75,5 +80,5 @@ def slowest_period(recording: Recording, ended: pl.DataFrame) -> SlowPeriod | No
         return None
     peaks = sum(each - 1 not in above for each in above)
     until = begin + (last + 1) * width
-    is_last = until > end - width / 2  # as in the picture, a short remainder joins that window
+    is_last = until > latest
     return SlowPeriod(begin + first * width, end if is_last else until, mean, usual, peaks)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from foundation_lab.reporting.answer.wording import listed
 from foundation_lab.reporting.of_agents import findings as of_agents
@@ -12,6 +12,14 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.summary.summary import Summary
     from foundation_lab.reporting.views.evidence import Evidence
 
+_IN_FLIGHT_FACTOR: Final = 2
+"""Requests hang if this many times as many are in flight as the throughput and the longest latency
+explain. The factor is a convention, and allows for a load that was above its mean at the end."""
+
+_SPARE_REQUESTS: Final = 10
+"""The further requests that may be in flight in a healthy run. Under a light load, Little's law
+predicts less than one, but several may have arrived together just before the end."""
+
 
 def other_trouble(evidence: Evidence, summary: Summary) -> list[str]:
     """Return the trouble that neither the latency nor the failures of requests show."""
@@ -19,12 +27,12 @@ def other_trouble(evidence: Evidence, summary: Summary) -> list[str]:
     if run.error is not None:
         found.append("the run ended with an error")
     found += of_agents.trouble(evidence.recording, summary)
-    # By Little's law, the rate times the latency are in flight at any time.
+    # By Little's law, the number of requests in flight is their rate times their latency.
     usual = (requests.throughput or 0) * (requests.latency.max or 0)
-    if requests.in_flight > 2 * usual + 10:
+    if requests.in_flight > _IN_FLIGHT_FACTOR * usual + _SPARE_REQUESTS:
         found.append(f"{requests.in_flight:,} of {requests.started:,} requests never ended")
-    struck = {each.service for each in summary.faults}  # others may have been scaled in
-    if down := [s.name for s in summary.services if s.status == "down" and s.name in struck]:
+    faulted = {each.service for each in summary.faults}  # others may be down after scaling in
+    if down := [s.name for s in summary.services if s.status == "down" and s.name in faulted]:
         found.append(f"down at the end: {listed(down, ', ')}")
     if still_open := [each.name for each in summary.breakers if each.state == "open"]:
         found.append(f"open at the end: {listed(still_open, ', ')}")

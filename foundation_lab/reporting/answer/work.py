@@ -20,11 +20,19 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.views.examples import Example
 
 USUAL_FAILURES: Final = 0.01
-"""The share of the work that may fail in a recording in which nothing went wrong."""
+"""The share of the work that may fail in a recording in which nothing went wrong. This is a
+convention: it is the error budget of an objective of 99 %."""
 
-_MOST, _FAR_MORE, _FEWEST_FAILURES = 0.5, 5, 10
-"""A route is named if it has this share of the failures, fails so many times as often as the
-others, and has so many failures."""
+_LEAST_SHARE_OF_FAILURES: Final = 0.5
+"""A route is named only if it has at least this share of all failures, so that it is the main
+source of them."""
+
+_LEAST_FAILURE_RATIO: Final = 5
+"""The route must also fail this many times as often as the other routes. The busiest route has the
+most failures even if all routes fail alike. The value is a convention."""
+
+_FEWEST_FAILURES: Final = 10
+"""Fewer failures than this can fall on one route by chance."""
 
 FAILED: Final = pl.col("outcome").ne_missing("ok")
 
@@ -35,7 +43,7 @@ def has_failures(rows: pl.DataFrame) -> bool:
 
 
 def overall(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> str:
-    """Return a clause on some ended work: on its failures if it `has_failures`."""
+    """Return a clause on some ended work: its failures if it has many, or else its latencies."""
     failed, total = rows.filter(FAILED), kind.counted(len(rows))
     share = len(failed) / len(rows)
     if not has_failures(rows):
@@ -91,8 +99,9 @@ def failing_route(evidence: Evidence) -> str | None:
     route, failures, total = counts.sort("outcome", "route").row(-1)
     _, all_failures, all_total = counts.sum().row(0)
     share_of_others = (all_failures - failures) / max(all_total - total, 1)
-    is_main = failures >= max(_MOST * all_failures, _FEWEST_FAILURES) and total < all_total
-    if route is None or not is_main or failures / total < _FAR_MORE * share_of_others:
+    needed = max(_LEAST_SHARE_OF_FAILURES * all_failures, _FEWEST_FAILURES)
+    is_main = failures >= needed and total < all_total
+    if route is None or not is_main or failures / total < _LEAST_FAILURE_RATIO * share_of_others:
         return None
     part = "all" if failures == all_failures else f"{failures:,}"
     often = f"which failed in {share_text(failures / total)} of its requests"

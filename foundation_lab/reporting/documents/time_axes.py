@@ -1,4 +1,4 @@
-"""The user's charts on the clock of a report, whose sentences and charts count seconds."""
+"""Relabels the time axes of the user's charts in seconds, which the rest of a report uses."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ _TITLE: Final = re.compile(r"((?:virtual )?time) \((min|h|d)\)")
 """The titles that `Timeline` and `TimeColumn` give to an axis with a larger unit than seconds."""
 
 _MOST_TICKS: Final = 8
+"""As many ticks as the horizontal axes of other pictures have, so that long labels do not touch."""
 
 
 def in_seconds(chart: Chart) -> Chart:
@@ -43,7 +44,8 @@ def _relabelled(axis: Axis, share_of_zero: float, share_of_one: float) -> Axis:
     name, symbol = _TITLE.findall(axis.title)[0]
     unit = next(each.seconds for each in UNITS if each.symbol == symbol)
     span = unit / (share_of_one - share_of_zero)
-    first, step = -share_of_zero * span, round_step(abs(span), _MOST_TICKS)
+    first = -share_of_zero * span  # the seconds at the left end of the axis
+    step = round_step(abs(span), _MOST_TICKS)
     low, high = sorted((first / step, (first + span) / step))
     seconds = [step * each for each in range(round(low), round(high) + 1)]
     labels = [f"{each:,.10g}" for each in seconds]

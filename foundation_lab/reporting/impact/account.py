@@ -1,4 +1,8 @@
-"""What a report says about the faults of a run: measured by twins if it can, else by periods."""
+"""What a report says about each fault of a run.
+
+If the run can be repeated, each fault is measured against a twin. Otherwise, the report compares
+the periods before, during and after the fault.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,8 @@ from foundation_lab.reporting.impact.sentences import sentence
 from foundation_lab.reporting.impact.twins import model_for_twins
 
 MOST_REPEATED_EVENTS: Final = 1_000_000
-"""The events of a run times its faults, up to which it is repeated; that takes a few seconds."""
+"""A report repeats a run only if its events times its faults are at most this many. Simulating so
+many events takes a few seconds, which a user will wait for a report."""
 
 
 class Account(NamedTuple):
@@ -39,7 +44,7 @@ class Account(NamedTuple):
 
 
 class Faults(NamedTuple):
-    """The accounts of all faults in order, and a clause on why they rest on periods, if they do."""
+    """The accounts of all faults in order of time; `obstacle` says why the run was not repeated."""
 
     accounts: Sequence[Account] = ()
     obstacle: str | None = None
@@ -48,7 +53,7 @@ class Faults(NamedTuple):
 def faults_of(
     run: Recording, work: Work | None, ended: pl.DataFrame | None, *, may_call_function: bool
 ) -> Faults:
-    """Return what each fault did to the main work, given the rows of it that `ended`."""
+    """Return what each fault did to the main work; `ended` has the rows of it that have ended."""
     faults, clock = faults_by_time(run), run.clock
     if not faults:
         return Faults()
@@ -88,6 +93,7 @@ def _measured(run: Recording, work: Work) -> tuple[list[Effect], str]:
 
 
 def _of_effect(effect: Effect, every: Sequence[Effect], run: Recording) -> Account:
+    """Return the account of a fault that was measured against a twin."""
     shown = effect.shown
     figures, usual = shown.figures
     lost = figures.failed + figures.unfinished - usual.failed - usual.unfinished
@@ -100,6 +106,7 @@ def _of_effect(effect: Effect, every: Sequence[Effect], run: Recording) -> Accou
 def _of_periods(
     fault: InjectedFault, every: Sequence[InjectedFault], rows: pl.DataFrame, work: Work
 ) -> Account:
+    """Return the account of a fault from the periods of the run itself."""
     during = figures_during(rows, fault)
     text = compared_periods(rows, work, fault, every)
     harm = (during.failed + during.unfinished, during.p95 or 0)

@@ -1,4 +1,4 @@
-"""What a fault set off that adds to its effect: further attempts, and breakers that opened."""
+"""The reactions that amplify the effect of a fault: further attempts, and open breakers."""
 
 from __future__ import annotations
 
@@ -22,8 +22,9 @@ _ADDED_LOAD: Final[dict[type[Event], tuple[pl.Expr, str]]] = {
 }
 """The events that add load, with the condition on their fields and the word for them."""
 
-_CLEAR: Final = 3
-"""A count is higher if it is so by this many standard deviations of Poisson counts."""
+_LEAST_DEVIATIONS: Final = 3
+"""The standard deviations by which one count must exceed another. This is the usual three-sigma
+rule: of two large Poisson counts with equal means, the first does so about once in 700 times."""
 
 
 def amplifiers(run: Recording, twin: Recording, start: float, end: float) -> tuple[str, ...]:
@@ -32,7 +33,7 @@ def amplifiers(run: Recording, twin: Recording, start: float, end: float) -> tup
 
 
 def amplifiers_during(run: Recording, start: float, end: float) -> tuple[str, ...]:
-    """Return the same in comparison with as long a time before the period, if there is one."""
+    """Return such clauses without a twin, by comparing with an equally long time just before."""
     earlier = start - (end - start)
     if earlier < run.horizon[0]:
         return ()
@@ -42,7 +43,8 @@ def amplifiers_during(run: Recording, start: float, end: float) -> tuple[str, ..
 
 def is_clearly_more(count: int, usual: int) -> bool:
     """Return whether a count is higher than another by more than chance explains."""
-    return count - usual > _CLEAR * math.sqrt(count + usual)
+    deviation = math.sqrt(count + usual)  # the variance of a Poisson count equals its mean
+    return count - usual > _LEAST_DEVIATIONS * deviation
 
 
 class _Period(NamedTuple):
@@ -60,6 +62,7 @@ class _Period(NamedTuple):
 
 
 def _compared(period: _Period, reference: _Period, of_reference: str) -> tuple[str, ...]:
+    """Return clauses on the events that were clearly more frequent than in a reference period."""
     clauses = []
     for event, (condition, word) in _ADDED_LOAD.items():
         found = period.counts(event, condition)

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class Figures(NamedTuple):
-    """The number of pieces of work, of failed and of unfinished ones, and the successes' p95."""
+    """How many pieces of work began, failed and remained unfinished, and the p95 of successes."""
 
     total: int
     failed: int
@@ -42,9 +42,9 @@ class Comparison(NamedTuple):
 
     @property
     def figures(self) -> tuple[Figures, Figures]:
-        """The figures of the run and of its twin, for the work that met the effect."""
-        met = meets(self.first, self.last)
-        return Figures.of(self.run.filter(met)), Figures.of(self.twin.filter(met))
+        """The figures of the run and of its twin, for the work under way during the effect."""
+        is_affected = overlaps(self.first, self.last)
+        return Figures.of(self.run.filter(is_affected)), Figures.of(self.twin.filter(is_affected))
 
     @property
     def extra_wait(self) -> float:
@@ -59,7 +59,7 @@ class Effect(NamedTuple):
         fault: The fault.
         main: The work that was measured.
         other: Another kind of work that the fault harmed, if it did not harm the measured one.
-        amplifiers: What else it set off, as clauses.
+        amplifiers: Clauses on the reactions that added to the effect, such as retries.
         is_deterministic: Whether the twins are equal until the fault begins.
     """
 
@@ -75,7 +75,7 @@ class Effect(NamedTuple):
         return self.other or self.main
 
 
-def meets(start: float, end: float) -> pl.Expr:
+def overlaps(start: float, end: float) -> pl.Expr:
     """Return whether a piece of work was under way at some time of a period."""
     has_begun = pl.col("start") < end if start < end else pl.col("start") <= end
     return has_begun & (pl.col("end") >= start).fill_null(value=True)

@@ -1,9 +1,12 @@
 """By how much, and for how long, the work of a run was worse than that of its twin.
 
 Once a fault has changed the order of random draws, single pieces of work have no counterpart in the
-twin. So this module compares sums: the *excess* at a time is the sum over the work that has begun
-by then, less the same sum of the twin. It rises while a fault has an effect. Afterwards it is
-constant if the twins are in step again, and otherwise *drifts* like a random walk.
+twin. So this module compares cumulative sums, as a CUSUM chart does. The *excess* at a time is the
+sum over the work that has begun by then, less the same sum of the twin.
+
+The excess rises while a fault has an effect. Afterwards it is constant if both runs draw the same
+random numbers for the same work again. Otherwise, it *drifts* like a random walk, and an effect
+counts only if it is much larger than this drift.
 """
 
 from __future__ import annotations
@@ -24,23 +27,37 @@ if TYPE_CHECKING:
 _MEASURES: Final = {"failed": 1, "wait": 1, "count": -1}
 """The columns that are summed, each with the sign of an excess that does harm."""
 
-_CLEAR: Final = 5.0
-"""An excess is more than drift if it is so many standard deviations of the drift.
+_LEAST_DEVIATIONS: Final = 5.0
+"""The standard deviations of the drift that an excess must exceed to count as an effect.
 
-Of 140 comparisons of independent runs without a fault, 3 exceed this, 9 exceed 4, and 31 exceed 3.
+The largest excess of a whole run is tested, so the usual 3 are not enough. Of 140 comparisons of
+independent runs without a fault, 31 exceeded 3, 9 exceeded 4, and 3 exceeded 5.
 """
 
-_BLOCKS: Final = 12
-"""The parts of a run whose sums show how much it fluctuates."""
+_BATCHES: Final = 12
+"""The equal parts of a run whose sums show how much it fluctuates (the method of batch means). Few
+batches keep each one long, and so nearly independent of the next; 10 to 30 are conventional."""
 
-_SETTLED: Final = 20
-"""The pieces of work, of both twins together, over which an effect must have stopped growing."""
+_RECOVERY_WINDOW: Final = 20
+"""The pieces of work, of both runs together, over which the excess must have stopped growing.
+
+With only a few, some quick requests within an effect would pass for its end. The value is a
+convention.
+"""
 
 _LAST_SHARE: Final = 0.05
-"""The end of a run, as a share of the time since the fault began, is too short to show recovery."""
+"""The last part of a run, as a share of the time since the fault began, that shows no recovery.
+
+The excess stops growing when the run ends, whether or not the effect is over. So a recovery counts
+only if some time follows it. The value is a convention.
+"""
 
 _ROUNDING: Final = 1e-9
 """Times that differ by less than this many seconds are equal."""
+
+_ORDER_DIGITS: Final = 7
+"""Starts are rounded to this many decimals for sorting. That is much coarser than `_ROUNDING`, so
+that work which begins together has the same order in both runs."""
 
 
 class Excess(NamedTuple):
@@ -62,9 +79,9 @@ class Excess(NamedTuple):
 def rows_of(work: Work, until: float, ended: pl.DataFrame | None = None) -> pl.DataFrame:
     """Return the work that began up to a time, by its `start`.
 
-    The other columns are `end` and `outcome`, which are null if it had not ended by then, and the
-    measures. Work that had not ended has waited until then. `ended` stands in for `work.ended`,
-    which loads all calls of a long run.
+    The other columns are those of `_MEASURES`, `end` and `outcome`. Work that had not ended by then
+    has no `end` and no `outcome`, and has waited until that time. A caller that has the ended rows
+    already gives them as `ended`, because `work.ended` loads all calls of a long run.
     """
     ended = work.ended if ended is None else ended
     columns = ["time", "outcome", "duration"]
@@ -85,7 +102,7 @@ def rows_of(work: Work, until: float, ended: pl.DataFrame | None = None) -> pl.D
             .fill_null(0),
             count=pl.lit(1.0),
         )
-        .sort(pl.col("start").round(7), "wait")
+        .sort(pl.col("start").round(_ORDER_DIGITS), "wait")
     )
 
 
@@ -99,38 +116,46 @@ def are_equal(rows: pl.DataFrame, others: pl.DataFrame) -> bool:
 
 def excess_of(run: pl.DataFrame, twin: pl.DataFrame, fault: InjectedFault, until: float) -> Excess:
     """Compare the results of `rows_of` for a run and its twin."""
+    # The effect of a fault that is still on can end as soon as the fault has begun.
     last_start = fault.spans[-1][0]
-    over = last_start if fault.is_open else fault.end
+    fault_end = last_start if fault.is_open else fault.end
     run, twin = (each.filter(pl.col("end").fill_null(until) >= fault.start) for each in (run, twin))
     if are_equal(run, twin):
-        return Excess(differs=False, is_clear=False, is_harm=False, recovered=over)
+        return Excess(differs=False, is_clear=False, is_harm=False, recovered=fault_end)
 
-    closing = until - _LAST_SHARE * (until - fault.start)
-    is_in_step = _ends_in_step(run, twin, max(closing, over))
+    latest_recovery = until - _LAST_SHARE * (until - fault.start)
+    ends_alike = _ends_alike(run, twin, max(latest_recovery, fault_end))
     starts = np.sort(np.concatenate([run["start"], twin["start"]])) + _ROUNDING
     # The first work after a fault without a length, such as a flush, is the first that can show it.
-    earliest = max(over, starts[min(_SETTLED, len(starts)) - 1]) if over == fault.start else over
+    has_no_length = fault_end == fault.start
+    first_window_end = starts[min(_RECOVERY_WINDOW, len(starts)) - 1]
+    earliest = max(fault_end, first_window_end) if has_no_length else fault_end
     times = np.append(earliest, starts[starts > earliest])
 
-    harms: list[float] = []
-    gains: list[float] = []
-    for column, harmful in _MEASURES.items():
+    ends_of_harm: list[float] = []
+    ends_of_gain: list[float] = []
+    for column, harmful_sign in _MEASURES.items():
         excess = _sums(run, column, times) - _sums(twin, column, times)
-        # Drift grows with the root of the time, and an effect grows faster while it lasts.
-        strength = excess / np.sqrt(np.maximum(times - fault.start, _ROUNDING))
-        peak = int(np.argmax(np.abs(strength)))
-        drift = 0.0 if is_in_step else _drift(run, twin, column, (fault.start, times[peak]), until)
-        if abs(strength[peak]) > _CLEAR * drift and abs(excess[peak]) > len(starts) * _ROUNDING:
+        # Drift grows with the square root of the time, and an effect grows faster while it lasts.
+        # So this score peaks near the end of the effect.
+        score = excess / np.sqrt(np.maximum(times - fault.start, _ROUNDING))
+        peak = int(np.argmax(np.abs(score)))
+        drift = 0.0 if ends_alike else _drift(run, twin, column, (fault.start, times[peak]), until)
+        exceeds_drift = abs(score[peak]) > _LEAST_DEVIATIONS * drift
+        exceeds_rounding = abs(excess[peak]) > len(starts) * _ROUNDING
+        if exceeds_drift and exceeds_rounding:
             sign = np.sign(excess[peak])
-            settled = _settled(times[peak:], sign * excess[peak:], drift)
-            (harms if sign == harmful else gains).append(over if settled == earliest else settled)
-    recovered = max([over, *(harms or gains)])
-    is_clear = bool(harms or gains)
-    has_recovered = recovered < closing or recovered == over < until or not is_clear
+            settled = _end_of_growth(times[peak:], sign * excess[peak:], drift)
+            ends = ends_of_harm if sign == harmful_sign else ends_of_gain
+            ends.append(fault_end if settled == earliest else settled)
+
+    recovered = max([fault_end, *(ends_of_harm or ends_of_gain)])
+    is_clear = bool(ends_of_harm or ends_of_gain)
+    has_recovered = recovered < latest_recovery or recovered == fault_end < until or not is_clear
     return Excess(
         differs=True,
         is_clear=is_clear,
-        is_harm=bool(harms),
+        is_harm=bool(ends_of_harm),
         recovered=recovered if has_recovered else None,
     )
 
@@ -142,7 +167,7 @@ def _sums(rows: pl.DataFrame, column: str, times: Floats) -> Floats:
     return sums
 
 
-def _ends_in_step(run: pl.DataFrame, twin: pl.DataFrame, since: float) -> bool:
+def _ends_alike(run: pl.DataFrame, twin: pl.DataFrame, since: float) -> bool:
     """Return whether some work began after a time, and all of it is the same in both twins."""
     last, others = (each.filter(pl.col("start") > since) for each in (run, twin))
     return len(last) > 0 and are_equal(last, others)
@@ -153,23 +178,25 @@ def _drift(
 ) -> float:
     """Return the standard deviation of the excess that drift alone adds in a second."""
     start, peak = rise
-    # At worst, the twins fluctuate independently. Differences of neighbours leave out a trend.
-    edges = np.linspace(start, until, _BLOCKS + 1)
+    # At worst, the two runs fluctuate independently, which doubles the variance of one run. The
+    # differences between neighbouring batches of the twin have that variance, and no trend.
+    edges = np.linspace(start, until, _BATCHES + 1)
     of_twin = np.diff(_sums(twin, column, edges), n=2)
     variance_per_second = np.mean(of_twin**2) / (edges[1] - edges[0])
     if until - peak >= peak - start:  # the rest of the run is long enough to show the real drift
-        edges = np.linspace(peak, until, _BLOCKS + 1)
+        edges = np.linspace(peak, until, _BATCHES + 1)
         steps = np.diff(_sums(run, column, edges) - _sums(twin, column, edges))
         variance_per_second = min(variance_per_second, np.sum(steps**2) / (until - peak))
     return float(np.sqrt(variance_per_second))
 
 
-def _settled(times: Floats, excess: Floats, drift: float) -> float:
+def _end_of_growth(times: Floats, excess: Floats, drift: float) -> float:
     """Return the first of the times from which the excess grows by no more than it drifts.
 
-    The times begin at the peak, where the effect has fallen to half its mean. A backlog takes
-    longer to go: 38 s instead of 25 s after a pause of a queue at 75 % load.
+    The times begin at the peak of the score, where the effect has fallen to half its mean. Taking
+    the peak itself would cut off a fading backlog: after a pause of a queue at 75 % load, the peak
+    came after 25 s, but the runs differed for 38 s.
     """
-    later = np.minimum(np.arange(len(times)) + _SETTLED, len(times) - 1)
-    by_chance = drift * np.sqrt(times[later] - times) + _SETTLED * _ROUNDING
+    later = np.minimum(np.arange(len(times)) + _RECOVERY_WINDOW, len(times) - 1)
+    by_chance = drift * np.sqrt(times[later] - times) + _RECOVERY_WINDOW * _ROUNDING
     return float(times[np.argmax(excess[later] - excess <= by_chance)])

@@ -30,6 +30,7 @@ _PHRASES: Final = {
 """How a sentence names a kind of fault, where "the KIND of" is not natural."""
 
 _MOST_TARGETS: Final = 4
+"""The targets that the name of a fault lists. More would bury the sentence on its effect."""
 
 
 class InjectedFault(NamedTuple):

@@ -98,18 +98,19 @@ def effects_on(run: Recording, work: Work | None) -> Iterator[Effect]:
         fault = fault_of(spans, left_out)
         main = _compare(work, rows, twin, fault)
         before = pl.col("end") < fault.start
+        other = None if main.excess.is_harm else _harm_to_other_work(work, twin, fault)
+        reactions = amplifiers(run, twin, fault.start, main.last) if main.excess.is_clear else ()
         yield Effect(
             fault,
             main,
-            other=None if main.excess.is_harm else _harm_to_other_work(work, twin, fault),
-            amplifiers=amplifiers(run, twin, fault.start, main.last)
-            if main.excess.is_clear
-            else (),
+            other=other,
+            amplifiers=reactions,
             is_deterministic=are_equal(rows.filter(before), main.twin.filter(before)),
         )
 
 
 def _compare(work: Work, rows: pl.DataFrame, twin: Recording, fault: InjectedFault) -> Comparison:
+    """Compare the `rows` of one kind of work in a run with the same kind in its twin."""
     until = work.recording.horizon[1]
     # Without its fault, a run may have none of the user's events that make a kind of work.
     has_kind = work.kind.name in KINDS or work.kind.name in own_work_of(twin)
@@ -123,7 +124,7 @@ def _harm_to_other_work(work: Work, twin: Recording, fault: InjectedFault) -> Co
     """Return the first other kind of work that a fault harmed, such as votes beside requests."""
     run = work.recording
     for other in work_of(run):
-        if other.kind not in {work.kind, AGENT_MESSAGES}:  # nobody waits for these but a session
+        if other.kind not in {work.kind, AGENT_MESSAGES}:  # only sessions wait for agents' messages
             compared = _compare(other, rows_of(other, run.horizon[1]), twin, fault)
             if compared.excess.is_harm:
                 return compared

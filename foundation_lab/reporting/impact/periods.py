@@ -23,12 +23,12 @@ def compared_periods(
 ) -> str:
     """Return a sentence on the results of `excess.rows_of` during, before and after a fault.
 
-    The times before and after it leave out the work that met any fault.
+    The times before and after it leave out the work that was under way during any fault.
     """
     run = work.recording
-    calm = rows.filter(~met(rows, [span for each in every for span in each.spans]))
-    before = Figures.of(calm.filter(pl.col("start") < fault.start))
-    after = Figures.of(calm.filter(pl.col("start") >= fault.start))
+    unaffected = rows.filter(~overlaps_any(rows, [span for each in every for span in each.spans]))
+    before = Figures.of(unaffected.filter(pl.col("start") < fault.start))
+    after = Figures.of(unaffected.filter(pl.col("start") >= fault.start))
     if fault.end == fault.start:
         clauses = [f"After {fault.text(run.clock)}, {_in_full(after, work.kind)}"]
     else:
@@ -45,14 +45,16 @@ def compared_periods(
 
 def figures_during(rows: pl.DataFrame, fault: InjectedFault) -> Figures:
     """Return the figures of the work that was under way while a fault was on."""
-    return Figures.of(rows.filter(met(rows, fault.spans)))
+    return Figures.of(rows.filter(overlaps_any(rows, fault.spans)))
 
 
-def met(rows: pl.DataFrame, spans: Sequence[tuple[float, float]]) -> pl.Series:
-    """Return whether each piece of work, with a `start` and an `end`, met any of the spans."""
+def overlaps_any(rows: pl.DataFrame, spans: Sequence[tuple[float, float]]) -> pl.Series:
+    """Return whether each row, from its `start` to its `end`, overlaps any of the spans."""
     starts, ends = (pl.Series(each, dtype=pl.Float64).sort() for each in zip(*spans, strict=True))
     begun = starts.search_sorted(rows["end"].fill_null(math.inf), "right")
-    return begun > ends.search_sorted(rows["start"], "right")
+    # A row overlaps a span if more spans began before its end than had ended before its start.
+    ended = ends.search_sorted(rows["start"], "right")
+    return begun > ended
 
 
 def _in_full(figures: Figures, kind: Kind) -> str:
@@ -68,7 +70,9 @@ def _in_short(figures: Figures) -> str:
 
 
 def _rest(figures: Figures) -> str:
+    """Return the end of a clause, on the unfinished work and the latency."""
     unfinished = f", {figures.unfinished:,} remained unfinished" if figures.unfinished else ""
-    if figures.p95 is None or figures.failed > figures.total / 2:  # the few others say little
+    mostly_failed = figures.failed > figures.total / 2  # the latency of the rest then says little
+    if figures.p95 is None or mostly_failed:
         return unfinished
     return f"{unfinished}, and p95 latency was {duration_text(figures.p95)}"

@@ -32,7 +32,9 @@ def sentence(effect: Effect, every: Sequence[Effect], clock: Clock) -> str:
         ]
     if effect.other is not None:
         clauses.append(f"{effect.main.kind.plural} were not clearly worse")
-    if beside := [each.fault.name for each in every if each is not effect and _meet(each, effect)]:
+    if beside := [
+        each.fault.name for each in every if each is not effect and _overlap(each, effect)
+    ]:
         others = beside[0] if len(beside) == 1 else f"{len(beside):,} other faults"
         clauses.append(f"this is only what it added to {others}")
         run, twin = shown.figures
@@ -76,13 +78,14 @@ def _left_unfinished(compared: Comparison) -> bool:
 
 
 def _waiting(compared: Comparison) -> str:
-    """Return the difference in waiting, which shows an effect on too few to move the p95."""
+    """Return the difference in total waiting, for an effect on too little work to move the p95."""
     extra = compared.extra_wait
     more = "longer" if extra > 0 else "less"
     return f"all {compared.kind.plural} together took {duration_text(abs(extra))} {more}"
 
 
 def _recovery(effect: Effect, clock: Clock) -> str:
+    """Return a clause on whether and when the system recovered."""
     fault, recovered = effect.fault, effect.shown.excess.recovered
     if recovered is None and fault.is_open:
         return "the fault and its effect lasted until the run ended"
@@ -97,16 +100,17 @@ def _recovery(effect: Effect, clock: Clock) -> str:
     return f"{subject} recovered {later} after the fault, at about {clock.text(recovered)}"
 
 
-def _meet(effect: Effect, other: Effect) -> bool:
+def _overlap(effect: Effect, other: Effect) -> bool:
     """Return whether two faults, or their effects, were on at the same time."""
     return any(
         start < other_end and other_start < end
-        for start, end in _times(effect)
-        for other_start, other_end in _times(other)
+        for start, end in _active_periods(effect)
+        for other_start, other_end in _active_periods(other)
     )
 
 
-def _times(effect: Effect) -> list[tuple[float, float]]:
+def _active_periods(effect: Effect) -> list[tuple[float, float]]:
+    """Return the occurrences of a fault, the last of them extended to the end of its effect."""
     *earlier, (last_start, _) = effect.fault.spans
     return [*earlier, (last_start, effect.shown.last)]
 

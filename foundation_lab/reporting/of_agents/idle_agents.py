@@ -13,12 +13,15 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
 _SHARE_OF_RUN: Final = 0.1
-"""A stall of less than this share of a run may be only the work that its end has cut off."""
+"""The share of a run for which a stall must last. A shorter wait may be ordinary work that the end
+of the run has cut off. The value is a convention."""
 
-_SLOWEST_TIMES: Final = 2
-"""A stall must also last so many times as long as the agent's slowest finished message."""
+_SLOWEST_FACTOR: Final = 2
+"""A stall must also last this many times as long as the slowest message that the agent has handled,
+so that an agent which is always slow does not count as stalled."""
 
 _MOST_NAMED: Final = 3
+"""The agents that a clause names as examples; it counts all of them."""
 
 _LOOP_IN_MAIN: Final = (
     ": on_start and startup_time must end first, so give an endless loop as main="
@@ -30,11 +33,13 @@ _REASONS: Final = {
     "paused": ("stayed paused", ""),
     "suspended": ("stayed suspended", ""),
 }
+"""What a stalled agent did, and the remedy if one is known, by the agent's last state."""
+
 _OTHER_REASON: Final = ("stopped taking messages", "")
 
 
 def stalls(recording: Recording) -> list[str]:
-    """Return which agents ignored messages, or had long kept them or sessions waiting, and why."""
+    """Return clauses on the agents that ignored messages or left them waiting, with the reasons."""
     clauses, stalled = [], _stalled(recording)
     for (state,), rows in stalled.group_by("state", maintain_order=True):
         what, remedy = _REASONS.get(state, _OTHER_REASON)
@@ -43,8 +48,8 @@ def stalls(recording: Recording) -> list[str]:
     if "starting" not in stalled["state"] and len(absent := _invited_while_starting(recording)):
         clauses.append(f"{_named(absent)} never finished starting{_LOOP_IN_MAIN}")
     if agent.MessageIgnored.event_name in recording.counts:
-        deaf = recording.frame(agent.MessageIgnored)["agent_id"].unique().sort()
-        clauses.append(f"{_named(deaf)} ignored messages: give a handler as behaviour=")
+        ignoring = recording.frame(agent.MessageIgnored)["agent_id"].unique().sort()
+        clauses.append(f"{_named(ignoring)} ignored messages: give a handler as behaviour=")
     return clauses
 
 
@@ -68,7 +73,7 @@ def _last_changes(recording: Recording) -> pl.DataFrame:
 def _invited_while_starting(recording: Recording) -> pl.Series:
     """Return the agents that a coordinator wanted, but that had long been starting at the end.
 
-    A coordinator sends nothing to such an agent, so no waiting message gives it away.
+    A coordinator sends nothing to such an agent, so no waiting message shows its stall.
     """
     if coordination.Started.event_name not in recording.counts:
         return pl.Series([], dtype=pl.String)
@@ -103,6 +108,10 @@ def _stalled(recording: Recording) -> pl.DataFrame:
     is_starting = pl.col("state").eq_missing("starting")
     # A loop in on_start may get answers to its requests, which count as handled messages.
     since = pl.when(is_starting).then("oldest").otherwise(pl.max_horizontal("oldest", "last"))
-    patience = pl.max_horizontal(_SLOWEST_TIMES * pl.col("slowest"), _SHARE_OF_RUN * (end - begin))
-    in_hand = pl.when(is_starting).then(0).otherwise(1)  # the message being handled does not wait
-    return rows.filter(end - since > patience, pl.col("waiting") > in_hand).sort("to")
+    longest_usual_wait = pl.max_horizontal(
+        _SLOWEST_FACTOR * pl.col("slowest"), _SHARE_OF_RUN * (end - begin)
+    )
+    being_handled = pl.when(is_starting).then(0).otherwise(1)  # this message is not waiting
+    return rows.filter(end - since > longest_usual_wait, pl.col("waiting") > being_handled).sort(
+        "to"
+    )

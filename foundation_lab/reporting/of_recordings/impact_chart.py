@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.impact.result import Impact
 
 _TWIN_COLOURS: Final = (BLUE, ORANGE, GREEN, PINK)
-"""Further twins would hide each other."""
+"""One colour for each twin that is drawn. The lines of further twins would hide each other."""
 
 
 def impact_chart(impact: Impact) -> Chart:

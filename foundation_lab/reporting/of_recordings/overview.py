@@ -16,7 +16,7 @@ from foundation_lab.reporting.of_recordings.line_charts import outcome_bars, per
 from foundation_lab.reporting.units import duration_text, window_for
 
 _PERCENTILES: Final = ("p50", "p99")
-"""Those of the key figures."""
+"""The picture shows the same percentiles as the key figures above it."""
 
 
 def overview(recording: Recording, kind: Kind, ended: pl.DataFrame) -> Chart:

@@ -30,16 +30,22 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.engine import Simulation
 
 READS_AT_ONCE: Final = 100_000
-"""Number of readings by one callback at one instant, above which they count as a busy wait."""
+"""The readings by one callback at one instant above which they count as a busy wait. Ordinary code
+reads the clock far less often between two waits, and a busy wait gets there within a moment."""
 
 BUSY_STEP: Final = 0.001
-"""Seconds by which each further reading of a busy wait is later than the last."""
+"""The seconds by which each further reading of a busy wait is later than the last. A wait of a
+second then ends after a thousand more readings, and at most a millisecond late."""
 
 _TICK: Final = SECOND // 512
 """The uptime starts at a multiple of this (2 ms), which is exact in nanoseconds and as a float."""
 
-_LARGE: Final = 2**24
-"""An uptime in seconds (194 days). Readings are rounded as they would be there, to 4 ns."""
+_LONG_UPTIME: Final = 2**24
+"""An uptime in seconds (194 days) that few machines exceed. All readings are rounded as they would
+be there, to 4 ns, so that their differences do not depend on the real uptime."""
+
+_READING_ERROR: Final = 1e-8
+"""The seconds by which this rounding can change the difference between two readings."""
 
 
 class CoroutineClock:
@@ -218,22 +224,23 @@ class _Uptime:
     """
 
     def __init__(self, real: int, instant: float) -> None:
-        self._count = (-(-real // _TICK) | 1) * _TICK  # odd: see `CoroutineClock.check_deadline`
+        ticks = -(-real // _TICK)  # rounded up
+        self._count = (ticks | 1) * _TICK  # an odd number, for `CoroutineClock.check_deadline`
         self.start = self._count / SECOND
-        self._reading = Reading(_LARGE * SECOND, instant)
+        self._reading = Reading(_LONG_UPTIME * SECOND, instant)
 
     def __copy__(self) -> _Uptime:
-        twin = object.__new__(_Uptime)
-        vars(twin).update(vars(self), _reading=copy(self._reading))
-        return twin
+        duplicate = object.__new__(_Uptime)
+        vars(duplicate).update(vars(self), _reading=copy(self._reading))
+        return duplicate
 
     def seconds(self, instant: float) -> float:
         """Return the reading at a virtual time in seconds."""
-        return self._reading.seconds(instant) - _LARGE + self.start
+        return self._reading.seconds(instant) - _LONG_UPTIME + self.start
 
     def nanoseconds(self, instant: float) -> int:
         """Return the reading at a virtual time in nanoseconds."""
-        return self._reading.nanoseconds(instant) - _LARGE * SECOND + self._count
+        return self._reading.nanoseconds(instant) - _LONG_UPTIME * SECOND + self._count
 
 
 @cache
@@ -265,4 +272,4 @@ def _length_of_sleep(seconds: float) -> float:
 
 def _is_whole_milliseconds(seconds: float) -> bool:
     """Return whether a time is whole milliseconds, but for the rounding of readings."""
-    return abs(seconds - round(seconds, 3)) < 1e-8
+    return abs(seconds - round(seconds, 3)) < _READING_ERROR

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from foundation_lab.simulation.asyncio_loop.readings import Reading
 
 _SECOND: Final = 10**9
+"""A second in nanoseconds."""
 
 
 def clock_and_date_functions(

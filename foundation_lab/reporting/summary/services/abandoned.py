@@ -19,7 +19,8 @@ _DIGITS: Final = 9
 """Times are rounded to nanoseconds, so that a request that replaces another does not overlap it."""
 
 _TOLERANCE: Final = 0.02
-"""The share of the busy time by which an unknown number of slots may leave it in doubt."""
+"""If the number of slots is unknown, the results for the fewest and for the most slots may differ
+by this share of the busy time. A larger doubt would show in the reported utilisation."""
 
 
 def wasted_seconds(recording: Recording, name: str, slots: int | None) -> float | None:
@@ -34,24 +35,24 @@ def wasted_seconds(recording: Recording, name: str, slots: int | None) -> float 
         fewest = most = max(slots, fewest)
 
     useful = _steps(served, "service_time").with_columns(is_useful=True)
-    doomed = _steps(abandoned.filter(stage="serving"), "duration").with_columns(is_useful=False)
+    wasted = _steps(abandoned.filter(stage="serving"), "duration").with_columns(is_useful=False)
     step = pl.col("step")
     levels = (
-        pl.concat([useful, doomed])
+        pl.concat([useful, wasted])
         .sort("time", maintain_order=True)
         .select(
             useful=(step * pl.col("is_useful")).cum_sum(),
-            doomed=(step * ~pl.col("is_useful")).cum_sum(),
+            wasted=(step * ~pl.col("is_useful")).cum_sum(),
             seconds=pl.col("time").diff().shift(-1),
         )
     )
 
-    def wasted(limit: int) -> float:
-        in_service = pl.min_horizontal("doomed", (limit - pl.col("useful")).clip(0))
+    def wasted_with(limit: int) -> float:
+        in_service = pl.min_horizontal("wasted", (limit - pl.col("useful")).clip(0))
         # Unlike a sum, this adds in the same order on every machine.
         return float(levels.select((in_service * pl.col("seconds")).cum_sum().max()).item() or 0)
 
-    least, greatest = wasted(fewest), wasted(most)
+    least, greatest = wasted_with(fewest), wasted_with(most)
     is_known = greatest - least <= _TOLERANCE * (greatest + float(served["service_time"].sum()))
     return least if is_known else None
 
@@ -66,7 +67,8 @@ def _bounds_of_slots(served: pl.DataFrame, abandoned: pl.DataFrame) -> tuple[int
             ),
         ]
     )
-    # Of requests that arrive together, those that got a slot came first.
+    # Of requests that arrive together, those that got a slot (0) came before those that waited (1).
+    # Those for which this is unknown are put between them.
     order = "time", "step", pl.col("waited").cast(pl.Float64).fill_null(0.5)
     steps = _steps(requests, "duration", "waited").sort(*order)
     arrivals = steps.with_columns(present=pl.col("step").cum_sum()).filter(step=1)
@@ -79,7 +81,10 @@ def _bounds_of_slots(served: pl.DataFrame, abandoned: pl.DataFrame) -> tuple[int
 
 
 def _steps(rows: pl.DataFrame, length: str, *kept: str) -> pl.DataFrame:
-    """Return a `step` of 1 at the start of each row, `length` before its end, and of -1 there."""
+    """Return a `step` of 1 at the start of each row, and a `step` of -1 at its end.
+
+    A row ends at its `time`, and lasts for the seconds in the column that `length` names.
+    """
     rows, end = rows.filter(pl.col(length) > 0), pl.col("time")
     return pl.concat(
         rows.select(*kept, time=time.round(_DIGITS), step=pl.lit(step, pl.Int64))

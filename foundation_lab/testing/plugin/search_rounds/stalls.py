@@ -24,6 +24,9 @@ BLOCKED: Final = "a run in a fork of pytest is blocked"
 _PROCESSES: Final = Path("/proc")
 _PACKAGE: Final = Path(__file__).parents[3]
 
+_CPU_TIMES: Final = slice(11, 13)
+"""The places of ``utime`` and ``stime`` in the result of `_status`."""
+
 
 class Stall:
     """Measures for how long a process has used no CPU, while all its threads waited for locks."""
@@ -34,9 +37,9 @@ class Stall:
         self._seconds = 0.0
 
     def measure(self, elapsed: float) -> float:
-        """Return the seconds of the stall, given those since the previous call."""
+        """Return for how many seconds the process has stalled; `elapsed` is since the last call."""
         try:
-            user, system = _status(self._folder)[11:13]
+            user, system = _status(self._folder)[_CPU_TIMES]
             is_blocked = all(map(_waits_for_a_lock, (self._folder / "task").iterdir()))
         except OSError:  # a thread has just ended, or this is not Linux
             return self._seconds
