@@ -67,6 +67,8 @@ def sweep(
     A learned model runs three times for each seed, so that its forecasts get a range; see
     `Results.summary` and `Results.trust`.
 
+    If the calling process is killed, its worker processes end, too; an `executor` keeps running.
+
     Args:
         model: A model function, a scenario or a recording, as for `lab.run`. The function may also
             run its model itself, and return the simulation, a recording, aggregates, a number, a

@@ -43,6 +43,10 @@ class ImportedSeries:
     | `service.namespace` and `service.name` | labels `job` and `service` |
     | `service.instance.id` | label `instance` |
 
+    A response that ends at most five minutes before the other files, and does not begin after them,
+    may simply have been downloaded earlier. Its series therefore continue, with a note if it also
+    covers a shorter period.
+
     Args:
         recording: A recording that `formats.read` returned, also after it was saved and loaded.
 

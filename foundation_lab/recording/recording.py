@@ -297,6 +297,15 @@ class Recording:
         Calls are nested: a request is one call, and so is each call that it makes. Most questions
         about latency concern `requests`, or one service.
 
+        Not only servers and backends have rows:
+
+        - A message is a call to its queue. The consumer's call includes the time in the queue.
+        - A call through a bulkhead or another limiter includes the wait for a slot.
+        - Pools, resource managers, client rate limiters, load balancers and fallbacks get a row
+          only when they delay or refuse a call.
+        - If a fault holds up a request on its way to a backend, or the answer on its way back, that
+          time is a call of the kind ``transit``.
+
         Raises:
             TooLarge: Imported calls would not fit into the memory; use `lazy_calls` or `between`.
         """

@@ -137,6 +137,13 @@ def write_report(
 
     The file is replaced atomically. Only an earlier report is overwritten, no other file.
 
+    The slowest period is the peak of the mean latency, and lasts while the latency is nearer to
+    that peak than to the median. The trend is that of the typical latency (the mean of the middle
+    half of the values), tested at 99.9 % confidence. It leaves out faults with their effects, and
+    incidents that began and ended within the recording. Correlations compare the mean durations of
+    the eight busiest services, without clients and wrappers such as retries. One is named if it is
+    significant and at least 0.5, unless one of the two services calls the other.
+
     Args:
         recording: The subject: a recording, the results of a sweep, a comparison or a view.
         path: The file to write, such as ``report.html``; ``~`` is the home folder.

@@ -28,14 +28,28 @@ class Replacement(msgspec.Struct, frozen=True):
 class Finding(msgspec.Struct, frozen=True):
     """One sleep in real time.
 
+    These are the kinds:
+
+    - ``sleep``: a call of ``sleep`` from time, asyncio, anyio, trio, gevent, eventlet, curio or
+      tornado; also ``deferLater`` and ``wait_for_timeout``.
+    - ``passed``: such a function is passed as an argument, as in ``submit(time.sleep, 1)``.
+    - ``wrapper``: a call of a function that sleeps. A function defined outside the test folders
+      counts only if it always sleeps.
+    - ``fixture``: the use of a fixture that sleeps. Autouse fixtures, and fixtures with a scope
+      wider than one test, are reported at their definition instead.
+    - ``wait``: a wait that can only end by its timeout, because no other code can set its event or
+      fill its queue, or because the test expects the timeout.
+    - ``select`` and ``pause``: ``select.select([], [], [], t)`` and ``signal.pause()``.
+    - ``process``: a subprocess that sleeps, such as ``["sleep", "5"]``.
+    - ``call_later``: a timer that only sets an event or a result, or stops the event loop.
+    - ``busy_wait``: a loop that does nothing but read the clock or some state.
+
     Attributes:
         file: Path of the file, starting with the path that was audited.
         line: First line of the call.
         column: First column of the call, from 1.
         test: Enclosing test, fixture or function; empty at module level.
-        kind: ``sleep``, ``wait``, ``select``, ``pause``, ``process``, ``call_later``,
-            ``busy_wait``, ``passed`` (a function that sleeps is passed as an argument), ``wrapper``
-            or ``fixture`` (a function or fixture that sleeps is used).
+        kind: One of the kinds above.
         call: Code of the call, on one line.
         via: Name and location of the wrapper or fixture that sleeps; ``None`` for direct sleeps.
         seconds: Seconds of one sleep; ``None`` if unknown.

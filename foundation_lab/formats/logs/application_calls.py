@@ -1,4 +1,8 @@
-"""The calls that Rails and PostgreSQL describe among their other messages."""
+"""The calls that Rails and PostgreSQL describe among their other messages.
+
+The operation of Rails comes from the request's line ``Started``. That of PostgreSQL is the SQL
+command and the first table that the line names. The lines also remain log records.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,10 @@
 
 A line with a time begins a record, and other lines continue it. Lines of an access log, in JSON and
 in logfmt among them are read as in files of their own.
+
+The name of the service comes from Kubernetes' label ``app``, the container, the pod or syslog's
+tag, or else from the file's name. A missing year or date is guessed from the files that were listed
+before this one, or else from the time at which the file was last changed.
 """
 
 from __future__ import annotations

@@ -28,6 +28,11 @@ MOST_SPANS: Final = 4
 class Period(msgspec.Struct, frozen=True):
     """The requests of one client that finished in one part of a run.
 
+    A run is divided at the start and the end of each fault, of the period of each objective, and of
+    each short workload, such as a batch job. A fault that repeats counts from its first occurrence
+    to its last. A workload is short if another one runs more than twice as long. More than
+    `MOST_SPANS` such spans are merged into one period, named ``during``.
+
     Attributes:
         client: The client.
         name: ``before``, ``between``, ``after``, or what was active, such as ``outage db``.

@@ -59,6 +59,9 @@ class EventLoop(Responder):
       consists of the computations that wait for a thread.
     - Random streams: ``event_loop.<name>.cpu``, ``.io``, ``.steps`` and ``.errors``.
 
+    The events account for every request: each one was served, rejected or abandoned, or is still in
+    flight.
+
     Args:
         sim: The simulation.
         name: Name of the event loop; `service_id` in its events.

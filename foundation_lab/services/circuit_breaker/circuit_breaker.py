@@ -63,6 +63,9 @@ class CircuitBreaker(CountingService):
       `ValueError` is raised.
     - A breaker that is down rejects calls with the state ``down``. It restarts closed.
 
+    The events account for every call: each admitted call has succeeded, has failed, was ignored, or
+    is still in flight.
+
     Args:
         sim: The simulation.
         name: Name of the breaker; `service_id` in its events.

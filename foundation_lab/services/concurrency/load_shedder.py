@@ -53,6 +53,9 @@ class LoadShedder(SlotService):
     With ``max_waiting=0``, calls never wait. When the shedder goes down, calls in progress continue
     and release their slots as usual. The shedder draws no random numbers.
 
+    The events account for every call: each one was admitted, rejected on arrival, dropped from the
+    queue (``expired``) or abandoned, or is still waiting.
+
     Args:
         sim: The simulation.
         name: Name of the load shedder, `service_id` in its events.

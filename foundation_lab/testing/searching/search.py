@@ -24,6 +24,10 @@ HORIZON: Final = 500
 class Finding:
     """A group of runs with the same failure.
 
+    An exception of a task or a callback is no failure if the code retrieves it, if it reports a
+    broken connection, or if it occurs while ``asyncio.run`` shuts down. If a failure may need a
+    slow machine or free-threaded Python, a note says so, and the search continues.
+
     Attributes:
         failure: The failure.
         points: The fewest disturbances known to cause it.
