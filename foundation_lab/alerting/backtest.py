@@ -93,6 +93,10 @@ def backtest(
     has the server's warnings. ``query`` in templates finds only the rules' own series.
     `formats.read` describes headers and the cache.
 
+    If an operator needs a one-to-one match but several series match, there is a note, and the
+    rule's alerts keep their state while the conflict lasts. An invalid annotation in a rule file
+    gives a note, too, and is used as it is written.
+
     Args:
         recording: The recorded run, or the URL of a server with the API of Prometheus.
         rules: The rules; their names must differ.

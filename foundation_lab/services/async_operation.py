@@ -23,6 +23,9 @@ def start(sim: Simulation, operation: str, fn: Callable[[], Any]) -> Process:
     process's last event is recorded as the operation's cause. An operation that is interrupted at
     the instant it starts still emits ``async.started`` before ``async.failed``.
 
+    This corresponds to ``asyncio.create_task``. If a task fails and is never awaited, asyncio only
+    logs its exception, whereas the failure of an operation is always recorded.
+
     Args:
         sim: The simulation.
         operation: Name of the operation.

@@ -64,6 +64,9 @@ class Cache(Service):
     - With `jitter`, a time to live is ``ttl * (1 - jitter * u)``; u is uniform in [0, 1), from the
       stream ``cache.<name>.jitter``.
 
+    `call` corresponds to ``Do`` of Go's ``singleflight``, and `invalidate` to ``Forget``. The
+    caching of errors follows RFC 2308.
+
     Args:
         sim: The simulation.
         name: Name of the cache, `service_id` in its events.

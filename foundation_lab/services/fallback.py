@@ -28,6 +28,8 @@ class Fallback(CountingService):
     An exception that is not a simulated failure (a bug) leads to the alternative answer only if
     `on` names it. An error of `function` is raised in the caller.
 
+    Polly's ``OnFallback`` corresponds to the event ``fallback.used``.
+
     Args:
         sim: The simulation.
         name: Name of the fallback, `service_id` in its events.

@@ -28,6 +28,9 @@ class HealthMonitor(Service):
     Only direct dependents get such an event. If `web` depends on `api`, and `api` on `db`, a
     failure of `db` emits an event for `api`, but not for `web`.
 
+    Kubernetes starts its probes at a random point of the first period, whereas the first check here
+    comes exactly after ``initial_delay``. Kubernetes has neither a degraded nor an unknown status.
+
     Args:
         sim: The simulation.
         name: The monitor's name.

@@ -42,6 +42,11 @@ class Hedge(CountingService):
     To measure the extra load, count the events ``hedge.started``: divide the number with
     ``attempt > 1`` by the number with ``attempt == 1``.
 
+    The hedge follows ``hedgingDelay``, ``maxAttempts`` and ``nonFatalStatusCodes`` of gRPC's
+    proposal A6. Unlike gRPC, it allows more than five attempts, and by default lets the other
+    attempts continue after a simulated failure. A server cannot ask it to delay or stop attempts
+    (pushback).
+
     Args:
         sim: The simulation.
         name: Name of the hedge, `service_id` in its events.

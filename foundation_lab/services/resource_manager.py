@@ -48,6 +48,8 @@ class ResourceManager(Service):
     interrupted. After a restart, all tokens are free, and releasing a token from before the restart
     has no effect.
 
+    The manager takes a token back when its owner ends, as Erlang's pools, such as poolboy, do.
+
     Args:
         sim: The simulation.
         name: Name of the resource manager.

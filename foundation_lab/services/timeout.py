@@ -51,6 +51,9 @@ class Timeout(CountingService):
 
     To get the timeout rate, count the events: ``timed_out / (timed_out + finished)``.
 
+    ``unfinished_work="interrupt"`` corresponds to Polly's optimistic timeout, except that the work
+    cannot ignore its cancellation. ``"ghost"`` is the pessimistic timeout of Polly 7.
+
     Args:
         sim: The simulation.
         name: Name of the timeout, `service_id` in its events.

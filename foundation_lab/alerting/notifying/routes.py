@@ -85,6 +85,10 @@ class Route:
     label as an empty string. Labels of a route may have templates such as
     ``{{ .GroupLabels.team }}``.
 
+    The severity of a group is the highest ``severity`` label among its firing alerts; alerts
+    without this label do not affect it. There is a warning if adding ``severity: warning`` to an
+    `AlertRule` would change who is notified, except for routes from an ``alertmanager.yml``.
+
     Args:
         notifiers: Names of the notifiers.
         severities: Severities that match; empty for all.

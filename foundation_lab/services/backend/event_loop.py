@@ -62,6 +62,9 @@ class EventLoop(Responder):
     The events account for every request: each one was served, rejected or abandoned, or is still in
     flight.
 
+    asyncio's ``slow_callback_duration`` reports the callback that blocks the loop, whereas the
+    event ``event_loop.lagged`` reports the step that was kept waiting.
+
     Args:
         sim: The simulation.
         name: Name of the event loop; `service_id` in its events.

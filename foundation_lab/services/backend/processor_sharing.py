@@ -50,6 +50,9 @@ class ProcessorSharing(Backend):
       The method is the virtual time of fair queueing (Parekh and Gallager, IEEE/ACM Transactions on
       Networking 1 (3), 1993).
 
+    This is egalitarian processor sharing (Kleinrock, "Queueing Systems", volume 2, 1976, section
+    4.4).
+
     Args:
         sim: The simulation.
         name: Name of the backend; `service_id` in its events. Unique among all backends.

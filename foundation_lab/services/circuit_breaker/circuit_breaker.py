@@ -66,6 +66,17 @@ class CircuitBreaker(CountingService):
     The events account for every call: each admitted call has succeeded, has failed, was ignored, or
     is still in flight.
 
+    States, windows and slow calls follow resilience4j. `reset_timeout` can be a function, as in
+    Polly, or a backoff, as in Finagle. The breaker differs from these libraries as follows:
+
+    - They count every exception, and their time windows move in steps instead of sliding.
+    - resilience4j and Polly count a call that began before the last change of state, even as a
+      probe.
+    - After a success that brings the window up to `minimum_calls`, Polly waits for the next failure
+      before it opens.
+    - resilience4j and Polly become half-open only at the next call, and so do the presets for them.
+    - In resilience4j, calls emit no events while the breaker is disabled or forced open.
+
     Args:
         sim: The simulation.
         name: Name of the breaker; `service_id` in its events.

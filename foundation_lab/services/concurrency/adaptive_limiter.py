@@ -41,6 +41,9 @@ class AdaptiveLimiter(CallLimiter):
     - When the limiter goes down, waiting calls get `ServiceDown`. Calls in progress continue, but
       give no samples.
 
+    Waiting calls are served in order of arrival, whereas Netflix's ``BlockingLimiter`` lets them
+    compete.
+
     Args:
         sim: The simulation.
         name: Name of the limiter, `service_id` in its events.

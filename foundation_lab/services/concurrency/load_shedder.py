@@ -56,6 +56,9 @@ class LoadShedder(SlotService):
     The events account for every call: each one was admitted, rejected on arrival, dropped from the
     queue (``expired``) or abandoned, or is still waiting.
 
+    Netflix's prioritized load shedding decides by utilisation; this shedder decides by the length
+    of its queue.
+
     Args:
         sim: The simulation.
         name: Name of the load shedder, `service_id` in its events.

@@ -96,6 +96,16 @@ class ConnectionManager(Service):
     waits while an unreserved connection is idle. Each connection that is in use, being opened or
     being checked occupies one slot of the pool's capacity.
 
+    Differences from HikariCP and SQLAlchemy:
+
+    - HikariCP prefers the connection that a thread used last; the closest setting is
+      ``order="lifo"``.
+    - HikariCP opens one connection, then waits 100 ms before it fills the pool. Its housekeeping
+      also starts 100 ms late. This pool has neither delay.
+    - This pool gives a caller a free connection even if the caller's time limit has just expired.
+    - If one caller fails to open a connection, the next waiting caller tries. In SQLAlchemy, it
+      keeps waiting.
+
     Args:
         sim: The simulation.
         name: The pool's name, `pool_id` in its events.

@@ -55,6 +55,9 @@ class LoadBalancer(Service):
     Health checks and the outlier detector eject hosts independently. A host that both have ejected
     returns to rotation only when both have readmitted it.
 
+    Panic mode and slow start are those of Envoy, and the thresholds of health checks correspond to
+    HAProxy's ``fall`` and ``rise``. A health check takes no time and sends no request.
+
     Args:
         sim: The simulation.
         name: The balancer's name, `service_id` in its events.

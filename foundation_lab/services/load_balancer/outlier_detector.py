@@ -58,6 +58,13 @@ class OutlierDetector(Service):
       `hosts`; ejection counts are lowered.
     - A detector that is down counts nothing and readmits no host, but `call` still makes calls.
 
+    Differences from Envoy's ``outlier_detection_impl.cc``:
+
+    - ``always_eject_one_host`` is always on, and every outlier is ejected as far as `max_ejected`
+      allows, not just with a given probability.
+    - If `base_ejection_time` is above 300 s, `max_ejection_time` must be raised, too. Envoy raises
+      it automatically.
+
     Args:
         sim: The simulation.
         name: The detector's name, `service_id` in its events.

@@ -47,6 +47,19 @@ class Queue(Service):
     - Each event about a message carries the publisher's correlation id. The event's cause is the
       previous event about the same message.
 
+    Differences from SQS and RabbitMQ:
+
+    - When its last delivery fails, a message becomes a dead letter at once. In SQS, it does so at
+      the next attempt to receive it.
+    - Only one message of a key is in flight at a time. SQS can have several of a group.
+    - Without a rate, a redrive moves all messages at once. SQS (``StartMessageMoveTask``) then
+      chooses a rate, and moves at most 500 messages per second, for at most 36 hours.
+    - The messages of a crashed consumer count as failed deliveries, as in SQS and in RabbitMQ
+      before 4.3.
+    - ``ttl=0`` is not supported. RabbitMQ expires a message only at the head of the queue.
+    - The next message goes to the consumer that has waited longest. RabbitMQ serves its consumers
+      in turn.
+
     Args:
         sim: The simulation.
         name: The queue's name, `service_id` in its events.

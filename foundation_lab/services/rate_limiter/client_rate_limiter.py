@@ -41,6 +41,9 @@ class ClientRateLimiter(Service):
     the retry outside: ``pipeline(retry, limiter)``. To see how the rate adapts, plot the `rate` of
     ``client_rate.permitted`` over time.
 
+    The limiter follows botocore's ``retries/adaptive.py``, ``throttling.py`` and ``bucket.py``,
+    except that botocore lets threads compete for a new token.
+
     Args:
         sim: The simulation.
         name: The limiter's name, `service_id` in its events.

@@ -24,6 +24,9 @@ class CycleLimit:
     The permits that an interrupted request returns are free for new requests. Existing reservations
     keep their cycles: they do not move to an earlier one.
 
+    In resilience4j, cycles count from the construction of the limiter, and a request whose permits
+    would come too late waits for its whole timeout. Here it is refused at once.
+
     Args:
         limit: Permits per cycle.
         period: Length of a cycle in seconds.

@@ -64,7 +64,9 @@ class Autoscaler(Service):
       first 300 s.
     - A set outside of `minimum` and `maximum` is corrected at once. A set at 0 is left alone.
 
-    The rules are those of "Horizontal Pod Autoscaling" in the documentation of Kubernetes.
+    The rules are those of "Horizontal Pod Autoscaling" in the documentation of Kubernetes, and of
+    ``replica_calculator.go`` and ``horizontal.go`` in its source. ``selectPolicy`` is always
+    ``Max``.
 
     Args:
         sim: The simulation.

@@ -52,6 +52,10 @@ class ReplicaSet(Service):
     A replica added after the start gets its backend only when the replica becomes ready. A request
     that finishes exactly when `grace_period` expires succeeds.
 
+    The set follows Kubernetes' ReplicaSet and Deployment (``rolling.go``). ``minReadySeconds`` is
+    always 0, and there is no rollback. A running pod can fail its readiness probe, whereas a
+    replica is unready only while it starts.
+
     Args:
         sim: The simulation.
         name: The set's name, `service_id` in its events.

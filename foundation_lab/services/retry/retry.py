@@ -62,6 +62,8 @@ class Retry(CountingService):
     To measure the mean number of retries per call, count the ``attempt_start`` events. Divide the
     number with ``attempt > 1`` by the number with ``attempt == 1``.
 
+    There is no wrapper exception such as resilience4j's ``MaxRetriesExceeded``.
+
     Args:
         sim: The simulation.
         name: Name of the retry; `service_id` in its events.

@@ -68,6 +68,10 @@ class Supervisor(Service):
     If a nested supervisor gives up and its parent restarts it, that restart counts towards the
     parent's `intensity`. `kill` kills all children at once, without an orderly stop.
 
+    Differences from OTP: times are exact, and not truncated to whole seconds. The default intensity
+    is 3, as in Elixir, and not 1. There is no ``simple_one_for_one``, because `add_child` works
+    with every strategy.
+
     Args:
         sim: The simulation.
         name: Name of the supervisor.
