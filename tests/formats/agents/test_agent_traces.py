@@ -313,6 +313,7 @@ def test_observations_of_langfuse_are_traces(tmp_path, text):
     requests = recording.frame("request.finished").select("duration", "outcome", "error")
     assert requests.rows() == [(9, "error", "gave up")]
     assert usage(recording, "prompt_tokens", "tokens", "cost") == [("clerk", 15, 17, None)]
+    assert "events left out, since they have no duration: 1" in recording.describe()
     assert "salary" not in recording.frame("call.finished").write_json()
 
 
@@ -326,6 +327,7 @@ def test_trace_of_langfuse_without_an_outermost_observation_is_one_request(tmp_p
         recording = formats.read(tmp_path / "desk.json")
     assert recording.frame("request.finished")["duration"].to_list() == [5]
     assert usage(recording, "tokens", "cost") == [("desk", 8, 0.5)]
+    assert "outermost observations, which were given a common parent: 1" in recording.describe()
 
 
 @pytest.mark.parametrize(
