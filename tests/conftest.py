@@ -3,7 +3,6 @@ import os
 import shutil
 import signal
 import sys
-import tempfile
 import warnings
 from collections import defaultdict
 from collections.abc import Generator, Iterator
@@ -13,7 +12,7 @@ from zlib import crc32
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests import downloads, sizes
+from tests import bytecode, downloads, sizes
 
 # nbformat imports jsonschema, which spends seconds on this package's parsers if it is installed.
 # They check the format "iri", which notebooks do not have.
@@ -96,16 +95,6 @@ def runs_default_tests(config: pytest.Config) -> bool:
     return not (config.option.file_or_dir or config.option.keyword or config.option.markexpr)
 
 
-def share_bytecode(config: pytest.Config) -> None:
-    """Keep the workers, and each Python that a test starts, from compiling all modules again.
-
-    If the user forbids bytecode beside the sources, they share a temporary folder for it.
-    """
-    if os.environ.pop("PYTHONDONTWRITEBYTECODE", None):
-        folder = os.environ["PYTHONPYCACHEPREFIX"] = tempfile.mkdtemp(prefix="bytecode-")
-        config.add_cleanup(lambda: shutil.rmtree(folder, ignore_errors=True))
-
-
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--all-are-grids",
@@ -119,7 +108,8 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed")
     sizes.quick = runs_default_tests(config) or config.option.markexpr == "not special"
     gc.set_threshold(RARE_COLLECTIONS)
-    share_bytecode(config)
+    bytecode.share_among_processes(config)
+    bytecode.leave_package_unchanged()
     # The tests of a file share recordings, so neighbours should run in the same worker.
     if getattr(config.option, "dist", None) == "load":
         config.option.dist = "worksteal"
@@ -129,13 +119,14 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_collection() -> Generator[None, object, object]:
+def pytest_collection(session: pytest.Session) -> Generator[None, object, object]:
     """Hide the imported modules and the collected tests from the garbage collector.
 
     They live until the end, and traversing them would take seconds in each full collection.
     """
     gc.disable()
     try:
+        bytecode.rewrite_share_of_tests(session.config)
         return (yield)
     finally:
         gc.freeze()
