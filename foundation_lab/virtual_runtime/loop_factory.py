@@ -54,6 +54,8 @@ class LoopFactory:
       Afterwards, `random` continues from its earlier state.
     - Debug mode does not report slow callbacks, because it would measure them in real time.
 
+    The events of a task get the node, correlation id and cause of the code that created the task.
+
     Args:
         seed: The seed of each simulation.
         options: Arguments of each `VirtualLoop`.
