@@ -45,6 +45,7 @@ _SYNONYMS: Final = (
     "concurrency capacity slots workers servers size",
     "max_attempts attempts retries max_retries",
     "rate probability lam per_second",
+    "share fraction proportion ratio",
     "column col metric field",
     "by group group_by groupby",
     "q quantile quantiles percentile percentiles p",

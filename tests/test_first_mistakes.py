@@ -7,6 +7,7 @@ import pytest
 
 from foundation_lab import (
     Backend,
+    CapacityLoss,
     CircuitBreaker,
     ErrorRate,
     Simulation,
@@ -136,6 +137,7 @@ def test_lab_offers_plots_and_reports():
         (lambda: Backend(Simulation(), "db", servicetime=1), "did you mean service_time"),
         (lambda: Backend(Simulation(), "db", capacity=2), "did you mean concurrency"),
         (lambda: ErrorRate(probability=0.5), "did you mean rate"),
+        (lambda: CapacityLoss(fraction=0.5), "did you mean share"),
         (lambda: Window(start=1, end=5), "it takes duration, start"),
     ],
 )

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab._guesses import refuse_unknown_keywords
 from foundation_lab.analytics.arguments import require_confidence
 from foundation_lab.errors import EventsNotKept, InvalidRecording, UnknownName
 from foundation_lab.experiments.comparison import tables
@@ -472,6 +473,7 @@ class Results:
         """Return the chart of `plot`, which `lab.plot` draws, too."""
         from foundation_lab.experiments.comparison.plot import Options, estimates_chart  # noqa: PLC0415  (slow)
 
+        refuse_unknown_keywords(self.plot, options)
         return estimates_chart(self, metrics, Options(**options))
 
     @cached_property

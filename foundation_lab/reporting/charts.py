@@ -21,6 +21,7 @@ Import this module only where needed: plotly takes half a second to import.
 from functools import wraps
 from typing import Any
 
+from foundation_lab._guesses import refuse_unknown_keywords
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.figures.figure import as_figure
 from foundation_lab.reporting.of_recordings import (
@@ -63,6 +64,7 @@ def _any_plot(result: Any, *arguments: Any, **options: Any) -> Chart:
     if hasattr(type(result), "shortfall"):
         chart: Chart = result._chart(*arguments, **options)
         return chart
+    refuse_unknown_keywords(plots.plot, options)
     return plots.plot(result, *arguments, **options)
 
 

@@ -26,12 +26,21 @@ from foundation_lab import Simulation, lab
         (lambda: lab.record(warmup=3), "did you mean warm_up?"),
         (lambda: lab.read_rules("rules.yaml", notes=print), "did you mean note?"),
         (lambda: lab.read_alertmanager("routes.yaml", notes=print), "did you mean note?"),
+        (lambda: lab.report(None, "report.html", section={}), "did you mean sections?"),
+        (lambda: lab.plot(None, group_by="service"), "did you mean by?"),
+        (lambda: lab.plot(None, colour="red"), "it takes result, series, column, by, time"),
     ],
     ids=count(),
 )
 def test_wrong_keyword_is_refused_with_the_call_that_works(call, remedy):
     with pytest.raises(TypeError, match=re.escape(remedy)):
         call()
+
+
+def test_plot_of_a_sweep_refuses_a_wrong_keyword_with_an_option_of_sweeps():
+    results = lab.sweep(lambda seed, size: seed + size, {"size": [1, 2]}, seeds=2, workers=1)
+    with pytest.raises(TypeError, match=r"'logx'; did you mean log_x"):
+        lab.plot(results, x="size", logx=True)
 
 
 @pytest.mark.parametrize("name", ["Simulation", "Backend", "poisson"])

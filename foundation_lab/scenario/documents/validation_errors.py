@@ -23,7 +23,7 @@ from foundation_lab.scenario.documents.diagnostics import (
     suggestion,
 )
 from foundation_lab.scenario.documents.schema_keys import keys_by_kind, known_keys, known_tags
-from foundation_lab.scenario.schema.section import NAME, TARGET, per_second
+from foundation_lab.scenario.schema.section import NAME, PERCENTAGE, TARGET, per_second
 
 
 def explain(
@@ -123,11 +123,30 @@ def _unknown_key(path: DataPath, data: Data, schema: dict[str, Any]) -> _Finding
     known, message = tuple(keys), f"unknown key {shortened(key)}"
     name, colon, _ = str(key).partition(":")
     typed = _NO_SPACE if colon and name in known else ""
-    hint = typed or suggestion(str(key), known) or _remove_or_change_kind(path, data, schema)
+    hint = typed or _similar_key(str(key), keys) or _remove_or_change_kind(path, data, schema)
     for current, about in keys.items():
         if about.get("older_name") == key:  # accepted, unless the current key is there, too
             message, hint = f"{key!r} is the older name of {current!r}", "give only one of the two"
     return _Finding(path, shortened(value), message, hint, known, at_key=True)
+
+
+_WORDS_FOR_SHARES = frozenset({"fraction", "percentage", "proportion", "ratio", "share"})
+
+
+def _similar_key(key: str, keys: dict[str, Any]) -> str:
+    """Return a hint at the valid key that was probably meant; empty if there is none.
+
+    A word for a share can only mean a key that takes one. By its letters alone, ``fraction`` would
+    be taken for ``duration``.
+    """
+    if key not in _WORDS_FOR_SHARES:
+        return suggestion(key, keys)
+    shares = [name for name, about in keys.items() if _takes_a_share(about)]
+    return f"did you mean {shares[0]!r}?" if len(shares) == 1 else suggestion(key, shares)
+
+
+def _takes_a_share(about: dict[str, Any]) -> bool:
+    return any(each.get("pattern") == PERCENTAGE for each in about.get("anyOf", [about]))
 
 
 def _misplaced_kind(path: DataPath, data: Data, schema: dict[str, Any]) -> _Finding | None:

@@ -294,6 +294,9 @@ def test_supported_faults_are_known_before_the_service_is_built() -> None:
 
 WRONG = [
     ("kind: latancy", "kind", "did you mean 'latency'?"),
+    ("kind: capacity_loss, service: db, start: 1, fraction: 0.5", "fraction", "mean 'share'?"),
+    ("kind: hang, service: db, start: 1, ratio: 0.5", "ratio", "did you mean 'probability'?"),
+    ("kind: outage, service: db, start: 1, fraction: 0.5", "fraction", "remove it"),
     ("kind: latency, service: db, start: 1", "delay", "required key 'delay' is missing"),
     ("kind: latency, service: db, start: 1, delay: -1", "delay", "0 or a greater number"),
     ("kind: hang, service: db, start: 1, probability: 2", "probability", "1 or a smaller"),
