@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 import msgspec
 
+from foundation_lab._guesses import explains_keywords
 from foundation_lab.clock import Clock
 from foundation_lab.output.memory import free_bytes
 from foundation_lab.output.ownership import REPORT
@@ -63,8 +64,13 @@ if TYPE_CHECKING:
     from foundation_lab.telemetry.metrics import Metric
 
 _MOST_BYTES = 2e9
-_BYTES_OF_REQUEST, _BYTES_OF_CALL = 400, 1500
-"""The memory of a report: its limit, and the need for an imported request and for a loaded call."""
+"""The most memory that the report of a large import may take, even if more is free."""
+
+_BYTES_OF_REQUEST = 400
+"""The memory that a report needs for each request of a large import."""
+
+_BYTES_OF_CALL = 1500
+"""The memory that it needs for each call, if it loads all of them."""
 
 _FIRST_ROWS = 12
 """The rows that a table shows at first, outside the appendix; a click shows the others."""
@@ -91,6 +97,7 @@ class Sweep(Protocol):
         """Return the settings side by side."""
 
 
+@explains_keywords
 def write_report(
     recording: Recording | Sweep | Changes | View,
     path: str | Path,
