@@ -391,6 +391,7 @@ def _fragments(name: str) -> frozenset[str]:
 
 
 _SHORTEST_WORD: Final = 4
+"""Two names with a common run of this many letters share a word; shorter runs occur by chance."""
 
 _MOST_COMPARED: Final = 12
 """The number of names that difflib compares, which takes 0.1 ms or more for each."""

@@ -1,4 +1,4 @@
-"""How much successive values resemble each other, and how many independent ones they are worth."""
+"""How strongly successive values are correlated, and how many independent ones they equal."""
 
 from __future__ import annotations
 
@@ -30,8 +30,27 @@ def autocorrelations(values: Numbers) -> Numbers:
     return np.where(is_constant, 0.0, sums / np.where(is_constant, 1.0, squares))
 
 
-_LONG = 1000
-_ROUNDING = 1e-12  # share of the largest value within which all values count as equal
+_ROUNDING: Final = 1e-12
+"""The share of the largest value within which all values count as equal."""
+
+_FEWEST_VALUES: Final = 4
+"""A shorter series has fewer than two pairs of lags, and is treated as independent."""
+
+_LONG: Final = 1000
+"""For a longer series, a few direct sums are tried before the Fourier transform of all lags. This
+constant and the next three change only the speed, and not the result."""
+
+_MOST_DIRECT_LAGS: Final = 200
+"""Each direct sum is a pass over the series, so with many lags the transform is faster."""
+
+_PROBED_LAG: Final = 16
+"""The lag at which the direct sums are given up if the autocorrelation is still high."""
+
+_SLOW_DECAY: Final = 0.8
+"""An autocorrelation that is above this at `_PROBED_LAG` is unlikely to reach 0 soon."""
+
+_MOST_BIAS: Final = 0.2
+"""The limit of the correction in `correlation_within`, which divides by 0 at a third."""
 
 
 def correlation_time(values: Numbers) -> float:
@@ -42,7 +61,7 @@ def correlation_time(values: Numbers) -> float:
 
     Source: Geyer, "Practical Markov Chain Monte Carlo", Statistical Science 7 (1992).
     """
-    if len(values) < 4:
+    if len(values) < _FEWEST_VALUES:
         return 1.0
     values = values / magnitude(values)
     known = _first_autocorrelations(values) if len(values) > _LONG else None
@@ -54,11 +73,11 @@ def _first_autocorrelations(values: Numbers) -> Numbers | None:
     if np.ptp(values) <= 2 * _ROUNDING:
         return None
     centred, sums = values - values.mean(), []
-    for lag in range(0, min(math.isqrt(len(values)), 200), 2):
+    for lag in range(0, min(math.isqrt(len(values)), _MOST_DIRECT_LAGS), 2):
         sums += [centred[each:] @ centred[: len(values) - each] for each in (lag, lag + 1)]
         if sums[-2] + sums[-1] <= 0:
             return np.asarray(np.array(sums) / sums[0])
-        if lag == 16 and sums[-1] > 0.8 * sums[0]:
+        if lag == _PROBED_LAG and sums[-1] > _SLOW_DECAY * sums[0]:
             break
     return None
 
@@ -69,14 +88,15 @@ def neighbour_correlation(deviations: Numbers) -> float:
     return float(deviations[1:] @ deviations[:-1]) / (float(deviations @ deviations) or 1.0)
 
 
-def likeness_within(residuals: Numbers, parts: int) -> float:
+def correlation_within(residuals: Numbers, parts: int) -> float:
     """Return the autocorrelation at lag 1 of the deviations of several parts from their means.
 
     Subtracting the mean of each part lowers a correlation r by about (1 + 3 r) / length, which is
     added again.
     """
-    bias = min(parts / len(residuals), 0.2)
-    return min((neighbour_correlation(residuals) + bias) / (1 - 3 * bias), 1 - 1 / len(residuals))
+    bias = min(parts / len(residuals), _MOST_BIAS)
+    corrected = (neighbour_correlation(residuals) + bias) / (1 - 3 * bias)
+    return min(corrected, 1 - 1 / len(residuals))
 
 
 def summed(known: Numbers) -> float:

@@ -18,6 +18,10 @@ _PER_SECOND: Final = 10**9
 DURATION_DIGITS: Final = 9
 """Durations are differences of clock times, so equal ones differ by rounding below a nanosecond."""
 
+RELATIVE_ROUNDING: Final = 1e-14
+"""Values that differ by less than this share of their size are equal. A float has about 16 digits,
+and the means of a constant can lose two of them."""
+
 _DIVISION: Final = 1e-9  # share of a window: float division puts 0.3 / 0.1 just below 3
 
 

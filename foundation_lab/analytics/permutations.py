@@ -15,7 +15,26 @@ import numpy as np
 from foundation_lab.analytics.floats import Numbers, magnitude
 
 _BINS: Final = 32
-_STEPS: Final = 30
+"""The values of each series are grouped into about this many bins, so that a step costs the same
+for a series of any length."""
+
+_MOST_STEPS: Final = 30
+"""A bound on the steps of Newton's method. Stopping early can only understate the evidence."""
+
+_TOLERANCE: Final = 1e-3
+"""The search ends when its next step would add less than this to the squared score."""
+
+_MOST_GROWTH: Final = 4
+"""The factor by which one step may raise the tilt. Newton's method overshoots where K is flat."""
+
+_LEAST_CURVATURE: Final = 1e-9
+"""Keeps a step finite where the second derivative of K is 0."""
+
+_MOST_SKEWNESS: Final = 0.5
+"""The usual rule of thumb for a distribution that is about symmetric."""
+
+_MOST_KURTOSIS: Final = 4
+"""One more than the kurtosis of a normal distribution, which is also a rule of thumb."""
 
 
 def evidence(first: Numbers, second: Numbers) -> float:
@@ -33,17 +52,18 @@ def evidence(first: Numbers, second: Numbers) -> float:
     tops = products.max(1)
     low, high, tilt, best = 0.0, math.inf, total / len(first), 0.0
     total = min(total, float(counts @ tops))
-    for _ in range(_STEPS):  # Newton's method, with bisection where it leaves the bounds
+    for _ in range(_MOST_STEPS):  # Newton's method, with bisection where it leaves the bounds
         weights = shares * np.exp(tilt * (products - tops[:, None]))
         sums = weights.sum(1)
         best = max(best, tilt * total - float(counts @ (np.log(sums) + tilt * tops)))
         means = (weights * products).sum(1) / sums
         slope = total - float(counts @ means)
-        bend = max(float(counts @ ((weights * products**2).sum(1) / sums - means**2)), 1e-9)
-        if slope**2 < 1e-3 * bend:
+        variances = (weights * products**2).sum(1) / sums - means**2
+        curvature = max(float(counts @ variances), _LEAST_CURVATURE)
+        if slope**2 < _TOLERANCE * curvature:
             break
         low, high = (tilt, high) if slope > 0 else (low, tilt)
-        step = min(tilt + slope / bend, 4 * tilt)
+        step = min(tilt + slope / curvature, _MOST_GROWTH * tilt)
         tilt = step if low < step < high else (low + high) / 2
     return 2 * best
 
@@ -52,7 +72,9 @@ def is_about_normal(values: Numbers) -> bool:
     """Return whether skewness and kurtosis are so low that tests for normal values hold."""
     scores = _standardised(values) if len(values) else values
     squares = scores**2
-    return bool(abs(squares @ scores) <= 0.5 * len(scores) and squares @ squares <= 4 * len(scores))
+    is_symmetric = abs(squares @ scores) <= _MOST_SKEWNESS * len(scores)
+    has_light_tails = squares @ squares <= _MOST_KURTOSIS * len(scores)
+    return bool(is_symmetric and has_light_tails)
 
 
 def _standardised(values: Numbers) -> Numbers:

@@ -33,7 +33,10 @@ _FLATTERED: Final = ("mean_wait", "p95_wait", "max_wait", "mean_queue", "max_que
 """The figures that improve if requests give up or are never served."""
 
 _SHARE: Final = ".granted_share"
+
 _MOST_LISTED: Final = 5
+"""The settings that a caution lists, so that it stays one readable sentence."""
+
 _NOT_OF_SLOTS: Final = ("mean_put_wait",)
 _ONLY_OF_SLOTS: Final = ("utilisation", "mean_hold", "preempted")
 

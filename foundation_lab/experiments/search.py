@@ -56,9 +56,11 @@ RESOLUTION: Final = 16
 """A round of bisection ends at this fraction of the undecided values; few runs are not precise."""
 
 CAUTION_GROWTH: Final = 1.5
+"""After a round without an answer, the expected intervals are widened by this factor. The next
+round then looks for a value that is further from the limit, and so easier to confirm."""
+
 MOST_CAUTION: Final = 4.0
-"""After a round without an answer, the next looks for a value that is further from the limit: the
-expected intervals are widened by this factor, up to that bound."""
+"""The bound of that widening, so that the search does not move ever further from the limit."""
 
 LOOKS_PER_RUN: Final = 3
 """The runs of all looks at one value, as a multiple of `max_runs`. Samples that double add up to

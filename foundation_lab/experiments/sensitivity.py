@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     """Two neighbours on a trajectory, which differ in one setting."""
 
 CONFIDENCE: Final = 0.95
+"""The conventional level, for the intervals of the effects."""
 
 _DIGITS: Final = 12
 """The decimal places of a coordinate; with more, rounding errors would look like steps."""

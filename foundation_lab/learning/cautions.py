@@ -38,10 +38,14 @@ _LEAST_EXCESS: Final = 0.01
 """A smaller excess, as a share of the mean duration of a trace, changes no forecast."""
 
 _FEWEST_COMPARED: Final = 2000
+"""The requests that a sample needs to be compared with all requests. Among so many, chance hardly
+explains the two differences below."""
+
 _OTHER_P95: Final = 0.25
+"""A sample is not typical if its p95 differs from that of all requests by this share."""
+
 _OTHER_ERRORS: Final = 0.02
-"""A sample is not typical if its p95 differs by this share, or its error rate by this much. Among
-so many requests, chance hardly explains that."""
+"""Nor is it typical if its error rate differs by this much."""
 
 _ASSUMPTIONS: Final = {
     "served": (

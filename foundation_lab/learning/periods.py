@@ -34,9 +34,11 @@ _LONG_TRACE: Final = 0.95
 """The length of a period is measured in traces as long as this quantile."""
 
 _GOOD_LENGTH: Final = 50
+"""The wanted length of a period, as a multiple of a long trace. Its first requests may have waited
+for others that it lacks, so they must be a small part of it."""
+
 _LEAST_LENGTH: Final = 10
-"""The wanted and the least length of a period. Its first requests may have waited for others that
-it lacks, so they must be a small part of it."""
+"""The least length of a period, in the same unit."""
 
 _MILLISECOND: Final = 10**6
 """Periods move by multiples of this, which keeps the ticks of their clocks."""

@@ -10,7 +10,11 @@ from foundation_lab.telemetry.event import NAMESPACE
 _IN_WINDOW: Final = 10
 """The mean number of rows in a window, so that a line has no gaps by chance."""
 
-_FEWEST_WINDOWS, _MOST_WINDOWS = 20, 120
+_FEWEST_WINDOWS: Final = 20
+"""A chart with fewer windows would hardly show when something changed."""
+
+_MOST_WINDOWS: Final = 120
+"""More windows would be only a few pixels wide each."""
 
 
 class Unit(NamedTuple):

@@ -30,10 +30,15 @@ _NOT_IN_NAMES: Final = re.compile(r"[\[\]:*?/\\'\x00-\x1f]")
 _NOT_IN_XML: Final = re.compile(r"[\ud800-\udfff]")
 """Lone surrogates, as in the names of some files; they are written as escapes."""
 
-_HEADING_WIDTH, _TEXT_WIDTH = 24, 100
-"""The characters of the two columns of the first sheet."""
+_HEADING_WIDTH: Final = 24
+"""The characters in the first sheet's column of headings."""
+
+_TEXT_WIDTH: Final = 100
+"""The characters in its column of texts; both columns together fit the width of a screen."""
 
 _LINE_POINTS: Final = 15
+"""The default height of a row in Excel, which holds one line."""
+
 _STYLES: Final[dict[str, dict[str, Any]]] = {
     "heading": {"bold": True, "text_wrap": True, "valign": "top"},
     "prose": {"text_wrap": True, "valign": "top", "align": "left"},

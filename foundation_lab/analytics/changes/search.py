@@ -30,7 +30,11 @@ LEAST_MOVE: Final[dict[Measure, float]] = {"traffic": 0.05, "tail": 0.01}
 of the tail do not reach p99."""
 
 MAX_CONDITIONS: Final = 3
+"""The conditions of one slice, such as a route, a region and a version. More are hard to read, and
+each further one multiplies the slices among which the error rate is divided."""
+
 MAX_FINDINGS: Final = 5
+"""The slices that are reported for one measure. Each costs a whole search."""
 
 _BEAM: Final = 4
 """The number of slices to which a further condition is added."""
@@ -38,11 +42,23 @@ _BEAM: Final = 4
 _SEPARATION: Final = 1 / 4
 """A slice must differ from the rest by this share of the deviance that its own change needs."""
 
-_FURTHER_SHARE, _FURTHER_DISPERSIONS = 0.05, 4
-"""A further condition must add this share to the gain, and more than chance would (2 sigma)."""
+_FURTHER_SHARE: Final = 0.05
+"""A further condition must add this share to the gain, so that the simpler slice wins a near
+tie."""
+
+_FURTHER_DISPERSIONS: Final = 4
+"""It must also add this many dispersions, which is two standard errors, or chance could explain
+it."""
 
 _ALSO_CHANGED: Final = 0.5
 """A condition is dropped if the requests that it excludes changed by this share of the effect."""
+
+_ALSO_CHANGED_LEVEL: Final = 0.05
+"""Their change must also be significant at this conventional level. It is a single test, so it
+needs no correction."""
+
+_PSEUDOCOUNT: Final = 0.5
+"""Half a request is added to each count, as is usual, so that a count of 0 has a logarithm."""
 
 Conditions: TypeAlias = tuple[tuple[str, int], ...]
 """Columns, each with the code of a value."""
@@ -155,8 +171,10 @@ class Search:
             # Rounded, so that of two columns with the same requests the first one is named.
             ranked = sorted(distinct.values(), key=lambda each: -float(f"{each.gain:.9g}"))
             if first := next((each for each in ranked if each.is_change), None):
-                price = max(_FURTHER_SHARE * best.gain, _FURTHER_DISPERSIONS * first.dispersion)
-                if not best.conditions or first.gain > best.gain + price:
+                least_gain = max(
+                    _FURTHER_SHARE * best.gain, _FURTHER_DISPERSIONS * first.dispersion
+                )
+                if not best.conditions or first.gain > best.gain + least_gain:
                     best = first
             beam = ranked[:_BEAM]
         return best.conditions
@@ -218,7 +236,8 @@ class Search:
         """Return whether each slice moved, and not the rest; if one share falls, another rises."""
         if self._lengths is None:
             return own.effect > 0
-        rates = (np.stack([sums[0], others[0]]).sum(axis=-1) + 0.5) / self._lengths
+        counts = np.stack([sums[0], others[0]]).sum(axis=-1)
+        rates = (counts + _PSEUDOCOUNT) / self._lengths
         of_slice, of_others = np.abs(np.log(rates[..., AFTER] / rates[..., BEFORE]))
         is_larger: np.ndarray = of_slice > of_others
         return is_larger
@@ -245,7 +264,7 @@ class Search:
             sums = self._sums(wider & (~cells | is_baseline))
             excluded = self._test(self._compared(sums, self._is_new(fewer), total))
             is_similar = excluded.effect * np.sign(effect) > _ALSO_CHANGED * np.abs(effect)
-            if is_similar and excluded.deviance > excluded.limit(0.05):
+            if is_similar and excluded.deviance > excluded.limit(_ALSO_CHANGED_LEVEL):
                 estimate = self.estimate(fewer, left)
                 if estimate is not None and estimate.is_change:
                     return self._widened(fewer, left)

@@ -23,6 +23,11 @@ _LARGEST_RATIO: Final = 1e6
 """An interval that reaches this ratio, or its inverse, is open at that end."""
 
 _TINY: Final = 1e-12
+"""Stands in for a variance or a count of 0 in a divisor."""
+
+_TRIED_RATIOS: Final = 20_001
+"""The ratios that are tried for an interval. Neighbours differ by 0.14 %, and the odd number puts
+the ratio 1 among them."""
 
 
 class Test(NamedTuple):
@@ -97,7 +102,7 @@ def interval_of_means(sums: np.ndarray, limit: float) -> tuple[float, float]:
 def interval_of_shares(sums: np.ndarray, limit: float) -> tuple[float, float]:
     """Return the ratios of one slice's shares whose profile deviance is within a limit."""
     trials, events = sums[:2, 0].sum(axis=-1)
-    ratios = np.geomspace(1 / _LARGEST_RATIO, _LARGEST_RATIO, 20_001)
+    ratios = np.geomspace(1 / _LARGEST_RATIO, _LARGEST_RATIO, _TRIED_RATIOS)
     # For each ratio, the most likely earlier share is the smaller root of a quadratic equation
     # (Miettinen and Nurminen, "Comparative analysis of two rates", 1985).
     a = ratios * trials.sum()

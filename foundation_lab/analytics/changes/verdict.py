@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.changes.result import Change, Changes
 
 _NAMED: Final = 3
-"""The findings that the verdict describes; the evidence below it has all of them."""
+"""The findings that the verdict describes, so that it stays short. The evidence has all of them."""
 
 _VERBS: Final = {
     "latency": ("became faster", "became slower"),

@@ -17,7 +17,7 @@ from foundation_lab.analytics.arguments import (
 )
 from foundation_lab.analytics.autocorrelation import correlation_time
 from foundation_lab.analytics.display import as_sentence
-from foundation_lab.analytics.floats import magnitude
+from foundation_lab.analytics.floats import RELATIVE_ROUNDING, magnitude
 from foundation_lab.analytics.frames import Frame, Timed, as_floats, as_polars, finite_rows, parts
 from foundation_lab.analytics.samples.intervals import is_too_short, mean_error, mean_interval
 from foundation_lab.analytics.subjects import messages_instead, unmixed
@@ -251,11 +251,14 @@ def warm_up(values: Values, batch: int = 5) -> int:
     left = np.arange(count, 0, -1)
     sums, squares = means[::-1].cumsum()[::-1], (means**2)[::-1].cumsum()[::-1]
     candidates = ((squares - sums**2 / left) / left**2)[: count // 2 + 1]
-    rounding = min(1e-14 * float(np.abs(series[len(series) // 2 :]).max()) / unit, _HUGE) ** 2
-    return int(np.argmax(candidates <= candidates.min() * (1 + 1e-12) + rounding / count)) * batch
+    largest = float(np.abs(series[len(series) // 2 :]).max())
+    rounding = min(RELATIVE_ROUNDING * largest / unit, _HUGE) ** 2
+    is_minimal = candidates <= candidates.min() * (1 + _TIE) + rounding / count
+    return int(np.argmax(is_minimal)) * batch
 
 
 _HUGE = 1e100  # its square is still a float
+_TIE = 1e-12  # candidates within this share of the best are equal, and the earliest is chosen
 
 
 # -- All of them in one call -----------------------------------------------------------------------
@@ -360,10 +363,14 @@ def _judged(part: pl.DataFrame, precision: float, confidence: float) -> tuple[An
     return part["time"][dropped], dropped, count, mean, low, high, effective, needed, is_short
 
 
+_FIRST_VALUES = 5  # the beginning of a run is its first batch in MSER-5
+_STANDARD_ERRORS = 3  # the usual three-sigma rule, for the difference of two mean ranks
+
+
 def _begins_outside(
     first: NDArray[np.float64], rest: NDArray[np.float64], margin: float = 0.0
 ) -> bool:
-    return not rest.min() - margin <= first[:5].mean() <= rest.max() + margin
+    return not rest.min() - margin <= first[:_FIRST_VALUES].mean() <= rest.max() + margin
 
 
 def _is_transient(first: NDArray[np.float64], rest: NDArray[np.float64]) -> bool:
@@ -380,4 +387,4 @@ def _is_transient(first: NDArray[np.float64], rest: NDArray[np.float64]) -> bool
     before, after = ranks[: len(first)], ranks[len(first) :]
     alike = max(correlation_time(after), 1.0)
     error = ranks.std() * math.sqrt(alike * (1 / len(first) + 1 / len(rest)))
-    return bool(abs(before.mean() - after.mean()) > 3 * error)
+    return bool(abs(before.mean() - after.mean()) > _STANDARD_ERRORS * error)

@@ -43,7 +43,12 @@ SIGNIFICANT = 0.05
 MOST_GROUPS = 500
 """The number of groups that are compared. They form 124,750 pairs, which take some seconds."""
 
-_LAGS = 60
+_MOST_LAGS = 60
+"""The lags that are tried in each direction by default. Each one makes the test stricter."""
+
+_VALUES_PER_LAG = 4
+"""The default lags also reach at most a quarter of the series, so that most values have a pair."""
+
 _NAMED = 4  # columns that fit into a title
 _MIN_VALUES = 10  # pairs: a few points correlate by chance
 _IMPRECISE = 1e-5  # share of all squares below which a difference of sums has lost too many digits
@@ -130,7 +135,7 @@ def correlations(
     if timed.about.is_seconds:
         values = np.array([_level_constant(row) for row in values]).reshape(values.shape)
     if max_lag is None:
-        steps = min(_LAGS, values.shape[1] // 4)
+        steps = min(_MOST_LAGS, values.shape[1] // _VALUES_PER_LAG)
     else:
         max_lag = seconds(max_lag, "max_lag")
         require_not_negative("max_lag", max_lag)

@@ -8,7 +8,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.autocorrelation import autocorrelations, neighbour_correlation
-from foundation_lab.analytics.floats import Numbers, magnitude
+from foundation_lab.analytics.floats import RELATIVE_ROUNDING, Numbers, magnitude
 from foundation_lab.analytics.permutations import evidence, is_about_normal
 from foundation_lab.analytics.relations.correlation import shifted
 
@@ -36,15 +36,15 @@ def p_values(values: Numbers, pairs: list[Pair], tried: int) -> list[float]:
         tried: The number of lags times the number of pairs.
     """
     is_normal = [is_about_normal(row[np.isfinite(row)]) for row in values]
-    worth, views = _worth(values), []
+    effective_share, views = _effective_shares(values), []
     if is_normal.count(False) > 1:
         ranks = np.array([pl.Series(row, nan_to_null=True).rank().to_numpy() for row in values])
         innovations = np.array([_innovations(row) for row in values])
-        views = [(each, _worth(each)) for each in (ranks, innovations)]
+        views = [(each, _effective_shares(each)) for each in (ranks, innovations)]
     found = []
     for first, second, lag, correlation, count in pairs:
         if is_normal[first] or is_normal[second] or np.isnan(correlation):
-            chance = tried * _student(correlation**2, count * worth[first, second])
+            chance = tried * _student(correlation**2, count * effective_share[first, second])
         else:
             chance = min(
                 _permuted(*shifted(rows[first], rows[second], lag), share[first, second], tried)
@@ -60,7 +60,7 @@ def deviations(values: Numbers) -> Numbers:
     """Return the deviations from the mean, scaled to about 1; 0 for NaN and for a constant."""
     known = values[np.isfinite(values)]
     unit = magnitude(known)
-    if not len(known) or np.ptp(known / unit) <= 1e-14:  # means of a constant differ by rounding
+    if not len(known) or np.ptp(known / unit) <= RELATIVE_ROUNDING:
         return np.zeros(len(values))
     centred = np.nan_to_num(values / unit - (known / unit).mean())
     return np.asarray(centred / magnitude(centred))
@@ -73,8 +73,12 @@ def _innovations(values: Numbers) -> Numbers:
     return np.where(np.isfinite(values), np.append(np.nan, residuals), np.nan)
 
 
-def _worth(values: Numbers) -> Numbers:
-    """Return for each pair of series which share of independent pairs one pair is worth."""
+def _effective_shares(values: Numbers) -> Numbers:
+    """Return for each two series their effective sample size, as a share of their length.
+
+    This is Bartlett's formula for the variance of a correlation. Autocorrelations count up to a
+    quarter of the length, beyond which their estimates are conventionally thought too noisy.
+    """
     length = values.shape[1]
     lags = np.arange(1, length // 4 + 1)
     known = autocorrelations(np.array([deviations(row) for row in values]))[:, lags]
@@ -82,14 +86,15 @@ def _worth(values: Numbers) -> Numbers:
     return np.asarray(1 / np.maximum(total, 1.0))
 
 
-def _permuted(first: Numbers, second: Numbers, worth: float, tried: int) -> float:
+def _permuted(first: Numbers, second: Numbers, effective_share: float, tried: int) -> float:
     """Return the p-value of the correlation of normal values that is as unlikely as this one."""
     count = len(first)
     first, second = first - first.sum() / count, second - second.sum() / count
     squared = min(float((first @ second) ** 2 / ((first @ first) * (second @ second) or 1.0)), 1.0)
-    if tried * _student(squared, count * worth) >= 1:  # the permutations can only raise it
+    effective_size = count * effective_share
+    if tried * _student(squared, effective_size) >= 1:  # the permutations can only raise it
         return 1.0
-    return tried * _student(min(evidence(first, second) / count, squared), count * worth)
+    return tried * _student(min(evidence(first, second) / count, squared), effective_size)
 
 
 def _student(squared: float, pairs: float) -> float:

@@ -1,4 +1,4 @@
-"""Confidence intervals of the mean and the quantiles of a series whose neighbours are alike."""
+"""Confidence intervals of the mean and the quantiles of an autocorrelated series."""
 
 from __future__ import annotations
 
@@ -11,21 +11,41 @@ from foundation_lab.analytics.autocorrelation import INDEPENDENT, correlation_ti
 from foundation_lab.analytics.floats import Numbers, magnitude
 
 _FEW_CLUSTERS: Final = 30
-_UNDERSTATED: Final = 10  # a series worth so many values shows half of its correlation time
-_WIDER: Final = 3  # factor from one share of the values to the next one that is examined
+"""An estimate from fewer clusters is too low; 30 is the conventional size of a large sample."""
+
+_UNDERSTATED: Final = 10
+"""A series with this effective sample size shows only about half of its correlation time."""
+
+_WIDER: Final = 3
+"""The factor from one share of the values to the next one that is examined."""
+
+_CLEARLY_CORRELATED: Final = 2
+"""The correlation time above which a series can be too short. It is well above `INDEPENDENT`, so
+that independent values get no such warning."""
+
+_LEAST_BEYOND: Final = 0.3
+"""The least effective number of values beyond a quantile. As it nears 0, the beta distribution
+degenerates, and the interval grows without bound."""
+
+_MOST_UNSEEN_GROWTH: Final = 3
+"""For the inner end of an interval, clusters count as at most this many times as large as those
+that the run shows beyond the quantile."""
+
+_FITTED_TAIL: Final = 10
+"""The effective number of the largest values to which an exponential tail is fitted."""
 
 
-def mean_error(values: Numbers, alike: float = 1.0) -> tuple[float, float]:
+def mean_error(values: Numbers, inflation: float = 1.0) -> tuple[float, float]:
     """Return the standard error of the mean of 2 values or more, and its degrees of freedom.
 
     For independent values, they are those of Student's interval. A series with the correlation time
-    c (`alike`) is treated like batches of 2 c - 1 values, the span of lags from which c is
+    c (`inflation`) is treated like batches of 2 c - 1 values, the span of lags from which c is
     estimated: this gives the degrees of freedom, and corrects the variance for the estimated mean.
     """
-    unit, count, alike = magnitude(values), len(values), max(alike, 1.0)
-    batches = max(count / (2 * alike - 1), 2.0)
+    unit, count, inflation = magnitude(values), len(values), max(inflation, 1.0)
+    batches = max(count / (2 * inflation - 1), 2.0)
     variance = float((values / unit).var()) * batches / (batches - 1)
-    return unit * math.sqrt(variance * alike / count), batches - 1
+    return unit * math.sqrt(variance * inflation / count), batches - 1
 
 
 def mean_interval(values: Numbers, confidence: float) -> tuple[float, float]:
@@ -38,12 +58,14 @@ def mean_interval(values: Numbers, confidence: float) -> tuple[float, float]:
     """
     from scipy.special import stdtrit  # noqa: PLC0415 - scipy is slow to import
 
-    mean, alike = float(values.mean()), max(correlation_time(values), 1.0)
-    error, degrees = mean_error(values, alike * (1 + _UNDERSTATED * (alike - 1) / len(values)))
+    mean, inflation = float(values.mean()), max(correlation_time(values), 1.0)
+    corrected = inflation * (1 + _UNDERSTATED * (inflation - 1) / len(values))
+    error, degrees = mean_error(values, corrected)
     if error == 0:
         return mean, mean
     score = float(stdtrit(degrees, (1 + confidence) / 2))
-    shift = _skewness(values) * (4 - 3 / alike) / math.sqrt(degrees + 1) * (2 * score**2 + 1) / 6
+    skewness_of_mean = _skewness(values) * (4 - 3 / inflation) / math.sqrt(degrees + 1)
+    shift = skewness_of_mean * (2 * score**2 + 1) / 6
     return mean - (score - min(shift, 0)) * error, mean + (score + max(shift, 0)) * error
 
 
@@ -52,8 +74,11 @@ def is_too_short(values: Numbers) -> bool:
 
     The mean is about normal from 28 + 25 skewness² independent values on (Cochran's rule).
     """
-    alike = correlation_time(values)
-    return alike > 2 and len(values) / alike < 28 + 25 * _skewness(values) ** 2
+    inflation = correlation_time(values)
+    if inflation <= _CLEARLY_CORRELATED:
+        return False
+    needed = 28 + 25 * _skewness(values) ** 2
+    return len(values) / inflation < needed
 
 
 def _skewness(values: Numbers) -> float:
@@ -91,15 +116,15 @@ def clustered_interval(
     sizes = _cluster_sizes(values, ordered, share)
     if max(sizes) <= INDEPENDENT:
         return None
-    worth, outside = len(values) / max(sizes), (1 - confidence) / 2
-    beyond = max(worth * share, 0.3)
-    least = float(betaincinv(beyond, worth - beyond + 1, outside))
+    effective_size, outside = len(values) / max(sizes), (1 - confidence) / 2
+    beyond = max(effective_size * share, _LEAST_BEYOND)
+    least = float(betaincinv(beyond, effective_size - beyond + 1, outside))
     # Large clusters that the run has missed would raise the quantile: they count less for `low`.
-    seen = len(values) / min(max(sizes), 3 * sizes[0])
+    seen = len(values) / min(max(sizes), _MOST_UNSEEN_GROWTH * sizes[0])
     most = float(betaincinv(seen * share + 1, max(seen * (1 - share), 1.0), 1 - outside))
     low, middle, high = (_quantile(ordered, each) for each in (1 - most, q, 1 - least))
-    if least * worth < 1:
-        wide = min(max(10 / worth, _WIDER * share), 1.0)
+    if least * effective_size < 1:  # the outer end lies beyond the largest value
+        wide = min(max(_FITTED_TAIL / effective_size, _WIDER * share), 1.0)
         scale = (middle - _quantile(ordered, 1 - wide)) / math.log(wide / share)
         high = max(high, middle + scale * math.log(share / least))
     return low, high

@@ -16,29 +16,53 @@ from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.series.trends import Trend, trend
 
 LEAST_CHANGE: Final = 1.15
-"""The factor between beginning and end from which a trend is worth a reader's time."""
+"""The ratio between the beginning and the end from which a trend is reported. The value is a
+convention: a smaller change is rarely worth a reader's time, however significant it is."""
 
 _CONFIDENCE: Final = 0.999
-"""Every report makes this test, and one in a thousand may be wrong."""
+"""Every report makes this test, so the usual 0.95 would give one in twenty a false trend."""
 
-_GROUPS, _FEWEST_GROUPS, _FEWEST_IN_GROUP = 48, 12, 5
-_ENDS: Final = 6
-"""The beginning and the end are each this part, a sixth, of the groups."""
+_MOST_GROUPS: Final = 48
+"""The groups of successive requests that form the series. `_is_line` tries every pair of their
+bounds, so its cost rises steeply with this number, and a steady rise needs no finer resolution."""
+
+_FEWEST_GROUPS: Final = 12
+"""With fewer groups, the beginning and the end would each rest on a single one."""
+
+_FEWEST_IN_GROUP: Final = 5
+"""The requests that a group needs. Its middle half then has three, without the two extremes."""
+
+_PARTS: Final = 6
+"""The beginning and the end are the first and the last of this many parts of the series. Several
+groups are less noisy than one, and still close to the ends."""
 
 _MOST_REQUESTS: Final = 200_000
-"""So many, evenly spread, give each group's latency to about 2 %."""
+"""A longer recording is thinned evenly to this many requests, which give the latency of each group
+to about 2 %."""
 
-_STEP, _BEND = 8, 15
-"""By how many variances a step, or a bent line, must fit better than a straight line. A step has
-two more parameters, each of which costs ln(48) by Schwarz's criterion. A bent line still rises
-steadily in part, so it must be beyond chance at 0.01 among the 96 that are tried."""
+_STEP_PENALTY: Final = 8
+"""The variances of the noise by which a step must fit better than a straight line. A step has two
+more parameters, and each costs ln(48) by the Bayesian information criterion."""
 
-_NEIGHBOURS, _SPIKE = 13, 2
-"""A group is left out as a spike if it is so many times as slow as the median of its neighbours."""
+_BEND_PENALTY: Final = 15
+"""The same for a line that is flat before or after a bend. Such a line still rises steadily in
+part, so it must be clearly better: this is the chi-squared limit for p = 0.01 among the 96 bends
+tried."""
+
+_MEDIAN_WINDOW: Final = 13
+"""The groups in the rolling median with which each group is compared. The median ignores a spike of
+up to six groups, but follows a step or a trend."""
+
+_SPIKE_FACTOR: Final = 2
+"""A group is left out as a spike if it is more than this many times as slow as that median. The
+value is a convention."""
+
+_ROUNDING: Final = 1e-9
+"""The share by which two sums of squares may differ through rounding alone."""
 
 
 class Drift(NamedTuple):
-    """The course of the typical latency, which is the mean of the middle half of the durations.
+    """The course of the typical latency, which is the interquartile mean of the durations.
 
     Attributes:
         series: `time` and `duration` of successive groups of successful requests.
@@ -71,7 +95,7 @@ def drift_of(requests: pl.DataFrame) -> Drift | None:
     if series is None:
         return None
     times, values = series["time"].to_numpy(), series["duration"].to_numpy()
-    count = max(len(values) // _ENDS, 1)
+    count = max(len(values) // _PARTS, 1)
     first, last = float(values[:count].mean()), float(values[-count:].mean())
     if max(first, last) <= LEAST_CHANGE * min(first, last):
         return Drift(series, first, last)
@@ -82,6 +106,7 @@ def drift_of(requests: pl.DataFrame) -> Drift | None:
 
 
 def _typical_latencies(requests: pl.DataFrame) -> pl.DataFrame | None:
+    """Return the interquartile mean of each group, without spikes; ``None`` for too few rows."""
     duration = pl.col("duration")
     rows = (
         requests.select("time", "outcome", "duration")
@@ -89,18 +114,24 @@ def _typical_latencies(requests: pl.DataFrame) -> pl.DataFrame | None:
         .filter(pl.col("outcome") == "ok", duration.is_finite())
         .sort("time", maintain_order=True)
     )
-    groups = min(len(rows) // _FEWEST_IN_GROUP, _GROUPS)
+    groups = min(len(rows) // _FEWEST_IN_GROUP, _MOST_GROUPS)
     if groups < _FEWEST_GROUPS or rows["time"][0] == rows["time"][-1]:
         return None
     times, durations = (
         np.array_split(rows[name].to_numpy(), groups) for name in ("time", "duration")
     )
-    middles = [np.sort(each)[len(each) // 4 : len(each) - len(each) // 4] for each in durations]
+    middles = [_middle_half(each) for each in durations]
     series = pl.DataFrame(
         {"time": [each.mean() for each in times], "duration": [each.mean() for each in middles]}
     )
-    usual = duration.rolling_median(_NEIGHBOURS, center=True).fill_null(duration)
-    return series.filter(duration <= _SPIKE * usual)
+    usual = duration.rolling_median(_MEDIAN_WINDOW, center=True).fill_null(duration)
+    return series.filter(duration <= _SPIKE_FACTOR * usual)
+
+
+def _middle_half(values: Numbers) -> Numbers:
+    """Return the values between the quartiles, whose mean ignores the slowest requests."""
+    quarter = len(values) // 4
+    return np.sort(values)[quarter : len(values) - quarter]
 
 
 def _is_steady(times: Numbers, values: Numbers) -> bool:
@@ -110,6 +141,7 @@ def _is_steady(times: Numbers, values: Numbers) -> bool:
 
 
 def _is_line(times: Numbers, values: Numbers) -> bool:
+    """Return whether no raised period and no bent line fits clearly better than a straight line."""
     places = np.arange(len(values))
     periods = [
         (start <= places) & (places < end) for start, end in combinations(range(len(values) + 1), 2)
@@ -119,8 +151,10 @@ def _is_line(times: Numbers, values: Numbers) -> bool:
     by_step = _least_squares(np.array(periods, dtype=float), values)
     by_bend = _least_squares(np.array(bends), values)
     noise = min(by_step, by_bend) / len(values)
-    rounding = 1e-9 * by_step
-    return by_line <= min(by_step + _STEP * noise, by_bend + _BEND * noise) + rounding
+    rounding = _ROUNDING * by_step
+    return (
+        by_line <= min(by_step + _STEP_PENALTY * noise, by_bend + _BEND_PENALTY * noise) + rounding
+    )
 
 
 def _least_squares(shapes: Numbers, values: Numbers) -> float:

@@ -12,14 +12,15 @@ from typing import Final
 
 import numpy as np
 
-from foundation_lab.analytics.autocorrelation import likeness_within
+from foundation_lab.analytics.autocorrelation import correlation_within
 from foundation_lab.analytics.floats import Numbers, magnitude
 from foundation_lab.analytics.series.segmentation import noise
 
 _MOST_PLACES: Final = 200
-"""The search for lines tries so many places; each bend is then moved to the best place nearby."""
+"""The places that the search for lines tries, at a cost that grows with their square. Each bend is
+then moved to the best place nearby."""
 
-_CHOICE: Final = 8.0
+_SELECTION_GAIN: Final = 8.0
 """The variances of noise that a step gains on a noisy ramp, only because its place is chosen.
 
 The first step is not charged with it, so that a single weak step stays a step.
@@ -59,9 +60,10 @@ def _suddenness(values: Numbers, step: int, least_noise: float) -> float:
     values, least_variance = values / scale, (least_noise / scale) ** 2
     residuals = np.concatenate([part - part.mean() for part in np.split(values, [step])])
     variance = max(float(residuals.var()), least_variance, _ROUNDING * float(values.var()))
-    likeness = max(likeness_within(residuals, parts=2), 0.0)
+    correlation = max(correlation_within(residuals, parts=2), 0.0)
+    long_run_variance = variance * (1 + correlation) / (1 - correlation)
     gain = _around_curve(values, degree=2) - float(residuals @ residuals)
-    return gain / (variance * (1 + likeness) / (1 - likeness))
+    return gain / long_run_variance
 
 
 def _are_stairs(values: Numbers, steps: list[int]) -> bool:
@@ -73,13 +75,14 @@ def _are_stairs(values: Numbers, steps: list[int]) -> bool:
     corners, heights = [], []
     for step, (before, after) in zip(steps, pairwise(parts), strict=True):
         reach = min(len(before), len(after)) / 2
-        corners += [step - 0.5 - reach, step - 0.5 + reach]
+        centre = step - 0.5  # between the last value of one part and the first of the next
+        corners += [centre - reach, centre + reach]
         heights += [before.mean(), after.mean()]
     ramps = np.interp(np.arange(len(values)), corners, heights)
     around_ramps = float(np.sum((values - ramps) ** 2))
     around_levels = float(sum(len(part) * part.var() for part in parts))
-    by_choice = _CHOICE * (len(steps) - 1) * around_levels / len(values)
-    return around_ramps < around_levels + by_choice
+    by_selection = _SELECTION_GAIN * (len(steps) - 1) * around_levels / len(values)
+    return around_ramps < around_levels + by_selection
 
 
 def _find_bends(values: Numbers, least: int, strictness: float) -> list[int]:
@@ -124,7 +127,8 @@ class _Lines:
         """Return the sum of the squared deviations from the line between two bounds."""
         total, squares, products = (each[end] - each[begin] for each in self._sums)
         count, middle = 1.0 * (end - begin), (begin + end - 1) / 2
-        by_slope = (products - middle * total) ** 2 / (count * (count**2 - 1) / 12)
+        squares_of_places = count * (count**2 - 1) / 12  # of successive integers, around their mean
+        by_slope = (products - middle * total) ** 2 / squares_of_places
         return np.asarray(squares - total**2 / count - by_slope)
 
     def divide(self, least: int, penalty: float) -> list[int]:

@@ -14,8 +14,8 @@ from typing import Final
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 
-from foundation_lab.analytics.autocorrelation import likeness_within
-from foundation_lab.analytics.floats import Numbers, magnitude
+from foundation_lab.analytics.autocorrelation import correlation_within
+from foundation_lab.analytics.floats import RELATIVE_ROUNDING, Numbers, magnitude
 from foundation_lab.analytics.series.change_significance import Split
 
 _SIDE: Final = 4  # values on each side of a jump
@@ -23,6 +23,29 @@ _CERTAIN: Final = 10  # deviations of the noise from which a jump is a change in
 _BY_CHANCE: Final = 1.5  # standard errors up to which an autocorrelation is ignored
 _BLOCK: Final = 16  # the most ends of parts that the search examines at once
 _PRECISION: Final = 1e-5  # share of the deviation of a series that its running sums can resolve
+
+_SHORT_SPIKE: Final = 3
+"""Fewer successive values than this are a short spike."""
+
+_SHORT_SPIKE_LIMIT: Final = 3
+"""A short spike is cut off at this many upper quartiles of the distances from the running median.
+For normal noise, that is about 3.5 standard deviations, so ordinary values stay as they are."""
+
+_LONG_SPIKE_LIMIT: Final = 9
+"""The same for a longer spike, which is more likely to be a real level, and so is cut less."""
+
+_PRUNING_INTERVAL: Final = 4
+"""The search prunes its candidates after this many blocks, because pruning has a cost, too."""
+
+_QUIETER: Final = 4
+"""A part is searched again if its noise is this many times lower than that of the whole. With
+similar noise, the first search has already found its changes."""
+
+_LAGS_IN_SERIES: Final = 16
+"""The test for a drift compares values that are the length of the series over this apart."""
+
+_DRIFT_RATIO: Final = 2.8
+"""The limit between a random walk (2) and a ramp (4); it is about their geometric mean."""
 
 
 def without_spikes(values: Numbers, least: int) -> Numbers:
@@ -33,7 +56,10 @@ def without_spikes(values: Numbers, least: int) -> Numbers:
     """
     from scipy.ndimage import median_filter  # noqa: PLC0415 - scipy is slow to import
 
-    for length, factor in ((min(least, 3), 3), (least, 9)):
+    for length, factor in (
+        (min(least, _SHORT_SPIKE), _SHORT_SPIKE_LIMIT),
+        (least, _LONG_SPIKE_LIMIT),
+    ):
         level = median_filter(values, 2 * length - 1, mode="mirror")
         distances = np.abs(values - level)
         distances = distances[distances > 0]
@@ -60,21 +86,21 @@ def significant_changes(
     if not changes:
         return []
     jumps, certain = _jumps(levels), _CERTAIN * noise(levels)
-    fluctuates = _likeness(levels, changes) > _BY_CHANCE / math.sqrt(len(values))
+    fluctuates = _autocorrelation(levels, changes) > _BY_CHANCE / math.sqrt(len(values))
     fluctuates = fluctuates and not _drifts(levels)
-    likeness = 0.0
+    correlation = 0.0
 
     def score(begin: int, change: int, end: int) -> float:
         # A permutation test needs the same limits for all values, whatever their neighbours are.
         limited = values[begin:end].clip(levels[begin:end].min(), levels[begin:end].max())
         split = Split(limited, change - begin, strictness, len(values))
-        if jumps[change] > certain and (not fluctuates or split.keeps(jumps[change])):
+        if jumps[change] > certain and (not fluctuates or split.is_lasting(jumps[change])):
             return math.inf
-        return split.if_alike(likeness) if fluctuates else split.if_independent()
+        return split.if_autocorrelated(correlation) if fluctuates else split.if_independent()
 
     while changes:
         if fluctuates:  # each false change hides a part of the autocorrelation
-            likeness = max(likeness, _likeness(levels, changes))
+            correlation = max(correlation, _autocorrelation(levels, changes))
         kept = _kept([0, *changes, len(values)], score)
         if kept == changes:
             break
@@ -119,7 +145,7 @@ def best_division(values: Numbers, least: int, penalty: float) -> list[int]:
     begins = np.arange(0)
     for number, first in enumerate(range(least, count + 1, block)):
         ends = np.arange(first, min(first + block, count + 1))
-        if number % 4 == 0:  # the pruning of PELT
+        if number % _PRUNING_INTERVAL == 0:
             begins = begins[costs(begins, first - least) <= best[first - least]]
         begins = np.concatenate([begins, ends - least])
         found = costs(begins, ends[:, None])
@@ -155,10 +181,10 @@ def _proposed(values: Numbers, least: int, threshold: float, above: float = math
     """
     unit = magnitude(values)
     scaled = values / unit
-    if len(values) < 2 * least or np.ptp(scaled) <= 1e-14:  # a constant, except for rounding
+    if len(values) < 2 * least or np.ptp(scaled) <= RELATIVE_ROUNDING:
         return []
     deviation = max(noise(scaled), _PRECISION * float(scaled.std()))
-    if deviation * unit > above / 4:
+    if deviation * unit > above / _QUIETER:
         return []
     changes = best_division(scaled, least, threshold * deviation**2)
     for begin, end in pairwise([0, *changes, len(values)]):
@@ -167,11 +193,13 @@ def _proposed(values: Numbers, least: int, threshold: float, above: float = math
     return sorted(changes)
 
 
-def _likeness(values: Numbers, changes: list[int]) -> float:
+def _autocorrelation(values: Numbers, changes: list[int]) -> float:
     """Return the correlation of neighbouring values within the parts."""
     parts = [part / magnitude(part) for part in np.split(values, changes)]
-    parts = [(part - part.mean()) / part.std() for part in parts if np.ptp(part) > 1e-14]
-    return likeness_within(np.concatenate(parts), len(parts)) if parts else 0.0
+    parts = [
+        (part - part.mean()) / part.std() for part in parts if np.ptp(part) > RELATIVE_ROUNDING
+    ]
+    return correlation_within(np.concatenate(parts), len(parts)) if parts else 0.0
 
 
 def _drifts(values: Numbers) -> bool:
@@ -179,9 +207,9 @@ def _drifts(values: Numbers) -> bool:
 
     In twice the time, the squared distance of a random walk doubles, and that of a ramp quadruples.
     """
-    values, lag = values / magnitude(values), max(len(values) // 16, 1)
+    values, lag = values / magnitude(values), max(len(values) // _LAGS_IN_SERIES, 1)
     near, far = (((values[each:] - values[:-each]) ** 2).mean() for each in (lag, 2 * lag))
-    return bool(far > 2.8 * near)
+    return bool(far > _DRIFT_RATIO * near)
 
 
 def _kept(bounds: list[int], score: Callable[[int, int, int], float]) -> list[int]:

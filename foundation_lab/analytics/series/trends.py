@@ -24,6 +24,18 @@ from foundation_lab.analytics.wording import value_text
 _MIN_VALUES = 5  # four points in perfect order still have p = 2 / 4! = 0.083
 _MAX_PAIRED = 3_000  # Theil-Sen holds all pairs in memory: about 300 MB for 3 000 points
 
+_MAX_SCORE = 8
+"""The widest interval, in standard deviations. Beyond it, the confidence rounds to 1."""
+
+_SIGNIFICANT_SCORE = 1.96
+"""The usual limit for an autocorrelation, in standard errors; below it, none is assumed."""
+
+_MAX_CORRELATION = 0.9999
+"""The correction of the bias can lift an autocorrelation above 1, where its powers would grow."""
+
+_ROUNDING = 1e-9
+"""The squares of n ranks add up to about n³ / 12, so this share of n³ is only rounding."""
+
 
 @dataclass(frozen=True, slots=True)
 class Trend(Described):
@@ -230,8 +242,10 @@ def _tested(points: pl.DataFrame, confidence: float, about: About) -> Trend:
         sizes = np.diff(np.append(starts, count))
         times, values = (np.add.reduceat(each, starts) / sizes for each in (times, values))
         inflation = _inflation(values)
-    room = float(stats.norm.ppf((1 + confidence) / 2)) * np.sqrt(inflation)
-    slope = stats.theilslopes(values, times, alpha=1 - 2 * float(stats.norm.sf(min(room, 8))))
+    # The interval of the slope assumes independent values, so a higher level widens it.
+    widened = float(stats.norm.ppf((1 + confidence) / 2)) * np.sqrt(inflation)
+    level = 1 - 2 * float(stats.norm.sf(min(widened, _MAX_SCORE)))
+    slope = stats.theilslopes(values, times, alpha=level)
     rising: Literal["increasing", "decreasing"] = "increasing" if tau > 0 else "decreasing"
     return Trend(
         direction=rising if p_value < 1 - confidence else "none",
@@ -257,12 +271,12 @@ def _inflation(values: Numbers) -> float:
     places = np.arange(count) - (count - 1) / 2
     ranks = rankdata(values) - (count + 1) / 2
     ranks -= places * (places @ ranks) / (places @ places)
-    if float(ranks @ ranks) <= 1e-9 * count**3:  # a straight line
+    if float(ranks @ ranks) <= _ROUNDING * count**3:  # a straight line
         return 1.0
     known = autocorrelations(ranks)
-    if known[1] < 1.96 / np.sqrt(count):
+    if known[1] < _SIGNIFICANT_SCORE / np.sqrt(count):
         return 1.0
-    neighbours = min((float(known[1]) * count + 2) / (count - 4), 0.9999)
+    neighbours = min((float(known[1]) * count + 2) / (count - 4), _MAX_CORRELATION)
     lags = np.arange(count)
     weights = np.prod([np.maximum(1 - lags / (count - less), 0) for less in range(3)], axis=0)
     weights[0] = 1

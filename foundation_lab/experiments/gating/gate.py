@@ -40,6 +40,7 @@ _MOST_ERRORS: Final = 3
 """The different errors that are named."""
 
 _CONFIDENCE: Final = 0.95
+"""The conventional level, for the bound on the share of other seeds that may miss an objective."""
 
 
 @explains_options(sweep)

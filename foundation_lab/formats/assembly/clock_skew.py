@@ -14,10 +14,23 @@ import polars as pl
 from foundation_lab.recording.parents import enclosing_calls
 
 _MOST_SKEW: Final = 1.0
+"""The largest shift in seconds that is put down to clocks. Servers that synchronise their clocks
+differ by far less, so calls that are further apart ran one after the other."""
+
 _RESOLUTION: Final = 0.001
+"""The seconds by which a logged time may be off, because most logs have milliseconds."""
+
 _EXCEPTIONS: Final = 0.05
+"""The share of calls that need not fit, such as those that outlast a caller's timeout. The value is
+a convention."""
+
 _CORRELATED: Final = 0.9
+"""The correlation of durations that shows that one call contains another. Calls that merely share a
+load correlate, too, so the limit is high."""
+
 _FEWEST_REQUESTS: Final = 10
+"""Among fewer requests, some shift may fit by chance."""
+
 _MOST_CALLS: Final = 12
 """The calls of a request are compared in pairs, so larger requests are nested by times alone."""
 
@@ -81,19 +94,18 @@ def _nested_services(pairs: pl.DataFrame) -> pl.DataFrame:
     shift = (least.quantile(1 - _EXCEPTIONS / 2) + most.quantile(_EXCEPTIONS / 2)) / 2
     outside = pl.max_horizontal(least, -most)
     straddles = (outside > _RESOLUTION / 2) & (outside < duration - _RESOLUTION)
+    has_enough = pl.len() >= _FEWEST_REQUESTS
+    is_shorter = duration.mean() < pl.mean("duration_outer")
+    mostly_fits = _fits(pl.col("shift"), _RESOLUTION).mean() >= 1 - _EXCEPTIONS
+    often_straddles = straddles.mean() > _EXCEPTIONS
+    is_correlated = pl.corr("duration", "duration_outer").fill_nan(0) > _CORRELATED
     return (
         pairs.filter(pl.col("service") != pl.col("service_outer"))
         .with_columns(shift=shift.over(_PAIR))
         .group_by(_PAIR)
         .agg(
             pl.first("shift"),
-            is_nested=(pl.len() >= _FEWEST_REQUESTS)
-            & (duration.mean() < pl.mean("duration_outer"))
-            & (_fits(pl.col("shift"), _RESOLUTION).mean() >= 1 - _EXCEPTIONS)
-            & (
-                (straddles.mean() > _EXCEPTIONS)
-                | (pl.corr("duration", "duration_outer").fill_nan(0) > _CORRELATED)
-            ),
+            is_nested=has_enough & is_shorter & mostly_fits & (often_straddles | is_correlated),
         )
         .filter("is_nested", pl.col("shift").abs() <= _MOST_SKEW)
     )

@@ -55,8 +55,11 @@ _ZONE_STEP: Final = 1800 * SECOND
 """Nearly all time zones differ by multiples of half an hour."""
 
 _FEWEST_CHILDREN: Final = 5
+"""Fewer spans outside their parents may be single accidents, and get no warning."""
+
 _SHARE_OUTSIDE: Final = 0.2
-"""So many of the calls from one service to another; a single host of five with a wrong clock."""
+"""They must also be this share of the calls from one service to another. That is what one host in
+five with a wrong clock would cause."""
 
 _NEARLY_ALL: Final = 0.9
 """The share of children inside their parents that confirms another reading of the times."""

@@ -59,7 +59,11 @@ _OF_TRACEBACK: Final = re.compile(
 _DIRECTIVE: Final = re.compile(rb"\n(#\s?(\w+)[^\n]*)")
 """A line such as ``#Fields: date time``, which holds until the next one of its name."""
 
+_LONGEST_LAST_CHUNK: Final = 1.5
+"""The last chunk may be this many times as long as the others, so that no tiny one is left over."""
+
 _DAY: Final = 86_400 * 10**9
+"""A day in nanoseconds."""
 
 _SEARCHED: Final = 1 << 16
 """The bytes that are read at once in the search for a cut."""
@@ -181,7 +185,7 @@ def _ranges_of_documents(whole: Chunk) -> list[Chunk]:
     length = whole.identity.length
     step = max(int(length * MEMORY / whole.size.memory), 1)
     cuts = [0]
-    while cuts[-1] + 1.5 * step < length:
+    while cuts[-1] + _LONGEST_LAST_CHUNK * step < length:
         found = _next_cut(whole.file.path, BETWEEN_DOCUMENTS, cuts[-1] + step, step)
         if found is None:
             break
@@ -211,10 +215,12 @@ def _divided(parts: Iterator[bytes], most: int) -> Iterator[bytes]:
     for part in parts:
         waiting.append(part)
         length += len(part)
-        if length < 1.5 * most:
+        if length < _LONGEST_LAST_CHUNK * most:
             continue
         text = b"".join(waiting)
-        while len(text) >= 1.5 * most and (cut := _last_cut(text[:most]) or _last_cut(text)):
+        while len(text) >= _LONGEST_LAST_CHUNK * most and (
+            cut := _last_cut(text[:most]) or _last_cut(text)
+        ):
             yield text[:cut]
             text = text[cut:]
         waiting, length = [text], len(text)

@@ -13,10 +13,15 @@ from foundation_lab.tables.files import read_parts, unpacked_size
 HEAD: Final = 1 << 18
 """The bytes at the beginning of a file in which rows are counted."""
 
-_PER_SPAN, _PER_BYTE_OF_SPANS = 600, 1.2
-_PER_LINE, _PER_BYTE_OF_LINES = 300, 0.4
-"""Bytes of memory at the peak of an import. Measured: 1.2 kB for a span of 600 bytes, and 200 to
-360 bytes for a line of 55 to 700 bytes, of which only some fields are kept."""
+_PER_SPAN: Final = 600
+_PER_BYTE_OF_SPANS: Final = 1.2
+"""The bytes of memory at the peak of an import, for each span and for each byte of the file. A span
+of 600 bytes was measured at 1.2 kB."""
+
+_PER_LINE: Final = 300
+_PER_BYTE_OF_LINES: Final = 0.4
+"""The same for a log, of which only some fields are kept. Lines of 55 to 700 bytes were measured at
+200 to 360 bytes."""
 
 _PER_BYTE_OF_DOCUMENT: Final = 4
 """The same for other JSON: its text, the decoded values, and the rows."""

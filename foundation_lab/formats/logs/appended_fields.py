@@ -60,6 +60,9 @@ milliseconds."""
 _TIMEOUT: Final = 60
 """The seconds after which nginx and Apache give up by default, so few requests take longer."""
 
+_MOST_OVERDUE: Final = 0.25
+"""Long polls and downloads explain some answers after `_TIMEOUT`, but hardly this share of them."""
+
 _WAITED: Final = ("101", "408", "499", "504")
 """The statuses of WebSockets and of timeouts, which are long for a reason."""
 
@@ -343,7 +346,7 @@ def _seems_slow(field: _Field, rows: pl.DataFrame, lines: pl.Series) -> bool:
     statuses = rows["status"].to_list()
     answers = [(statuses[line], value) for line, value in field.values.items()]
     overdue = sum(value > _TIMEOUT for status, value in answers if status not in _WAITED)
-    if 4 * overdue >= len(answers):  # more than long polls and downloads explain
+    if overdue >= _MOST_OVERDUE * len(answers):
         return True
     successes = [value for status, value in answers if status[0] in "23"]
     if not successes:

@@ -36,10 +36,16 @@ _PATIENCE: Final = 150.0
 """The seconds for one answer; Prometheus gives up a query after two minutes."""
 
 _CONNECTING: Final = 10.0
+"""The seconds for opening a connection. A wrong address thus fails long before a slow query
+would."""
+
 _PAUSES: Final = (0.5, 1.0, 2.0, 4.0)
 """The seconds before each further attempt, unless the server names them."""
 
 _LONGEST_PAUSE: Final = 60.0
+"""The most seconds of a ``Retry-After`` that are obeyed, so that a command does not seem to
+hang."""
+
 _TRANSIENT: Final = (429, 502, 503, 504)
 _LONGEST_QUERY: Final = 4000
 """Longer parameters are sent as a form, because proxies limit the length of a URL."""

@@ -129,7 +129,7 @@ class Version3:
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
         self.services = connection.get("api/v3/services", _Services).services or []
-        tomorrow = round(now() + 86_400) * 10**6
+        tomorrow = round(now() + 86_400) * 10**6  # in microseconds
         self.is_early = not self._stream(Query("foundation-lab", tomorrow, tomorrow + 1, 1)).chunks
 
     def search(self, query: Query) -> Answer:

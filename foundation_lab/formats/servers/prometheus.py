@@ -42,7 +42,9 @@ _FAILS_OFTEN: Final = "an expression fails so often that steps near its failures
 
 _INVALID: Final = 400
 _CANNOT_EXECUTE: Final = 422
+
 _USUAL_INTERVAL: Final = 60.0
+"""The default of Prometheus's ``evaluation_interval``, in seconds."""
 
 
 class _Answer(msgspec.Struct, Generic[Data], rename="camel"):

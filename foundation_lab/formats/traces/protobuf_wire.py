@@ -17,6 +17,15 @@ _FOUR_BYTES: Final = 5
 _LONGEST_VARINT: Final = 10
 """The bytes of a number of 64 bits, at seven bits in each."""
 
+_DIGIT: Final = 0x7F
+"""The seven bits of a varint's byte that belong to its number."""
+
+_CONTINUES: Final = 0x80
+"""The eighth bit, which says that another byte follows."""
+
+_ENCODING_BITS: Final = 3
+"""The lowest bits of a tag, which name the encoding; the others are the number of the field."""
+
 CUT_SHORT: Final = "the protobuf is damaged or cut short"
 
 
@@ -24,8 +33,8 @@ def varint_at(data: bytes, offset: int) -> tuple[int, int]:
     """Return the number at an offset, and the offset after it."""
     number = 0
     for count, byte in enumerate(data[offset : offset + _LONGEST_VARINT]):
-        number |= (byte & 0x7F) << (7 * count)
-        if byte < 0x80:
+        number |= (byte & _DIGIT) << (7 * count)
+        if byte < _CONTINUES:
             return number, offset + count + 1
     raise ValueError(CUT_SHORT)
 
@@ -35,7 +44,7 @@ def fields_of(data: bytes) -> Iterator[tuple[int, int, Any]]:
     offset = 0
     while offset < len(data):
         tag, offset = varint_at(data, offset)
-        number, encoding = tag >> 3, tag & 7
+        number, encoding = divmod(tag, 2**_ENCODING_BITS)
         if encoding == _VARINT:
             value, offset = varint_at(data, offset)
             yield number, encoding, value
@@ -59,9 +68,9 @@ def encoded_field(number: int, value: int | bytes, encoding: int = WITH_LENGTH) 
     (b'\x08\xac\x02', b'\x12\x02no')
     """
     if isinstance(value, int):
-        return _as_varint(number << 3 | _VARINT) + _as_varint(value)
+        return _as_varint(number << _ENCODING_BITS | _VARINT) + _as_varint(value)
     length = _as_varint(len(value)) if encoding == WITH_LENGTH else b""
-    return _as_varint(number << 3 | encoding) + length + value
+    return _as_varint(number << _ENCODING_BITS | encoding) + length + value
 
 
 def with_valid_texts(message: bytes, descriptor: Any) -> bytes:
@@ -84,7 +93,7 @@ def with_valid_texts(message: bytes, descriptor: Any) -> bytes:
 
 def _as_varint(number: int) -> bytes:
     encoded = bytearray()
-    while number >= 0x80:
-        encoded.append(number & 0x7F | 0x80)
+    while number >= _CONTINUES:
+        encoded.append(number & _DIGIT | _CONTINUES)
         number >>= 7
     return bytes([*encoded, number])

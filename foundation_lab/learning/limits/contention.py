@@ -41,10 +41,12 @@ _LEAST_OF_DURATION: Final = 0.01
 """The share of the service's time that contention must explain; less changes no forecast."""
 
 _LEAST_OF_OWN_TIME: Final = 0.1
+"""Contention must also explain this share of the own time, because on a busy host even requests
+that sleep delay each other a little. At 0.2, the interpreter's lock is missed in one of two real
+recordings."""
+
 _BEYOND_DOUBT: Final = 8
-"""It must also explain this share of the own time, or show with this many standard errors. On a
-busy host, even requests that sleep delay each other a little. At a share of 0.2, the interpreter's
-lock is missed in one of two real recordings."""
+"""A smaller share is enough if the dependence shows with this many standard errors."""
 
 _SHORTEST: Final = 100_000
 """Nanoseconds that are added to own times, so that the noise in tiny ones does not dominate."""

@@ -53,9 +53,11 @@ _MIN_LOAD: Final = 1e-9
 # -- Hidden waits
 
 _IDLE_DEVIATIONS: Final = 10
+"""The numbers of hidden requests that are considered begin this many standard deviations below the
+number of workers. Lower numbers have nearly no chance."""
+
 _LONGEST_QUEUE: Final = 100
-"""The numbers of hidden requests that are considered reach from this many standard deviations below
-the workers to this many requests above them. The others have nearly no chance."""
+"""They end at this many requests above the number of workers, for the same reason."""
 
 _MAX_CHANCE: Final = 0.99
 """A hidden wait is never certain, or one quick request would rule out a number of workers."""

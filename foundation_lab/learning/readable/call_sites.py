@@ -31,9 +31,10 @@ _STANDARD_ERRORS: Final = 4
 """How clearly the means of two sites must differ; many pairs of them are compared."""
 
 _LEAST_RATIO: Final = 1.3
+"""Their means must differ by this factor, too, to be worth a further endpoint in the scenario."""
+
 _LEAST_OF_CALLER: Final = 0.02
-"""They must also differ by this factor and by this share of the caller's time, to be worth an
-endpoint."""
+"""They must also differ by this share of the caller's time, or the caller would not notice it."""
 
 
 class _Site(NamedTuple):

@@ -10,11 +10,16 @@ from foundation_lab.recording.traces.trees import Trees, or_null
 
 _SITE: Final = ("service", "kind", "route")
 
+_SPANS_PER_ORPHAN: Final = 3
+"""Spans without a parent have lost it if they are fewer than one in this many of their sort. If
+they are more, that sort of span probably also begins traces. The value is a convention."""
+
 
 def find_orphans(calls: pl.DataFrame) -> pl.Series:
     """Return which spans have no parent, although more than two in three of their sort have one."""
     is_root = pl.col("parent").is_null()
-    return calls.select(is_orphan=is_root & (3 * is_root.sum() < pl.len()).over(_SITE)).to_series()
+    are_roots_rare = (_SPANS_PER_ORPHAN * is_root.sum() < pl.len()).over(_SITE)
+    return calls.select(is_orphan=is_root & are_roots_rare).to_series()
 
 
 def list_fragments(calls: pl.DataFrame) -> pl.Series:

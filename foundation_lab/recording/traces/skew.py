@@ -26,13 +26,24 @@ _MOST_DRIFT: Final = 0.1
 _EXCEPTIONS: Final = 0.01
 """The share of calls that may break a limit, as after a step of a clock."""
 
-_SURELY: Final = 3
-"""The standard errors by which callers must last longer when their calls do, if they wait."""
+_STANDARD_ERRORS: Final = 3
+"""A caller waits for a call if it lasts longer whenever the call does. This correlation must be so
+many standard errors above 0, which is the usual three-sigma rule."""
 
-_MAX_CALLERS, _MAX_CALLS = 300, 12
-"""The order of calls is judged by so many spans of a host, and by so many calls of each."""
+_MAX_CALLERS: Final = 300
+"""The spans of each host from which the order of its calls is judged. The order is the same in most
+of them, so more would only cost time."""
+
+_MAX_CALLS: Final = 12
+"""The first calls of each such span that are examined. They are compared in pairs, so the cost
+grows with the square of this number."""
 
 _FEWEST_PAIRS: Final = 10
+"""Two calls that were seen together less often than this may follow each other by chance."""
+
+_CLOSER: Final = 2
+"""A call waits for another if its start follows the other's end this many times as closely as it
+follows the other's start. The value is a convention."""
 
 _LEAST, _MOST = pl.col("least"), pl.col("most")
 _IS_REMOTE: Final = pl.col("clock") != pl.col("outer_clock")
@@ -124,7 +135,9 @@ def _limit_offsets(links: pl.DataFrame) -> pl.DataFrame:
     # The end of a caller follows the end of a call that it waits for, and else only its start.
     duration = pl.col("time") - pl.col("start")
     after_start = duration - _LEAST
-    is_correlated = pl.corr(duration, after_start).fill_nan(0) * _LEAST.count().sqrt() > _SURELY
+    is_correlated = (
+        pl.corr(duration, after_start).fill_nan(0) * _LEAST.count().sqrt() > _STANDARD_ERRORS
+    )
     is_awaited = (least <= 0) | (is_correlated & (_LEAST.std() < after_start.std()))
     # If no offset fits nearly all calls, as with coarse clocks, the usual call must fit.
     varies = is_awaited & (least > most)
@@ -156,11 +169,12 @@ def _find_orders(links: pl.DataFrame) -> pl.DataFrame:
     # Calls that overlap only now and then say nothing about the clocks.
     largest = overlap.quantile(1 - _EXCEPTIONS, "linear")
     to_remove = pl.when(overlap.median() > 0).then(largest).otherwise(largest.clip(upper_bound=0))
+    follows = (pl.len() >= _FEWEST_PAIRS) & (_CLOSER * after_end < after_start)
     return (
         judged.join(judged, on=["parent", "outer_site"], suffix="_next")
         .filter(pl.col("pair") != pl.col("pair_next"))
         .group_by("pair", "pair_next", "outer_site", "site", "site_next", "repeat", "repeat_next")
-        .agg(overlap=to_remove, follows=(pl.len() >= _FEWEST_PAIRS) & (2 * after_end < after_start))
+        .agg(overlap=to_remove, follows=follows)
         .filter("follows")
         .select("pair", "pair_next", "overlap")
     )

@@ -36,15 +36,20 @@ from foundation_lab.reporting.palette import BLACK, BLUE, FAULT_COLOUR, GREY, RE
 from foundation_lab.reporting.units import count_text, number_text, share_text
 
 _MOST_WINDOWS: Final = 100
+"""The windows of a line, which are then still several pixels wide."""
+
 _IN_WINDOW: Final = 20
-"""The mean number of calls in a window; the median of fewer would be restless."""
+"""The mean number of calls in a window. The median of fewer would be too noisy to draw."""
 
 _LABEL_WIDTH: Final = 0.2
 """The share of the chart's width that a label may need."""
 
 _SHADE: Final = translucent(FAULT_COLOUR, 0.2)
 _HEIGHT: Final = 360
+
 _MOST_PERIODS: Final = 200
+"""The clearest periods that are shaded. More would merge, and make the figure slow to draw."""
+
 _PART: Final = "__part"
 
 

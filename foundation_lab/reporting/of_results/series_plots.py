@@ -67,8 +67,11 @@ _BAND_OPACITY: Final = 0.25
 _MOST_JOINED: Final = 30
 """Up to this many values are joined by a line, even if their times are irregular."""
 
-_MEDIANS, _IN_MEDIAN = 40, 10
-"""A cloud of dots shows its course by the medians of so many parts, with at least so many dots."""
+_MEDIANS: Final = 40
+"""A cloud of dots gets a line through the medians of this many parts, to show its course."""
+
+_IN_MEDIAN: Final = 10
+"""The dots that each part needs. With fewer, the line would be as noisy as the cloud."""
 
 
 def lines(rows: pl.DataFrame, about: About, columns: Sequence[str]) -> Chart:

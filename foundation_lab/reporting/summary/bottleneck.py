@@ -22,8 +22,12 @@ if TYPE_CHECKING:
 NEGLIGIBLE: Final = 0.05
 """A resource is not a bottleneck if requests spend less than this share of their hold waiting."""
 
-_LEAST_BACKLOG, _BACKLOG_SHARE = 10, 0.05
-"""So many requests, and such a share of all, are too many to leave out of the waits in silence."""
+_LEAST_BACKLOG: Final = 10
+"""A few requests wait at the end of any busy run; from this many on, they may be a backlog."""
+
+_BACKLOG_SHARE: Final = 0.05
+"""They must also be this share of all requests. The figures on waits leave them out, and that many
+could be all the requests beyond the true p95."""
 
 
 def finding(summary: Summary) -> tuple[str, bool]:

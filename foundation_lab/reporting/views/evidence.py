@@ -35,18 +35,26 @@ MOST_EVENTS = 500_000
 """The number of events above which the calls of a simulation are sampled."""
 
 SAMPLED_EVENTS = 250_000
+"""The events that a sample aims at. This is half of `MOST_EVENTS`, so that the smallest sample
+takes every second request."""
+
 LEAST_SAMPLE = 2_000
 """The smallest number of requests in a sample."""
 
-_MORE_FAILURES, _SLOWER = 0.01, 1.5
-"""A period is more than the end of a rise if its share of failures is higher by the first. So it is
-if its median is the second times what the rise has reached, or its tail so much longer."""
+_MORE_FAILURES = 0.01
+"""A steady rise of latency does not explain a period whose share of failures is higher by this much
+than at other times. One percent is also what a report accepts as usual."""
+
+_SLOWER = 1.5
+"""Nor does it explain a period whose median is this many times what the rise has reached, or whose
+ratio of p99 to p50 has grown by this factor. The value is a convention."""
 
 _MARGIN = 0.03
 """The share of a recording, at either end, that is too short to show normal times."""
 
 _MOST_CLIENTS = 3
-"""The clients whose trends are tested singly; each adds a chance of one in a thousand to err."""
+"""The busiest clients whose trends are tested singly. Each test adds a chance of one in a thousand
+of a false trend."""
 
 _COLUMNS = ("sequence", "time", "outcome", "error", "duration", "correlation_id")
 

@@ -28,7 +28,12 @@ WINDOWS: Final = 120
 _HEIGHTS: Final = 48
 """The heights that an area can have: one for each pixel of a panel."""
 
-_ROW_PIXELS, _OTHER_PIXELS = 60, 125
+_ROW_PIXELS: Final = 60
+"""The height of one resource in a picture."""
+
+_OTHER_PIXELS: Final = 125
+"""The height of everything else in that picture."""
+
 _LONGEST_NAME: Final = 60
 _TICKS: Final = 4
 _HEADINGS: Final = ("resource", "in use, or level", "waiting", "wait")

@@ -36,8 +36,12 @@ PLOTLY: Final = ("plotly.min.js", "plotly_figures.js")
 
 _SVG: Final = '<svg xmlns="http://www.w3.org/2000/svg" '
 _LONGEST_TEXT: Final = 10_000
-_OPENING_LINE, _OPENING_CHARACTERS = 26, 90
-"""The pixels and the characters of a line of an opening, in a picture."""
+
+_OPENING_LINE: Final = 26
+"""The height of a line of an opening in a picture, in pixels."""
+
+_OPENING_CHARACTERS: Final = 90
+"""The characters that fit into such a line."""
 
 
 class Opening(NamedTuple):

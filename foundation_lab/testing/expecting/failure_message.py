@@ -33,11 +33,17 @@ if TYPE_CHECKING:
     from foundation_lab.testing.expecting.expected_event import Wanted
     from foundation_lab.testing.expecting.run_until import Ending
 
-EXCERPT, EXCERPT_IN_FULL = 10, 100
-"""Number of last events in a failure message, short and complete."""
+EXCERPT = 10
+"""The last events that a failure message lists, so that it fits on a screen."""
 
-NEAREST, NEAREST_IN_FULL = 3, 20
-"""Number of near misses in a failure message, short and complete."""
+EXCERPT_IN_FULL = 100
+"""The same in a verbose run."""
+
+NEAREST = 3
+"""The near misses that a failure message lists."""
+
+NEAREST_IN_FULL = 20
+"""The same in a verbose run."""
 
 LOOKED_AT = 1000
 """Number of latest events of each name that are searched for near misses."""

@@ -20,7 +20,8 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
 
 DEPTH: Final = 5
-"""References from a process to its service: frame, function, closure, cell and bound method."""
+"""How many references are followed from a process to a service. The longest usual path has five:
+frame, function, closure, cell and bound method."""
 
 
 class Period:

@@ -1,7 +1,7 @@
 """Finds out that no event can have the expected value in a field.
 
 A declaration decides where there is one: the field's type, its closed set of values, or the names
-of the components. Otherwise only a slip of the pen is in doubt. A recorded value never is.
+of the components. Otherwise, only a likely typo is reported, and never a value that was recorded.
 """
 
 from __future__ import annotations
@@ -55,6 +55,9 @@ _OF_SERVICES: Final = frozenset({"service_id", "service", "pool_id", "child", "m
 
 _OF_AGENTS: Final = ("agent_id", "from", "to", "session_id")
 """The fields of the events of coordination that name an agent or a session."""
+
+_ROUNDING: Final = 1e-12
+"""Floats that differ by less than this share are the same number, computed in another order."""
 
 
 def why_no_match(wanted: Wanted, subject: Subject) -> str | None:
@@ -265,4 +268,4 @@ def _is_list_of_choices(value: Any, seen: list[Any]) -> bool:
 
 def _is_rounded(value: Any, other: float) -> bool:
     """Return whether two numbers differ only by rounding; long whole numbers may be ids."""
-    return not other.is_integer() and math.isclose(value, other, rel_tol=1e-12)
+    return not other.is_integer() and math.isclose(value, other, rel_tol=_ROUNDING)

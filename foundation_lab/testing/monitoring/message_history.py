@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab.testing.configuration import current
 
@@ -12,8 +12,11 @@ if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
     from foundation_lab.telemetry.record import Record
 
-MOST, MOST_IN_FULL = 20, 200
-"""Maximum number of messages, short and with ``pytest -vv``."""
+MOST: Final = 20
+"""The last messages that a failure lists, so that it fits on a screen."""
+
+MOST_IN_FULL: Final = 200
+"""The same with ``pytest -vv``."""
 
 
 def message_history(recording: Recording, events: Sequence[Record]) -> list[str]:

@@ -50,9 +50,12 @@ _NO_DURATION: Final = re.compile(
     r"(?i)byte|size|length|status|code|port|id$|user|connection|response$|level|line|version|count"
 )
 """The keys of other numbers."""
+
 _LONGEST_LINE: Final = 2000
+"""The characters of a line that are examined, which bounds the time that the patterns can take."""
+
 _LONGEST_VALUE: Final = 60
-"""The characters of a line that are examined, and those of a value that are shown."""
+"""The characters of a value that a message shows."""
 
 
 def show_fields(fields: Mapping[str, str | None], public: Container[str]) -> str:

@@ -23,8 +23,11 @@ now: Callable[[], float] = partial(CLOCKS["monotonic"])
 GRACE: Final = 0.1
 """The share of the budget by which a run, or the examination of a failure, may exceed its time."""
 
-SHORTEST_GRACE, LONGEST_GRACE = 2.0, 10.0
-"""The bounds of that allowance in seconds. A busy machine may pause a process for a second."""
+SHORTEST_GRACE: Final = 2.0
+"""The least such allowance in seconds, because a busy machine may pause a process for a second."""
+
+LONGEST_GRACE: Final = 10.0
+"""The most such allowance in seconds, so that a long budget is not exceeded by minutes."""
 
 _SENDS_SIGNALS: Final = frozenset({"kill", "killpg", "pthread_kill", "raise_signal"})
 

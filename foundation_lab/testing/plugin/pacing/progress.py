@@ -17,8 +17,11 @@ FIRST_PAUSE: Final = 2.0
 REFRESH: Final = 0.25
 """Seconds between two updates of the line in a terminal."""
 
-SHORTEST_PAUSE, LONGEST_PAUSE = 10.0, 60.0
-"""Seconds between two lines of a log. Some CI services end a job after ten silent minutes."""
+SHORTEST_PAUSE: Final = 10.0
+"""The least seconds between two lines of a log, so that they do not bury the results."""
+
+LONGEST_PAUSE: Final = 60.0
+"""The most seconds between two lines. Some CI services end a job after ten silent minutes."""
 
 PAUSE_GROWTH: Final = 0.25
 """Between these bounds, the pause is this share of the time so far."""

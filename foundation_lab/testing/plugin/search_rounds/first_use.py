@@ -47,8 +47,13 @@ SHARE_OF_RUNS: Final = 0.5
 RUNS_PER_SITUATION: Final = 10
 """The most runs for each situation of first use; they suffice for a second disturbance, too."""
 
-SHORTEST_PATIENCE, PATIENCE_FACTOR = 30.0, 10
-"""A fork is given up after these seconds, plus that multiple of the first round's duration."""
+SHORTEST_PATIENCE: Final = 30.0
+"""The seconds that a fork may always take before it is given up. It repeats the test's lazy
+imports, which can take many seconds on a busy machine."""
+
+PATIENCE_FACTOR: Final = 10
+"""It may also take this multiple of the first round's duration, because a traced and disturbed run
+is slower than a plain one."""
 
 SHORTEST_STALL: Final = 0.5
 """A fork whose threads all wait for each other is given up after these seconds, plus the first

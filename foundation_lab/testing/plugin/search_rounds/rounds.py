@@ -35,8 +35,12 @@ from foundation_lab.testing.searching.tracing import new_tracer
 from foundation_lab.testing.watchdog import STANDS_STILL
 
 ENDLESS_FACTOR: Final = 20
+"""A run counts as endless after this many times the steps of the plain run. Disturbances cause
+retries and polling, so the factor is generous."""
+
 ENDLESS_STEPS: Final = 50_000
-"""A run is endless after `ENDLESS_FACTOR` times the steps of the plain run, plus this many."""
+"""The steps that are allowed on top of that, so that a very short test has room for a retry,
+too."""
 
 MOST_STEPS: Final = 300_000
 """Steps of a plain run above which a test is not searched: each run would take seconds."""
