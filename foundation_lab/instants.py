@@ -21,10 +21,10 @@ PER_SECOND: Final = 1_000_000_000
 NEAR: Final = 1e-5
 """Upper bound of the tolerance in seconds, for a fast check."""
 
-_LEAST: Final = 0.25 / PER_SECOND
-_DRIFT: Final = 2.0**-37
-_MOST: Final = 1e-6
-_LAST_BITS: Final = 2.0**-51
+_LEAST: Final = 0.25 / PER_SECOND  # the tolerance at time 0, well below a step of the grid
+_DRIFT: Final = 2.0**-37  # its growth with the time: 7 ns per 1000 s
+_MOST: Final = 1e-6  # the limit of that growth
+_LAST_BITS: Final = 2.0**-51  # the rounding of the time itself, which no limit can remove
 
 
 def nanoseconds(time: float) -> int:

@@ -29,7 +29,7 @@ MOST_GRANTED: Final = 0.9
 _FEW: Final = 10
 """Fewer requests without a grant than this are normal: the last arrivals, or idle workers."""
 
-_FLATTERED: Final = ("mean_wait", "p95_wait", "max_wait", "mean_queue", "max_queue")
+_BIASED_BY_LOSSES: Final = ("mean_wait", "p95_wait", "max_wait", "mean_queue", "max_queue")
 """The figures that improve if requests give up or are never served."""
 
 _SHARE: Final = ".granted_share"
@@ -62,7 +62,7 @@ def resource_figures(recording: Recording) -> dict[str, Any]:
 def too_few_granted(metric: str, figures: Mapping[str, Any]) -> bool:
     """Return whether a metric is a wait or a queue at a resource that granted too few requests."""
     resource, _, figure = metric.rpartition(".")
-    return figure in _FLATTERED and _granted_share(resource, [figures]) < LEAST_GRANTED
+    return figure in _BIASED_BY_LOSSES and _granted_share(resource, [figures]) < LEAST_GRANTED
 
 
 def overload_cautions(settings: Mapping[str, Sequence[Mapping[str, Any]]]) -> list[str]:

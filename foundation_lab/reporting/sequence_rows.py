@@ -23,6 +23,9 @@ MOST_FOLDED: Final = 20_000
 LONGEST_EXCHANGE: Final = 40
 """The largest number of messages in an exchange that is folded."""
 
+_FEWEST_REPEATS: Final = 3
+"""An exchange is folded from this many occurrences on; two are easier to read in full."""
+
 _NEEDED: Final = ("from", "to", "kind", "sent", "arrived", "outcome", "reason", "body")
 _DOWN: Final = ["failed", "stopped"]
 
@@ -141,10 +144,10 @@ def _repetition(keys: list[int], at: int) -> tuple[int, int]:
     The order within an exchange may vary, as that of the answers to a broadcast does.
     """
     best, most_hidden = (1, 1), 0
-    for length in range(1, min(LONGEST_EXCHANGE, (len(keys) - at) // 3) + 1):
+    for length in range(1, min(LONGEST_EXCHANGE, (len(keys) - at) // _FEWEST_REPEATS) + 1):
         first, times = sorted(keys[at : at + length]), 1
         while sorted(keys[at + times * length : at + (times + 1) * length]) == first:
             times += 1
-        if times >= 3 and length * (times - 1) > most_hidden:
+        if times >= _FEWEST_REPEATS and length * (times - 1) > most_hidden:
             best, most_hidden = (length, times), length * (times - 1)
     return best

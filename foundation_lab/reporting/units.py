@@ -156,10 +156,10 @@ def nice_width(span: float, windows: int = 120) -> float:
     return next((step for step in steps if step >= least * (1 - 1e-9)), float(f"1e{power + 1}"))
 
 
-_TINY = 1e-3
-_FULL = 1000
-_MINUTE = 59.95
-_LEAST = 0.01
+_TINY = 1e-3  # a smaller number would begin with too many zeros
+_FULL = 1000  # from here on, a number is written without decimals
+_MINUTE = 59.95  # these seconds would be rounded to "60 s", so they are written as 1:00
+_LEAST = 0.01  # the smallest percentage that is written as a number
 
 
 def window_for(rows: int, span: float) -> float:

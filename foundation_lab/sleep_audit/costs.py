@@ -28,8 +28,8 @@ if TYPE_CHECKING:
 _SOME = Bounds(1.0, math.inf)
 _ANY_TIME = Bounds(0.0, math.inf)
 _AROUND_EACH_TEST = re.compile(r"(async)?(setup|teardown)(_method)?", re.IGNORECASE)
-_MAX_ROWS = 2_000
-_MAX_WRAPPERS = 8
+_MAX_ROWS = 2_000  # combinations of parameters that are evaluated one by one, to bound the time
+_MAX_WRAPPERS = 8  # nested wrappers of a sleep that are followed, likewise
 
 
 class Cost(NamedTuple):

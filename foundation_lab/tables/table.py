@@ -210,6 +210,11 @@ class Table:
         self.note(f"{found}, and was read as a value (leave it out if it is a total)")
 
 
+_VERY_FEW_VALUES = 4  # among these, one may equal the sum of the others whatever their digits
+_FEW_VALUES = 10  # among these, it may if the numbers are coarse
+_COARSE_DIGITS = 200  # the significant digits of a coarse number are below this
+
+
 def _sum_by_chance(numbers: pl.Series) -> bool:
     """Return whether the last number may equal the sum of the others without being their total.
 
@@ -219,4 +224,5 @@ def _sum_by_chance(numbers: pl.Series) -> bool:
     while (digits % 10 == 0).all() and digits[-1] > 0:
         digits = digits // 10
     doubles = math.isclose(numbers[-1], 2 * numbers[-2])
-    return len(numbers) <= 4 or doubles or (len(numbers) <= 10 and digits[-1] < 200)
+    are_few_and_coarse = len(numbers) <= _FEW_VALUES and digits[-1] < _COARSE_DIGITS
+    return len(numbers) <= _VERY_FEW_VALUES or doubles or are_few_and_coarse

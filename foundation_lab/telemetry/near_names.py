@@ -1,7 +1,7 @@
-"""Finds out that the name of an event that did not occur is probably a mistake.
+"""Notices when the name of an event that did not occur is probably a mistake.
 
-The user's code may emit any name, and a sound test or measure often asks for one that was never
-emitted. So a name without a class is in doubt only if it resembles a name that is known.
+The user's code may emit any name, and a correct test or measure often asks for one that was never
+emitted. So a name without a class is reported only if it resembles a name that is known.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ def _resembles(pattern: str, name: str) -> bool:
 
 
 def _like_ours(pattern: str, occurred: tuple[str, ...], offered: frozenset[str]) -> str | None:
-    """Return that a name looks like one of this package, unless the user's events begin alike."""
+    """Return a hint if a name resembles one of this package, and no user's event begins alike."""
     first, *_ = stem = pattern.strip("*.").split(".")
     if any(name.startswith(f"{first}.") for name in occurred):
         return None

@@ -50,6 +50,10 @@ _NEEDED = ("sequence", "parent", "start", "time", "kind", "service", "outcome", 
 TREE: Final = ("sequence", "parent", "kind", "service")
 """The columns that place a call in its trace."""
 
+_CLOCK_ERROR_PARTS: Final = 10
+"""A call that ends late by less than one part in this many of its duration may only have another
+clock. The value is a convention."""
+
 
 @explains_keywords
 def requests(calls: Frame) -> Frame:
@@ -391,7 +395,7 @@ def _steps_and_calls(
         start = max(inner["start"], call["start"])
         if end <= start:
             continue  # it took no time, or something else was waited for
-        is_late = inner["time"] - now > inner["duration"] / 10  # less may be an error of clocks
+        is_late = inner["time"] - now > inner["duration"] / _CLOCK_ERROR_PARTS
         if (
             is_late
             and (call["kind"], call["outcome"]) == ("server", "ok")

@@ -195,6 +195,6 @@ def _of_events(
     """Return trials, events, and the chance of an event that each request's route had before."""
     earlier = counts * (side == BEFORE)
     trials, events = np.bincount(stratum, earlier), np.bincount(stratum, earlier * happened)
-    overall = (events.sum() + 0.5) / (trials.sum() + 1)
+    overall = (events.sum() + 0.5) / (trials.sum() + 1)  # Jeffreys' prior, so it is never 0
     chance = (events + FEWEST * overall) / (trials + FEWEST)  # a rare route is like all others
     return counts, happened, counts * chance[stratum]

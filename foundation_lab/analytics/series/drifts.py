@@ -39,7 +39,7 @@ def replace_stairs(values: Numbers, steps: list[int], least: int, strictness: fl
     sudden = [
         step
         for begin, step, end in zip(bounds, steps, bounds[2:], strict=False)
-        if _suddenness(values[begin:end], step - begin, least_noise) > threshold
+        if _step_score(values[begin:end], step - begin, least_noise) > threshold
     ]
     changes = list(sudden)
     for begin, end in pairwise([0, *sudden, len(values)]):
@@ -54,7 +54,7 @@ def replace_stairs(values: Numbers, steps: list[int], least: int, strictness: fl
 # -- private ---------------------------------------------------------------------------------------
 
 
-def _suddenness(values: Numbers, step: int, least_noise: float) -> float:
+def _step_score(values: Numbers, step: int, least_noise: float) -> float:
     """Return how much better than a parabola a step fits, in long-run variances of the noise."""
     scale = magnitude(values)  # of this stretch: a huge value elsewhere would round it to 0
     values, least_variance = values / scale, (least_noise / scale) ** 2

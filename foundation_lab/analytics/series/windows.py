@@ -32,7 +32,9 @@ from foundation_lab.recording.call_roles import has_role
 from foundation_lab.recording.overview import warn_of_sample
 from foundation_lab.recording.work.kinds import KINDS, kind_of_rows
 
-_FAR = 100_000
+_FAR: Final = 100_000
+"""Windows begin at time 0, unless this many empty ones would lie before the first event, as they
+would with Unix timestamps."""
 
 _MOST_WINDOWS: Final = 120  # as in the charts of recordings
 _FEWEST_WINDOWS: Final = 20  # a correlation needs 10 pairs of windows at each lag

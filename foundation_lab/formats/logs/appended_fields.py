@@ -328,7 +328,7 @@ def _narrow(fields: list[_Field]) -> list[_Field]:
 
 
 def _describe_move(field: _Field, fields: list[_Field]) -> str | None:
-    """Return that the lines without the chosen field seem to have their duration elsewhere."""
+    """Return a remark that lines without the chosen field seem to have a duration elsewhere."""
     others = _narrow([each for each in fields if not each.values.keys() & field.values])
     if not others:
         return None

@@ -38,8 +38,8 @@ _SHARE_OF_TRACES: Final = 0.05
 _STANDARD_ERRORS: Final = 3.5
 """How clearly delays must rise with the requests present; a model has dozens of services."""
 
-_DOUBT: Final = 2
-"""The standard errors by which a count in the sample may be off."""
+_ERRORS_OF_A_COUNT: Final = 2
+"""The standard errors by which a count in the sample may be off; this is the usual 95 % range."""
 
 
 def has_delays(instances: Instances, traces: list[Request]) -> bool:
@@ -95,8 +95,9 @@ def _fewest_workers(visits: Visits, waits: Numbers, sample_rate: float) -> int:
     """Return the workers with which even a steady load, as low as it may be, waits no longer."""
     recorded = len(waits)
     period = visits.ends.max() - visits.starts.min()
-    rate = (recorded - _DOUBT * math.sqrt(recorded)) / sample_rate / period
+    rate = (recorded - _ERRORS_OF_A_COUNT * math.sqrt(recorded)) / sample_rate / period
     service_time = visits.durations.mean()
+    # The approximation of Allen and Cunneen scales the waits of an M/M/c queue by this factor.
     variability = (1 + visits.durations.var() / service_time**2) / 2
     workers: int = math.floor(rate * service_time) + 1
     while mean_waits(rate, service_time, workers) * variability > waits.mean():
@@ -119,4 +120,4 @@ def _count_workers(visits: Visits, waits: Numbers, sample_rate: float, fewest: i
     # The count is binomial, and renews itself with each time of service.
     observations = 1 + lengths.sum() / visits.durations.mean()
     variance = fewest * (1 - sample_rate) / sample_rate / observations
-    return round(counted) if counted > fewest + _DOUBT * math.sqrt(variance) else fewest
+    return round(counted) if counted > fewest + _ERRORS_OF_A_COUNT * math.sqrt(variance) else fewest

@@ -78,7 +78,7 @@ _EVIDENCE: Final = 0.5
 """The logarithm of the likelihood ratio from which waiting is taken out of own times. It is low,
 since the rival without a queue may fit own times of nearly any shape."""
 
-_STIFF: Final = 0.3
+_ROUGHNESS_PENALTY: Final = 0.3
 """The penalty on rough histograms of own times. It keeps long waits out of their tails."""
 
 _FLEXIBLE: Final = 0.003
@@ -225,7 +225,7 @@ class _Sample:
             mean=np.maximum(mean, 1)[self._state],
         )
 
-    def likelihood(self, waits: _Waits, stiffness: float = _STIFF) -> float:
+    def likelihood(self, waits: _Waits, stiffness: float = _ROUGHNESS_PENALTY) -> float:
         """Return the log-likelihood of the times to the first sign of life."""
         samples = [_split_rows(rows)[0] for rows in self._rows_by_endpoint]
         return sum(self._fit(rows, waits, stiffness).likelihood for rows in samples)
@@ -235,7 +235,7 @@ class _Sample:
         own: Numbers = (self._until_sign - waits.visible).astype(float)
         for of_endpoint in self._rows_by_endpoint:
             for rows in _split_rows(of_endpoint):
-                fit = self._fit(rows, waits, _STIFF)
+                fit = self._fit(rows, waits, _ROUGHNESS_PENALTY)
                 drawn = _draw_own_times(fit)
                 own[rows] = np.minimum(own[rows], drawn)
         return own

@@ -44,7 +44,7 @@ _MAX_BINS: Final = 500
 _INTERVALS: Final = 100
 """The number of counts that describe a changing load: a few lines in the scenario file."""
 
-_SURPRISE: Final = 12
+_LEAST_SQUARED_SCORE: Final = 12
 """The squared z-score from which a rate has changed. It is 3.5 standard deviations, not the usual
 2, because the best of many cuts is tested."""
 
@@ -214,11 +214,11 @@ def _find_changes(counts: Numbers) -> list[int]:
     expected = total * share
     variance = expected * (1 - share)
     observed = counts.cumsum()[:-1]
-    surprise = (observed - expected) ** 2 / variance
-    if surprise.max() < _SURPRISE:
+    squared_scores = (observed - expected) ** 2 / variance
+    if squared_scores.max() < _LEAST_SQUARED_SCORE:
         return []
 
-    cut = int(surprise.argmax()) + 1
+    cut = int(squared_scores.argmax()) + 1
     earlier = _find_changes(counts[:cut])
     later = [cut + each for each in _find_changes(counts[cut:])]
     return [*earlier, cut, *later]

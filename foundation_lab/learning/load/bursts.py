@@ -24,10 +24,10 @@ from foundation_lab.learning.load.arrivals import estimate_rates
 from foundation_lab.recording.traces.requests import NANO, Request
 
 _MAX_INTERVALS: Final = 500
-"""Limits the length of each workload's counts in the scenario file."""
+"""The most intervals of a workload. The scenario file lists a count for each of them."""
 
 _RECORDED_PER_INTERVAL: Final = 2
-"""A shorter interval would often have no recorded wait."""
+"""The recorded requests in an interval, on average. A shorter one would often have no wait."""
 
 _MAX_REQUESTS: Final = 250_000
 """With more real requests, an interval holds over 500, and its count shows no burst."""

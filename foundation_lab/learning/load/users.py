@@ -29,7 +29,7 @@ time. Five real recordings of closed loops had 3.5 to 6.3. Those of open arrival
 unless their spans began after a queue."""
 
 _FEWEST_REQUESTS: Final = 50
-"""Fewer requests do not make that statistic nearly normal."""
+"""With fewer requests, the statistic of that test is too far from a normal distribution."""
 
 _RAMP: Final = 0.1
 """The share of the first requests that a second test leaves out. Load tests often start their users

@@ -37,6 +37,7 @@ MAX_SPANS: Final = 1_000_000
 """Of more spans, only those of the busiest period are used."""
 
 _MAX_NAME: Final = 35
+"""The characters of a generated name, so that the lines of a scenario stay readable."""
 
 
 class Request(msgspec.Struct, eq=False, gc=False):

@@ -27,8 +27,8 @@ _EXCEPTIONS: Final = 0.01
 """The share of calls that may break a limit, as after a step of a clock."""
 
 _STANDARD_ERRORS: Final = 3
-"""A caller waits for a call if it lasts longer whenever the call does. This correlation must be so
-many standard errors above 0, which is the usual three-sigma rule."""
+"""A caller waits for a call if it lasts longer whenever the call does. This correlation must be
+this many standard errors above 0, which is the usual three-sigma rule."""
 
 _MAX_CALLERS: Final = 300
 """The spans of each host from which the order of its calls is judged. The order is the same in most

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from foundation_lab.analytics.series.drift import Drift
 
 LISTED: Final = 3
-"""The number of names or findings that one sentence lists."""
+"""The names or findings that one sentence lists. It only counts the others, and so stays short."""
 
 Line: TypeAlias = tuple[str, str]
 """A heading and its text."""

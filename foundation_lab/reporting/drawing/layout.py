@@ -23,7 +23,7 @@ _MARGIN: Final = 10
 """The pixels between two neighbours in a layer."""
 
 _STEEPEST: Final = 20
-"""A layer is at most so many gaps broad, or the lines within the gaps would merge."""
+"""A layer is at most this many gaps broad, or the lines within the gaps would merge."""
 
 
 class Room(NamedTuple):

@@ -43,8 +43,16 @@ _NEAR: Final = 0.005
 """The share of a panel's height that is about the width of a line."""
 
 _MOSTLY: Final = 0.75
+"""A line is hidden by another if this share of its points is that near to it."""
+
 _EQUAL_STEPS: Final = 0.75
 """The share of equal steps in time from which a series counts as sampled at a fixed interval."""
+
+_STEP_TOLERANCE: Final = 0.1
+"""The share by which such steps may differ, because a scraper's timer is not exact."""
+
+_MISSED_SAMPLE: Final = 1.5
+"""In such a series, a step of this many intervals is nearer to two, so a sample is missing."""
 
 _PAUSE: Final = 5
 """A pause is this many times the 90th percentile of the steps; 1 random arrival in 10⁵ has one."""
@@ -133,7 +141,7 @@ def add_line(canvas: Canvas, line: Line) -> None:
     steps = np.diff(x).astype(np.float64)
     if (steps > 0).any():
         usual, long = np.quantile(steps[steps > 0], [0.5, 0.9], method="lower")
-        longest = 1.5 * usual if has_fixed_interval(x) else _PAUSE * long
+        longest = _MISSED_SAMPLE * usual if has_fixed_interval(x) else _PAUSE * long
         pauses = 1 + np.flatnonzero(steps > longest)
         x, y = np.insert(x, pauses, x[pauses]), np.insert(y, pauses, np.nan)
     canvas.add(replace(line, x=x, y=y))
@@ -182,7 +190,8 @@ def has_fixed_interval(times: Numbers) -> bool:
     if not len(steps):
         return True
     usual = np.median(steps)
-    return bool(usual > 0 and np.isclose(steps, usual, rtol=0.1, atol=0).mean() >= _EQUAL_STEPS)
+    is_usual = np.isclose(steps, usual, rtol=_STEP_TOLERANCE, atol=0)
+    return bool(usual > 0 and is_usual.mean() >= _EQUAL_STEPS)
 
 
 def floats(column: pl.Series) -> Numbers:

@@ -32,14 +32,14 @@ from foundation_lab.reporting.impact.account import Faults, faults_of
 from foundation_lab.reporting.views.examples import EXAMPLES, Example, chosen, examples, windows_of
 
 MOST_EVENTS = 500_000
-"""The number of events above which the calls of a simulation are sampled."""
+"""Above this many events, the calls of a simulation are sampled, which bounds a report's memory."""
 
 SAMPLED_EVENTS = 250_000
 """The events that a sample aims at. This is half of `MOST_EVENTS`, so that the smallest sample
 takes every second request."""
 
 LEAST_SAMPLE = 2_000
-"""The smallest number of requests in a sample."""
+"""The fewest requests in a sample. About 20 of them then lie beyond the p99."""
 
 _MORE_FAILURES = 0.01
 """A steady rise of latency does not explain a period whose share of failures is higher by this much

@@ -32,7 +32,13 @@ _KEYS: Final = {
 }
 
 # Heights in a picture, in pixels, which follow from ``view.css``; a longer list scrolls.
-_STRIP_HEIGHT, _HEADING_HEIGHT, _ROW_HEIGHT, _LIST_HEIGHT = 90, 55, 44, 250
+_STRIP_HEIGHT: Final = 90
+_HEADING_HEIGHT: Final = 55
+_ROW_HEIGHT: Final = 44
+_LIST_HEIGHT: Final = 250
+
+_FEWEST_UNITS: Final = 3
+"""A length is rounded to hours or minutes from this many on, which changes it by under a sixth."""
 
 
 def timeline(evidence: Evidence, clock: Clock, *, has_strip: bool = False) -> View | None:
@@ -94,7 +100,7 @@ def _row(change: Row, windows: Windows, cells: list[str]) -> str:
 
 def _round_length(seconds: float) -> float:
     """Return whole hours or minutes if there are at least three."""
-    unit = next((each for each in (3_600, 60) if seconds >= 3 * each), None)
+    unit = next((each for each in (3_600, 60) if seconds >= _FEWEST_UNITS * each), None)
     return seconds if unit is None else unit * round(seconds / unit)
 
 

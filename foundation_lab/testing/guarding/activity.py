@@ -36,7 +36,7 @@ class Period:
         self._under_way = {id(each) for each in sim._living if each._target is not STARTING}
 
     def why_elsewhere(self) -> str | None:
-        """Return that the simulation was never used, while another one was."""
+        """Return a reason if the watched simulation was never used, while another one was."""
         sim = self._sim
         is_unused = not sim._runs or not (sim.telemetry.sequence or self._had_work)
         if not (is_unused and sim._was_left) or self._has_events or sim.peek() < math.inf:
@@ -48,7 +48,7 @@ class Period:
         )
 
     def why_idle(self, *, only_new_work: bool = False) -> str | None:
-        """Return that the simulation did not run, for a check that does not run it itself.
+        """Return a reason if the simulation did not run during a check that does not run it.
 
         With `only_new_work`, work that was scheduled before the period does not count.
         """
@@ -67,7 +67,7 @@ class Period:
         return self.why_elsewhere()
 
     def why_too_short(self) -> str | None:
-        """Return that no time has passed, although the work of the test was still to come."""
+        """Return a reason if no time has passed, although the test's work was still to come."""
         sim = self._sim
         if sim.now != self._began[1] or sim.peek() == math.inf:
             return None
@@ -89,7 +89,7 @@ class Period:
 
 
 def why_too_early(recording: Recording) -> str | None:
-    """Return that a recording was taken before its simulation ran."""
+    """Return a reason if a recording was taken before its simulation ran."""
     if recording.facts.until != 0 or not INTRODUCTIONS.issuperset(recording.counts):
         return None
     return "the recording ends before anything happened. Take it after the simulation has run"

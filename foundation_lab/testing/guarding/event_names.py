@@ -31,7 +31,7 @@ def why_no_event(wanted: Wanted, subject: Subject) -> str | None:
 
 
 def why_no_session(subject: Subject) -> str | None:
-    """Return that a session of agents was made, but that none has started."""
+    """Return a reason if a session of agents was made, but none has started."""
     if subject.forgotten_session is None:
         return None
     return (
@@ -41,7 +41,10 @@ def why_no_session(subject: Subject) -> str | None:
 
 
 def _why_no_emitter(declared: list[str], subject: Subject) -> str | None:
-    """Return that no component emits these events; a run without components is the user's code."""
+    """Return a reason if no component can emit these events.
+
+    A run without any component consists of the user's own code, which may emit anything.
+    """
     families = set(map(family_of, declared))
     if not (
         subject.parts or subject.is_imported or subject.is_empty_recording

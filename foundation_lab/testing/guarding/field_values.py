@@ -119,7 +119,7 @@ class _Expected:
         return self._unknown(event)
 
     def _unknown(self, event: str) -> str | None:
-        """Return that the field names an exception or a component, and there is no such thing."""
+        """Return a reason if the value names an exception or a component that does not exist."""
         is_of_a_protocol = catalogue[event].__module__.startswith("foundation_lab.agents.")
         family = "agent" if is_of_a_protocol else family_of(event)
         if not isinstance(self._value, str) or family is None:
@@ -154,7 +154,7 @@ class _Expected:
         return f"{reason}; give its name, {name!r}" if is_named else reason
 
     def _outside(self, field: Field) -> str | None:
-        """Return that the value fits none of a closed set."""
+        """Return a reason if the value fits none of the field's declared values."""
         values = list(field.values)
         if field.values == OUTCOMES:  # the user's errors may define further ones
             values = list(dict.fromkeys(values + [cls.outcome for cls in subclasses(ServiceError)]))
@@ -179,7 +179,7 @@ class _Expected:
         return f"{self._name} names an exception class, and none is called {self._value!r}; {hint}"
 
     def _unknown_name(self, family: str) -> str | None:
-        """Return that the value names no service or agent that emits events of a family."""
+        """Return a reason if the value names no service or agent that emits a family's events."""
         subject, value = self._subject, self._value
         if family == "agent":
             is_name = self._name in {"agent_id", "peer", "buyer", "contractor", "writer"}
@@ -224,7 +224,7 @@ class _Expected:
         return f"these events have no field {self._name!r}; did you mean {alike!r}?"
 
     def _unlike(self, seen: list[Any]) -> str | None:
-        """Return that the value has another type than all recorded ones, or nearly equals one."""
+        """Return a reason if the value is a near miss of a recorded one, or has another type."""
         value, seen = self._value, [each for each in seen if each is not None]
         # An event without a class may have been emitted with an object; the recording has its text.
         is_comparable = isinstance(value, str | Real) or not all(isinstance(e, str) for e in seen)

@@ -111,7 +111,7 @@ class Machine:
         return () if self.why or self._hits else self._property.wanted
 
     def why_too_short(self, end: float) -> str | None:  # noqa: ARG002
-        """Return that a run until `end` is too short for a violation, if that is so."""
+        """Return a reason if a run until `end` is too short for a violation."""
         return None
 
     # -- for subclasses ------------------------------------------------------------------------
@@ -242,7 +242,7 @@ class LeadsTo(Machine):
         return self._property.wanted[1:] if self._is_all_open else super().absent()
 
     def why_too_short(self, end: float) -> str | None:
-        """Return that no answer came, and that the whole run is shorter than the time limit."""
+        """Return a reason if no answer came, and the whole run is shorter than the time limit."""
         if not self._is_all_open or passed(self._start + self._within, end):
             return None
         return f"nothing followed, but it watched for only {end - self._start:.9g} s"
