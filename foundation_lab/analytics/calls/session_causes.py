@@ -11,7 +11,8 @@ from foundation_lab.analytics.wording import count_text, duration_text
 from foundation_lab.errors import UnknownName
 from foundation_lab.instants import passed
 from foundation_lab.recording.sessions.guessed_in_old_recordings import NO_RESULT
-from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, noun_for, sessions_of
+from foundation_lab.recording.sessions.table import TOO_LATE, later_ends, sessions_of
+from foundation_lab.recording.sessions.words import ending_text, noun_for
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.telemetry import events
 
@@ -27,21 +28,6 @@ ABSENT: Final = ("failed", "stopped", "paused", "suspended", "unregistered")
 _MOST_NAMED: Final = 8
 """The messages or agents that one sentence names; the others are counted."""
 
-_ENDINGS: Final = {
-    "timeout": "timed out",
-    "cancelled": "got cancelled",
-    "no_majority": "found no majority",
-    "aborted": "aborted",
-    "agent_lost": "lost an agent",
-    "reserve_missed": "missed the reserve",
-    "no_bids": "had no bid by the deadline",
-    "all_refused": "got only refusals",
-    "no_leader": "ended without a leader",
-    "no_quorum": "found no quorum",
-    "died_out": "died out",
-    "suspected": "ended in a suspicion",
-    NO_RESULT: "had no result",
-}
 _HEADINGS: Final = {
     "lost": "Lost",
     "late": "Too late",
@@ -148,11 +134,6 @@ def explain(recording: Recording, session: Row) -> Explanation:
     outcome = _outcome(recording, session, count) + _contradictions(recording, session)
     other_losses = _other_losses(every, session, [*invited, leader])
     return Explanation(session, messages, without_secrets(outcome), obstacles, other_losses)
-
-
-def ending_text(error: str | None) -> str:
-    """Return how a session ended, such as ``timed out``."""
-    return "completed" if error is None else _ENDINGS.get(error, f"failed with {error}")
 
 
 def absences(recording: Recording) -> pl.DataFrame:

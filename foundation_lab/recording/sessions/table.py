@@ -15,7 +15,7 @@ from foundation_lab.recording.sessions import guessed_in_old_recordings as guess
 from foundation_lab.telemetry.events import coordination
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Mapping
 
     from foundation_lab.recording.recording import Recording
 
@@ -42,17 +42,6 @@ NO_PROTOCOL: Final = "(unknown)"
 
 TOO_LATE: Final = "session_over"
 """The reason for which a message is dropped after the end of its session."""
-
-_NOUNS: Final = {
-    "majority_vote": "vote",
-    "auction": "auction",
-    "election": "election",
-    "two_phase_commit": "transaction",
-    "gossip": "rumour",
-    "contract_net": "tender",
-    "fenced_lease": "lease request",
-    "failure_detector": "heartbeat check",
-}
 
 _ENDS: Final = (
     coordination.Completed,
@@ -173,16 +162,6 @@ def later_ends(recording: Recording) -> pl.DataFrame:
 def are_sessions(rows: pl.DataFrame) -> bool:
     """Return whether a frame has rows of `Recording.sessions`."""
     return {"session_id", "protocol", "outcome", "sequence"} <= set(rows.columns)
-
-
-def noun_for(protocols: Iterable[str]) -> str:
-    """Return the word for the sessions of some protocols.
-
-    >>> noun_for(["majority_vote"]), noun_for(["majority_vote", "auction"])
-    ('vote', 'session')
-    """
-    nouns = {_NOUNS.get(protocol, "session") for protocol in protocols}
-    return nouns.pop() if len(nouns) == 1 else "session"
 
 
 # -- Private ---------------------------------------------------------------------------------------

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple
 
-from foundation_lab.recording.sessions.table import noun_for
+from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.recording.work import kinds, own_events
 from foundation_lab.telemetry.event import catalogue
 from foundation_lab.telemetry.events import coordination, model, queue

@@ -18,7 +18,8 @@ from foundation_lab.errors import UnknownName
 from foundation_lab.recording.call_roles import call_parts, has_role
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.dataframes import with_facts_of
-from foundation_lab.recording.sessions.table import are_sessions, noun_for, sessions_of
+from foundation_lab.recording.sessions.table import are_sessions, sessions_of
+from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.recording.work import own_events, rows, traced_messages
 from foundation_lab.telemetry.events import coordination, model, queue, request, simpy
 

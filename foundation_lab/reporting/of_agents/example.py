@@ -10,7 +10,7 @@ import msgspec
 from foundation_lab.analytics.calls.session_causes import Explanation
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.guessed_in_old_recordings import NO_RESULT
-from foundation_lab.recording.sessions.table import noun_for
+from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.reporting.figures.reading import from_plotly
 from foundation_lab.reporting.of_agents.findings import role_of, telling_session

@@ -10,11 +10,11 @@ import polars as pl
 from foundation_lab.analytics.calls.session_causes import (
     Explanation,
     absences,
-    ending_text,
     explain,
 )
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.sessions.table import later_ends, noun_for, open_sessions, sessions_of
+from foundation_lab.recording.sessions.table import later_ends, open_sessions, sessions_of
+from foundation_lab.recording.sessions.words import ending_text, noun_for
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.work.kinds import OVERDUE
 from foundation_lab.reporting.of_agents import idle_agents

@@ -10,7 +10,8 @@ import polars as pl
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.recording.calls import OUTCOMES
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.sessions.table import TOO_LATE, noun_for
+from foundation_lab.recording.sessions.table import TOO_LATE
+from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.marks import Bars, Dash, Line, Marker, Points
