@@ -16,6 +16,18 @@ WINDOWS_TESTS = tests/test_readme.py tests/test_installation.py tests/cli tests/
 # Wine makes files and processes slow, and on Windows a test that times out ends the whole run.
 WINDOWS_PYTEST = .ci/windows -m pytest -q -m 'not special' --timeout 360
 
+# What `make check-service NAME=...` and its siblings run: the new part's own tests and doctests, and
+# the tests that try every part of its kind. Of costly grids, they run only the new part's cases.
+PART = $(or $(NAME),$(error give the name of the new module, as in: make $@ NAME=hedge))
+PART_PYTEST = $(BIN)pytest -q --tb=short -k '$(PART) or not (grid or test_every_input or test_pandas)' \
+              $(wildcard foundation_lab/$(1)/$(PART).py foundation_lab/$(1)/*/$(PART).py) \
+              $(wildcard tests/$(1)/test_$(PART).py tests/$(1)/*/test_$(PART).py) \
+              tests/test_architecture.py::test_folders_have_few_modules_side_by_side \
+              tests/test_docs.py tests/test_public_names.py
+SIMULATED_PART_TESTS = tests/test_argument_forms.py tests/test_event_coverage.py tests/telemetry/test_taxonomy.py \
+                       tests/units/test_comparisons_of_times.py tests/scenario/test_lengths_of_time.py \
+                       tests/scenario/test_model.py tests/scenario/random_scenarios
+
 ACTIONLINT = $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/foundation_lab/actionlint
 
 # The workers of the two longest jobs of CI.
@@ -25,7 +37,7 @@ WORKERS ?= auto
 .PHONY: help setup core run check static format format-check lint types contracts sleeps test test-special \
         test-manual test-downloads test-newer test-internals test-windows test-windows-short workflows \
         search coverage coverage-report floors latest bench docs manual outputs gallery \
-        notebooks notebook-pages schema constraints clean
+        check-service check-analysis check-protocol notebooks notebook-pages schema constraints clean
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -42,6 +54,19 @@ run:  ## run the first scenario
 	$(BIN)foundation-lab run scenarios/first_run.yaml
 
 check: static coverage search  ## all checks: format, lint, types, contracts, tests with coverage, races
+
+check-service: schema manual  ## the tests that concern a new service: make check-service NAME=hedge
+	$(call PART_PYTEST,services) $(SIMULATED_PART_TESTS) tests/analytics/investigation/test_every_service.py \
+	    tests/scenario/test_build.py tests/scenario/services/test_services.py tests/units/test_units_of_time.py \
+	    tests/test_laws_at_events.py::test_invariants_hold_at_every_event_of_a_family \
+	    tests/test_project.py::test_every_service_error_is_exported_at_the_top_level
+
+check-analysis: manual  ## the same for an analysis: make check-analysis NAME=percentiles
+	$(call PART_PYTEST,analytics) tests/analytics/test_every_input.py tests/analytics/test_pandas.py \
+	    tests/analytics/test_subjects.py
+
+check-protocol: schema manual  ## the same for a protocol: make check-protocol NAME=auction
+	$(call PART_PYTEST,agents) $(SIMULATED_PART_TESTS) tests/reporting/of_agents/test_total_failure.py
 
 static: format-check lint types contracts sleeps  ## the checks that run no code
 

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import sys
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import simpy
@@ -14,7 +16,6 @@ from foundation_lab.services import (
     AIMDLimit,
     Autoscaler,
     Backend,
-    Bulkhead,
     Cache,
     Child,
     CircuitBreaker,
@@ -47,11 +48,12 @@ from foundation_lab.services import (
 )
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.simulation.queues.shedding import DeadlineAware
-from foundation_lab.telemetry import events
+from foundation_lab.telemetry import Event, events
 from foundation_lab.workloads.arrivals import timestamps
 from foundation_lab.workloads.closed_loop import ClosedLoop
 from foundation_lab.workloads.sessions import Sessions
 from foundation_lab.workloads.workload import PacedUsers, request
+from tests.plain_arguments import WRAPPERS, plain_arguments
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -96,12 +98,6 @@ def circuit_breaker(sim: Simulation) -> None:
     only.metrics_only()
     client(sim, lambda: only.call(lambda: sim.sleep(2)))
     client(sim, lambda: only.call(fail))
-
-
-def bulkhead(sim: Simulation) -> None:
-    one = Bulkhead(sim, "one", max_concurrent=1)
-    for _ in range(2):
-        client(sim, lambda: one.call(lambda: sim.sleep(1)))
 
 
 def timeout(sim: Simulation) -> None:
@@ -357,12 +353,33 @@ def telemetry(sim: Simulation) -> None:
     Service(sim, "one")
 
 
+def plain_scene(wrapper: type[Any], sim: Simulation) -> None:
+    """Send a wrapper a success, a failure, a crowd of slow calls, and a call while it is down."""
+    advice = f"write a scene for its events, and add it to SCENES in {__file__}"
+    arguments = plain_arguments(wrapper, after=2, otherwise=advice, seconds=1)
+    call_while_down(sim, wrapper(sim, "down", **arguments))
+    one = wrapper(sim, "one", **arguments)
+    for function in (lambda: 1, fail, cancel, *[lambda: sim.sleep(2)] * 6):
+        client(sim, partial(one.call, function))
+
+
+def events_of(service: type[Service]) -> set[type[Event]]:
+    """Return the event classes that are attributes of a service."""
+    attributes = (getattr(service, name) for name in dir(service))
+    return {each for each in attributes if isinstance(each, type) and issubclass(each, Event)}
+
+
+def families_of(service: type[Service]) -> set[ModuleType]:
+    """Return the modules of the events that a service has in addition to those of all services."""
+    return {sys.modules[each.__module__] for each in events_of(service)} - {events.service}
+
+
 SCENES: dict[ModuleType, Callable[[Simulation], None]] = {
+    **{family: partial(plain_scene, each) for each in WRAPPERS for family in families_of(each)},
     events.adaptive_limit: adaptive_limit,
     events.async_operation: asynchronous,
     events.autoscaler: autoscaler,
     events.backend: backend,
-    events.bulkhead: bulkhead,
     events.cache: cache,
     events.circuit_breaker: circuit_breaker,
     events.client_rate: client_rate,

@@ -93,7 +93,8 @@ def test_folders_have_few_modules_side_by_side() -> None:
     catalogues = {ROOT / PACKAGE / "telemetry" / "events", ROOT / PACKAGE / "services"}
     folders = {path.parent for path in (ROOT / PACKAGE).rglob("__init__.py")} - catalogues
     sizes = {str(folder): len(list(folder.glob("[!_]*.py"))) for folder in folders}
-    assert {folder: size for folder, size in sizes.items() if size > 16} == {}
+    crowded = {folder: size for folder, size in sizes.items() if size > 16}
+    assert crowded == {}, "move the modules of one subject to a folder of their own"
 
 
 def test_module_names_are_specific() -> None:

@@ -7,64 +7,20 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from foundation_lab.agents.protocols import (
-    auction,
-    contract_net,
-    election,
-    failure_detector,
-    fenced_lease,
-    gossip,
-    two_phase_commit,
-)
-from foundation_lab.services import (
-    AdaptiveLimiter,
-    Autoscaler,
-    Backend,
-    Broker,
-    Bulkhead,
-    Cache,
-    CircuitBreaker,
-    ClientRateLimiter,
-    ConnectionManager,
-    Consumer,
-    EventLoop,
-    Fallback,
-    HealthMonitor,
-    Hedge,
-    LoadBalancer,
-    LoadShedder,
-    NetworkLink,
-    OutlierDetector,
-    Queue,
-    RateLimiter,
-    ReplicaSet,
-    ResourceManager,
-    Retry,
-    Server,
-    Service,
-    Supervisor,
-    Timeout,
-)
+import foundation_lab
+from foundation_lab.agents import protocols
+from foundation_lab.services import Broker, Consumer, Service
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events, fields_of
 from foundation_lab.telemetry.event import Event, catalogue
-from tests.event_scenes import (
-    SCENES,
-    last_word,
-)
+from tests.event_scenes import SCENES, events_of, families_of, last_word
+from tests.plain_arguments import SERVICES
 
 if TYPE_CHECKING:
     from types import ModuleType
 
 
 ELSEWHERE = {
-    auction: "agents/protocols/test_auction.py",
-    contract_net: "agents/protocols/test_contract_net.py",
-    gossip: "agents/protocols/test_gossip.py",
-    election: "agents/protocols/test_election.py",
-    failure_detector: "agents/protocols/test_failure_detector.py",
-    fenced_lease: "agents/protocols/test_fenced_lease.py",
-    two_phase_commit: "agents/protocols/test_two_phase_commit.py",
     events.simpy: "simulation/simpy_models/test_watch.py",
     events.agent: "agents/test_taxonomy.py",
     events.alert: "alerting/test_live.py",
@@ -74,35 +30,7 @@ ELSEWHERE = {
 }
 """Event families that are tested in the folders of their emitters, with the test modules."""
 
-EMITTERS: dict[type[Service], ModuleType] = {
-    Autoscaler: events.autoscaler,
-    AdaptiveLimiter: events.adaptive_limit,
-    Backend: events.backend,
-    Broker: events.service,  # its queues have events
-    Bulkhead: events.bulkhead,
-    Cache: events.cache,
-    CircuitBreaker: events.circuit_breaker,
-    ClientRateLimiter: events.client_rate,
-    ConnectionManager: events.connection,
-    EventLoop: events.event_loop,
-    Server: events.server,
-    LoadShedder: events.load_shed,
-    Consumer: events.service,  # its queue has events
-    HealthMonitor: events.health,
-    OutlierDetector: events.outlier_detector,
-    Queue: events.queue,
-    Fallback: events.fallback,
-    Hedge: events.hedge,
-    LoadBalancer: events.load_balancer,
-    NetworkLink: events.network_link,
-    RateLimiter: events.rate_limiter,
-    ReplicaSet: events.replica,
-    ResourceManager: events.resource,
-    Retry: events.retry,
-    Service: events.service,
-    Supervisor: events.supervisor,
-    Timeout: events.timeout,
-}
+WITHOUT_OWN_EVENTS = {Service, Broker, Consumer}  # the events of the last two are their queues'
 
 
 def shipped() -> list[type[Event]]:
@@ -122,7 +50,8 @@ def test_every_event_of_a_family_is_emitted(family: ModuleType) -> None:
     sim.check_invariants()
     wanted = {cls.event_name for cls in classes_of(family)}
     assert wanted
-    assert wanted <= set(sim.recording.counts)
+    advice = "emit them in a scene of this family, in SCENES of tests/event_scenes.py"
+    assert wanted - set(sim.recording.counts) == set(), advice
     for cls in classes_of(family):
         for field in fields_of(cls):
             emitted = set(sim.recording.frame(cls)[field.name]) if field.values else set()
@@ -131,21 +60,22 @@ def test_every_event_of_a_family_is_emitted(family: ModuleType) -> None:
 
 def test_every_event_family_has_a_coverage_test() -> None:
     families = {cls.__module__ for cls in shipped()}
-    assert families == {family.__name__ for family in (*SCENES, *ELSEWHERE)}
-    for page in ELSEWHERE.values():
-        assert (Path(__file__).parent / page).exists()
+    of_protocols = {each for each in families if each.startswith(protocols.__name__)}
+    advice = "offer its events as attributes of their service, or add it to tests/event_scenes.py"
+    assert families - of_protocols == {each.__name__ for each in (*SCENES, *ELSEWHERE)}, advice
+    own_tests = [f"agents/protocols/test_{each.rpartition('.')[2]}.py" for each in of_protocols]
+    for file in (*ELSEWHERE.values(), *own_tests):
+        assert (Path(__file__).parent / file).exists(), f"test the events in tests/{file}"
 
 
-@pytest.mark.parametrize("emitter", EMITTERS, ids=last_word)
-def test_service_has_its_event_classes_as_attributes(
-    emitter: type[Service],
-) -> None:
-    offered = {
-        value
-        for value in (getattr(emitter, name) for name in dir(emitter))
-        if isinstance(value, type) and issubclass(value, Event)
-    }
-    assert offered == classes_of(EMITTERS[emitter]) | classes_of(events.service)
+@pytest.mark.parametrize("service", SERVICES, ids=last_word)
+def test_service_has_its_event_classes_as_attributes(service: type[Service]) -> None:
+    advice = f"give {service.__name__} an attribute for each event of its family"
+    families = families_of(service)
+    assert len(families) == (0 if service in WITHOUT_OWN_EVENTS else 1), advice
+    assert events_of(service) == classes_of(events.service).union(*map(classes_of, families)), (
+        advice
+    )
 
 
 def most_special(cls: type[Service]) -> set[type[Service]]:
@@ -153,7 +83,9 @@ def most_special(cls: type[Service]) -> set[type[Service]]:
     return {cls} if not own else set().union(*map(most_special, own))
 
 
-def test_every_service_has_an_event_family() -> None:
-    """A subclass of another service, such as `ProcessorSharing`, has the events of its base."""
-    known = EMITTERS.keys() - {Service}
-    assert [cls for cls in most_special(Service) if known.isdisjoint(cls.__mro__)] == []
+def test_every_service_is_exported() -> None:
+    exported = set(SERVICES) - {Service}
+    hidden = [cls for cls in most_special(Service) if exported.isdisjoint(cls.__mro__)]
+    assert hidden == [], "export it in foundation_lab/services/__init__.py"
+    missing = [cls for cls in exported if cls.__name__ not in foundation_lab.__all__]
+    assert missing == [], "export it in foundation_lab/__init__.pyi"

@@ -216,4 +216,4 @@ def test_every_service_error_is_exported_at_the_top_level() -> None:
         for name, each in vars(errors).items()
         if isinstance(each, type) and issubclass(each, errors.ServiceError)
     }
-    assert names <= set(foundation_lab.__all__)
+    assert names <= set(foundation_lab.__all__), "export it in foundation_lab/__init__.pyi"

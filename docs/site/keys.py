@@ -12,6 +12,7 @@ from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.replay.section import DATE
 from foundation_lab.scenario.schema.distributions import Duration
 from foundation_lab.scenario.schema.section import LENGTH_OF_TIME, NAME
+from foundation_lab.scenario.sections.agents import PROTOCOLS
 from foundation_lab.scenario.sections.faults import LastingSection
 from foundation_lab.scenario.sections.objectives import ObjectiveSpec
 from foundation_lab.scenario.sections.workloads import OpenSpec, WorkloadSpec
@@ -26,6 +27,7 @@ from foundation_lab.scenario.services.load_balancer import (
     ScalingRulesSpec,
 )
 from foundation_lab.scenario.services.policies import AnyBackoff, AnyJitter, AnyWindow, BudgetSpec
+from foundation_lab.scenario.services.service import CallPosition
 from foundation_lab.scenario.services.steps import Alternative, EndpointStep, RecordedSpec
 from foundation_lab.scenario.services.supervisor import ChildSpec
 
@@ -68,6 +70,7 @@ PARTS: dict[str, list[type[Section]]] = {
     "child": [ChildSpec],
     "watch": [WatchSpec],
     "objective": [ObjectiveSpec],
+    "protocol": list(PROTOCOLS.values()),
 }
 """Parts of a scenario file that have a table, with their models."""
 
@@ -92,6 +95,12 @@ VALUES = {
 }
 """The values of the keys for which the JSON Schema alone would give a wrong description."""
 
+POSITIONS = {
+    CallPosition.END: "These kinds do the work, and stand last in the list `call`:",
+    CallPosition.WRAPPER: "These kinds wrap the services that follow them in the list `call`:",
+    CallPosition.OUTSIDE: "These kinds do not appear in the list `call`:",
+}
+
 INDEX = """# Keys of scenario files
 
 [Scenario files](../../scenarios.md) explains the format. In the tables of keys:
@@ -108,9 +117,15 @@ INDEX = """# Keys of scenario files
 
 def pages() -> dict[str, str]:
     """Return the Markdown of each page of keys, and of their index, by its path."""
-    services = [f"| [`{kind}`]({_file(kind)}) | {first_line(KINDS[kind])} |" for kind in KINDS]
     parts = [f"- [{name}]({_file(name)})" for name in PARTS]
-    index = [INDEX, "## Services\n", "| kind | meaning |\n|---|---|", *services]
+    index = [INDEX, "## Services"]
+    for position, introduction in POSITIONS.items():
+        index += [f"\n{introduction}\n", "| kind | meaning |\n|---|---|"]
+        index += [
+            f"| [`{kind}`]({_file(kind)}) | {first_line(section)} |"
+            for kind, section in sorted(KINDS.items())
+            if section.call_position is position
+        ]
     index += ["\n## Other parts\n", *parts, ""]
     tables = {f"keys/{_file(name)}": page(name) for name in [*KINDS, *PARTS]}
     return {"keys/README.md": "\n".join(index), **tables}

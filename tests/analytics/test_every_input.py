@@ -12,6 +12,7 @@ import pytest
 from foundation_lab import Recording, analytics
 from foundation_lab.reporting.of_results.plots import plot
 from tests.analytics.kinds import KINDS
+from tests.plain_arguments import plain_arguments
 
 FORMULAS = {
     "erlang_b", "erlang_c", "interactive_response_time", "machine_repairman", "md1", "mg1", "mm1",
@@ -31,14 +32,19 @@ OF_VALUES = {"batch_means", "effective_sample_size", "run_length", "warm_up"}
 CHOOSING = {"align", "baseline", "change_points", "correlations", "trend", "trends", "tumbling"}
 """Of a recording, these take the requests, or by service the incoming calls."""
 
-OF_ALL_CALLS = {
-    "anomaly_scores", "cdf", "compare", "compare_samples", "effect_size", "ewma", "heat_map",
-    "histogram", "littles_law", "moving_average", "percentiles", "quantile_difference",
-    "red_metrics", "steady_state",
+OF_OTHER_ROWS = {
+    "agent_activity", "anomalies", "best_lag", "causes", "confidence_interval", "correlate",
+    "critical_path", "effects", "incoming", "investigate", "journeys", "known_messages", "messages",
+    "model_usage", "requests", "resource_usage", "self_times", "service_map", "what_changed",
+    "worker_pools",
 }  # fmt: skip
+OF_ALL_CALLS = ANALYSES.keys() - OF_VALUES - CHOOSING - OF_OTHER_ROWS
+"""Like `percentiles`, these take all work of a recording, and warn if its calls are nested."""
+
 OF_DURATIONS = OF_ALL_CALLS | {"anomalies", "baseline", "change_points", "trend", "trends"}
 OF_WORK = OF_DURATIONS | {"tumbling"}
 NEED_CALLS = {"critical_path", "effect_size", "littles_law", "quantile_difference", "what_changed"}
+NAMES_OF_DURATIONS = r"duration|value|mean|min|max|p\d+|low|high|before|after|expected"
 ELSEWHERE = {"metrics": "metric.sample"}
 
 OTHER_WORK = {
@@ -114,7 +120,9 @@ def analyse(kind, name, by):
     middle = len(given) // 2 if isinstance(given, Recording) else 0
     further = {"causes": [middle], "effects": [middle], "known_messages": ["a", middle]}
     arguments = [given] if name in OF_TWO else further.get(name, [])
-    return ANALYSES[name](given, *arguments, **({"by": "service"} if by else {}))
+    advice = f"give its arguments in `analyse` of {__file__}"
+    required = plain_arguments(ANALYSES[name], after=1 + len(arguments), otherwise=advice)
+    return ANALYSES[name](given, *arguments, **required, **({"by": "service"} if by else {}))
 
 
 def words(page):
@@ -123,6 +131,18 @@ def words(page):
 
 @pytest.mark.parametrize(("kind", "name", "by"), CELLS)
 def test_analysis_is_shown_and_drawn_or_names_a_remedy(kind, name, by):
+    try:
+        assert_is_shown_or_refused(kind, name, by)
+    except (Exception, pytest.fail.Exception) as error:
+        error.add_note(
+            "An analysis is expected to treat its input as `percentiles` does. If it is meant to "
+            f"differ, add it to CHOOSING, OF_TWO, OF_VALUES or OF_OTHER_ROWS in {__file__}, and "
+            "what it says to `refusal` and `warning` there."
+        )
+        raise
+
+
+def assert_is_shown_or_refused(kind, name, by):
     if remedy := refusal(kind, name):
         with pytest.raises((TypeError, ValueError), match=remedy):
             analyse(kind, name, by)
@@ -132,7 +152,7 @@ def test_analysis_is_shown_and_drawn_or_names_a_remedy(kind, name, by):
         result = analyse(kind, name, by)
     remedy = warning(kind, name, by)
     assert [remedy in str(each.message) for each in caught if remedy] == [True] * bool(remedy)
-    assert remedy or not caught
+    assert remedy or [str(each.message) for each in caught] == []
     if name in OF_VALUES | {"effect_size"}:
         assert np.isfinite(result).all()
         return
@@ -160,12 +180,19 @@ def assert_is_drawn(result, kind, name, by):
     texts = [
         text for panel in chart.panels for text in (panel.x.title, panel.y.title, panel.heading)
     ]
-    if name in OF_DURATIONS:
+    if name in OF_DURATIONS and has_durations(result):
         unit = "model (units|time)" if kind == "simpy_model" else r"\([µm]?s\)"
         assert any(re.search(unit, text) for text in texts if not text.startswith("time"))
     if by and name != "what_changed":
         names = [*texts, *(mark.name for mark in chart.marks), *chart.panels[0].y.categories]
         assert all(any(each in text for text in names) for each in services(result))
+
+
+def has_durations(result):
+    """Return whether a result has the unit of the durations; a score or a share has none."""
+    if not hasattr(result, "columns"):
+        return True
+    return any(re.fullmatch(NAMES_OF_DURATIONS, column) for column in result.columns)
 
 
 def services(result):

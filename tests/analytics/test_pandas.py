@@ -15,6 +15,7 @@ from polars.testing import assert_frame_equal
 from foundation_lab import analytics, formats, lab
 from foundation_lab.reporting import charts, views
 from tests.analytics.bank import bank
+from tests.plain_arguments import plain_arguments
 
 START = pd.Timestamp("2026-03-02 10:00", tz="UTC")
 
@@ -116,12 +117,10 @@ OF_CALLS = {
     "change_points": lambda f, x: f(x, "duration", strictness=0.1, least=50),
     "compare": lambda f, x: f(x, window=2, by="service"),
     "correlations": lambda f, x: f(x, "duration", "service", 0.1),
-    "critical_path": lambda f, x: f(x),
     "effect_size": lambda f, x: f(x, other_run()),
     "ewma": lambda f, x: f(x, half_life=1),
     "heat_map": lambda f, x: f(x, window=1, bins=[0, 0.0123, 9]),
     "histogram": lambda f, x: f(x, by="service", bins=4),
-    "incoming": lambda f, x: f(x),
     "investigate": lambda f, x: f(x, start=2),
     "lag_correlation": lambda f, x: f(x, "duration", "sequence", window=0.1, max_lag=0.2),
     "littles_law": lambda f, x: f(x, horizon=(1, 3)),
@@ -129,9 +128,6 @@ OF_CALLS = {
     "percentiles": lambda f, x: f(x, by="service", confidence=0.9),
     "quantile_difference": lambda f, x: f(x, other_run(), q=0.5),
     "red_metrics": lambda f, x: f(x, window=1, by="service"),
-    "requests": lambda f, x: f(x),
-    "self_times": lambda f, x: f(x),
-    "service_map": lambda f, x: f(x),
     "steady_state": lambda f, x: f(x, by="service"),
     "trend": lambda f, x: f(x, "duration"),
     "trends": lambda f, x: f(x, "duration", "service"),
@@ -139,9 +135,8 @@ OF_CALLS = {
     "latency": lambda f, x: f(x, width=1, wall_clock=False),
     "throughput": lambda f, x: f(x, width=1, wall_clock=False),
     "comparison": lambda f, x: f({"run": x}, width=1),
-    "waterfall": lambda f, x: f(x),
 }
-"""The functions that take calls, and so a recording, too."""
+"""The functions that take calls, and so a recording, too. Those without options are added below."""
 
 OF_OTHER_FRAMES = {
     "affected": lambda f, form: f(form(events()), form(struck()), "hang"),
@@ -185,9 +180,21 @@ def takes_rows(function):
     return not is_number and first.annotation not in {"Assessment", "Investigation"}
 
 
-def test_every_public_function_that_takes_rows_is_listed():
-    listed = {PUBLIC[name] for name in (*OF_CALLS, *OF_OTHER_FRAMES, *OF_EVENTS)}  # with aliases
-    assert [name for name, each in PUBLIC.items() if takes_rows(each) != (each in listed)] == []
+def with_plain_arguments(function, rows):
+    advice = f"add a call to OF_CALLS, OF_OTHER_FRAMES or OF_EVENTS in {__file__}"
+    return function(rows, **plain_arguments(function, after=1, otherwise=advice))
+
+
+LISTED = {PUBLIC[name] for name in (*OF_CALLS, *OF_OTHER_FRAMES, *OF_EVENTS)}  # with aliases
+OF_CALLS |= {
+    name: with_plain_arguments
+    for name, each in PUBLIC.items()
+    if takes_rows(each) and each not in LISTED
+}
+
+
+def test_every_listed_function_takes_rows():
+    assert [each for each in LISTED if not takes_rows(each)] == []
 
 
 def run(name, form):

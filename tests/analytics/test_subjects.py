@@ -192,8 +192,9 @@ def test_keyword_of_another_analysis_is_refused_with_a_call_that_works(name, key
 def test_every_analysis_refuses_an_unknown_keyword_with_those_that_it_takes():
     for name in analytics.__all__:
         if inspect.isfunction(function := getattr(analytics, name)):
-            with pytest.raises(TypeError, match="'qqq'; it takes "):
+            with pytest.raises(TypeError) as refused:
                 function(qqq=1)
+            assert "'qqq'; it takes " in str(refused.value), f"give {name} @explains_keywords"
     with pytest.raises(TypeError, match="'quantiles'; did you mean q"):
         analytics.percentiles(kinds.nested(), quantiles=[0.5])
 

@@ -17,6 +17,7 @@ from foundation_lab.scenario.schema.workload_section import ZipfKeys
 from foundation_lab.scenario.services import KINDS
 from foundation_lab.scenario.services.service import CallPosition
 from foundation_lab.simulation.engine import Simulation
+from tests.plain_arguments import plain_arguments
 from tests.scenario.parts import ARRIVALS, BACKEND, scenario
 from tests.scenario.shop import shop
 from tests.scenario.small import small
@@ -265,9 +266,18 @@ SERVICES: list[dict[str, Any]] = [
 
 
 @pytest.mark.parametrize("spec", SERVICES, ids=str)
-def test_every_service_spec_builds_and_handles_requests(
-    spec: dict[str, Any],
-) -> None:
+def test_every_service_spec_builds_and_handles_requests(spec: dict[str, Any]) -> None:
+    assert_handles_requests(spec)
+
+
+@pytest.mark.parametrize("kind", ["hedge", *sorted(KINDS.keys() - {s["kind"] for s in SERVICES})])
+def test_kind_without_a_spec_handles_requests_with_plain_values(kind: str) -> None:
+    advice = f"add {kind!r} to SERVICES in {__file__}"
+    keys = plain_arguments(KINDS[kind].origins[0], after=2, otherwise=advice)
+    assert_handles_requests({"kind": kind, **keys})
+
+
+def assert_handles_requests(spec: dict[str, Any]) -> None:
     calls = {
         CallPosition.WRAPPER: ["x", "db"],
         CallPosition.END: ["x"],
@@ -281,10 +291,6 @@ def test_every_service_spec_builds_and_handles_requests(
     assert "x" in {name for _, name in sim.components}
     assert sim.recording.counts["foundation.request.finished"] >= 5
     sim.check_invariants()
-
-
-def test_specs_cover_every_service_kind() -> None:
-    assert {spec["kind"] for spec in SERVICES} == KINDS.keys()
 
 
 @pytest.mark.parametrize("spec", ARRIVALS, ids=str)

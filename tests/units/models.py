@@ -5,8 +5,11 @@ Each model takes a simulation and a function that converts units to seconds.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
+from inspect import signature
 from itertools import count
+from typing import Any
 
 import foundation_lab as fl
 from foundation_lab import (
@@ -25,6 +28,7 @@ from foundation_lab.agents import AgentRegistry, Network
 from foundation_lab.alerting import PatternRule, ThresholdRule, watch
 from foundation_lab.errors import BackendError
 from foundation_lab.faults import Duplication
+from tests.plain_arguments import plain_arguments, plain_value
 
 Unit = Callable[[float], float]
 Model = Callable[[Simulation, Unit], object]
@@ -56,6 +60,26 @@ def sometimes(sim: Simulation, pattern: str) -> Callable[[], None]:
             raise BackendError
 
     return call
+
+
+def plain_model(wrapper: type[Any]) -> Model:
+    """Return a model for a service that wraps calls, in which all its times last three units."""
+
+    def build(sim: Simulation, s: Unit) -> None:
+        advice = f"write a model for it in {__file__}"
+        arguments = plain_arguments(wrapper, after=2, otherwise=advice, seconds=s(3))
+        for each in signature(wrapper).parameters.values():
+            if re.search("Seconds|Duration|PerSecond", str(each.annotation)) and each.default:
+                arguments[each.name] = plain_value(each.annotation, s(3))
+        one, times, call = wrapper(sim, "it", **arguments), count(), sometimes(sim, "...x.")
+
+        def work():
+            yield s((1, 3, 2, 4, 6, 3, 5)[next(times) % 7])
+            call()
+
+        every(sim, s(1), lambda: one.call(work))
+
+    return build
 
 
 # -- callers ---------------------------------------------------------------------------------------

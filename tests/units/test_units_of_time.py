@@ -9,11 +9,13 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 import foundation_lab
-from foundation_lab import Simulation
+from foundation_lab import Simulation, Timeout
 from foundation_lab.faults.fault import Fault
+from foundation_lab.quantities import PositiveSeconds
 from foundation_lab.services.service import Service
 from foundation_lab.workloads.request import Sender
-from tests.units.models import MODELS
+from tests.plain_arguments import WRAPPERS
+from tests.units.models import MODELS, Model, plain_model
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -34,10 +36,10 @@ NO_MODEL = {
 }
 
 
-def course(name: str, unit: float) -> tuple[list[Any], Simulation]:
+def course(model: Model, unit: float) -> tuple[list[Any], Simulation]:
     """Run a model for 60 units; return its events in order, and the simulation."""
     sim = Simulation(seed=7)
-    MODELS[name](sim, lambda units: units * unit)
+    model(sim, lambda units: units * unit)
     sim.run(until=60 * unit)
     sim.check_invariants()
     events = sim.recording.events.select("event", "service")
@@ -46,11 +48,15 @@ def course(name: str, unit: float) -> tuple[list[Any], Simulation]:
 
 @pytest.mark.parametrize("name", MODELS)
 def test_model_emits_the_same_events_in_every_unit_of_time(name: str) -> None:
-    expected, _ = course(name, 1.0)
+    assert_is_the_same_in_every_unit(MODELS[name])
+
+
+def assert_is_the_same_in_every_unit(model: Model) -> None:
+    expected, _ = course(model, 1.0)
     assert len(expected) > 50
     for unit in UNITS:
-        found, _ = course(name, unit)
-        assert found == expected, f"in a unit of {unit} s"
+        found, _ = course(model, unit)
+        assert found == expected, f"in a unit of {unit} s; compare times with `instants`"
 
 
 PLACES = ("foundation_lab.faults", "foundation_lab.services", "foundation_lab.workloads")
@@ -58,14 +64,35 @@ PLACES = ("foundation_lab.faults", "foundation_lab.services", "foundation_lab.wo
 
 def test_models_cover_every_service_fault_and_workload():
     found = set()
-    for name in MODELS:
-        _, sim = course(name, 1.0)
+    for model in MODELS.values():
+        _, sim = course(model, 1.0)
         found |= {type(component).__name__ for component in sim.components.values()}
         if "foundation.fault.injected" in sim.recording.counts:
             found |= set(sim.recording.frame("fault.injected")["kind"])
     services = {cls.__name__ for cls in (*kinds(Service), *kinds(Sender))}
     faults = {cls.__name__ if cls.__name__ in NO_MODEL else cls.kind for cls in kinds(Fault)}
-    assert (services | faults) - found == NO_MODEL
+    for wrapper in WRAPPERS:
+        if wrapper.__name__ not in found | NO_MODEL:
+            assert_is_the_same_in_every_unit(plain_model(wrapper))
+            found.add(wrapper.__name__)
+    assert (services | faults) - found == NO_MODEL, "write a model for it in tests/units/models.py"
+
+
+def test_plain_model_notices_a_comparison_that_depends_on_the_unit():
+    class Careless(Service):
+        def __init__(self, sim, name, pause: PositiveSeconds):
+            self.pause, self.last = pause, 0.0
+            super().__init__(sim, name)
+
+        def call(self, fn):
+            if self.sim.now - self.last >= self.pause:
+                self.last = self.sim.now
+                self.check_health()
+            yield from fn()
+
+    assert_is_the_same_in_every_unit(plain_model(Timeout))
+    with pytest.raises(AssertionError, match="in a unit of"):
+        assert_is_the_same_in_every_unit(plain_model(Careless))
 
 
 def kinds(base: type[Any]) -> Iterator[type[Any]]:

@@ -72,7 +72,7 @@ _OF_TABLES: Final[dict[str, Callable[[pl.DataFrame, About], Chart]]] = {
     "tumbling": distribution_plots.windows,
     "worker_pools": usage_plots.worker_pools,
 }
-"""The figures of results whose columns are fixed, by analysis."""
+"""The figures of results whose columns are fixed, by analysis. Other tables are drawn as bars."""
 
 _OF_SERIES: Final[dict[str, Callable[[pl.DataFrame, About], Chart]]] = {
     "anomalies": series_plots.anomalies,
@@ -161,15 +161,26 @@ def _of_frame(result: Any, about: About, series: Any, column: str | None, time: 
     rows, notes = last_window.without_doubtful_rate(rows, column)
     if series is None:
         rows, about = _dated(rows, about), replace(about, series=_dated(about.series, about))
-    if about.analysis not in {*_OF_TABLES, *_OF_SERIES, "align"}:
+    has_own_plot = about.analysis in {*_OF_TABLES, *_OF_SERIES, "align"}
+    is_plain_table = not has_own_plot and _is_table_of_groups(rows, about)
+    if not has_own_plot and not is_plain_table:
         about = guesses.about_rows(rows, about)
-    if about.analysis in _OF_TABLES and column not in rows.columns:
+    if is_plain_table:
+        chart = _titled(usage_plots.figures_of_groups(rows, about, column), about)
+    elif about.analysis in _OF_TABLES and column not in rows.columns:
         chart = _titled(_OF_TABLES[about.analysis](rows, about), about)
     else:
         chart = _over_time(rows, about, series, column, about.time if time == "time" else time)
     if about.title and _is_blank(chart):
         return _without_values(about, "The result has no values.")
     return uncovered(replace(chart, notes=(*chart.notes, *notes)))
+
+
+def _is_table_of_groups(rows: pl.DataFrame, about: About) -> bool:
+    """Return whether rows are the result of an analysis, with one for each group and no times."""
+    if not about.analysis or has_time(rows) or about.time in rows.columns:
+        return False
+    return len(rows) == (rows.n_unique(about.groups) if about.groups else 1)
 
 
 def _is_blank(chart: Chart) -> bool:

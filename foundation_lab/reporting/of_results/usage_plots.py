@@ -12,7 +12,14 @@ from foundation_lab.analytics.wording import length_text
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Bars
-from foundation_lab.reporting.of_results.parts import MOST_ROWS, floats, group_name, over_time
+from foundation_lab.reporting.of_results import guesses
+from foundation_lab.reporting.of_results.parts import (
+    MOST_ROWS,
+    ValueAxis,
+    floats,
+    group_name,
+    over_time,
+)
 from foundation_lab.reporting.palette import BLUE, GREEN, GREY, ORANGE, RED, SKY
 
 if TYPE_CHECKING:
@@ -95,6 +102,19 @@ def messages(rows: pl.DataFrame, _about: About) -> Chart:
             name = outcome.replace("_", " ")
             canvas.add(Bars(name, time.at(own["time"]), floats(own["len"]), colour, width=width))
     return canvas.finish()
+
+
+def figures_of_groups(table: pl.DataFrame, about: About, column: str | None) -> Chart:
+    """Return a panel of bars for each figure of a table that has no plot of its own."""
+    figures = guesses.measures(table, about) if column is None else [column]
+    guesses.require_measures(table, figures)
+    panels: list[tuple[Axis, Measures]] = []
+    for name in [each for each in figures if each != "count"] or figures:
+        is_seconds = name in about.seconds
+        axis = ValueAxis(replace(about, column=name, is_seconds=is_seconds), table[name])
+        lengths = pl.lit(pl.Series(axis.at(table[name].head(MOST_ROWS))))
+        panels.append((Axis(axis.title), {name: (lengths, BLUE)}))
+    return _bars(about.title, table, about.groups, panels, "group")
 
 
 def _bars(

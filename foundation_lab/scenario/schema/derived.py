@@ -217,11 +217,13 @@ class ValueSection(Derived):
         return self.origins[0](**self.arguments(), **more)
 
 
-def value_section(kind: str, of: Callable[..., Any]) -> Any:
+def value_section(
+    kind: str, of: Callable[..., Any], base: type[ValueSection] = ValueSection
+) -> Any:
     """Return the section class for a class or function, with `kind` as its tag."""
     name = f"{of.__name__}Spec" if isinstance(of, type) else of.__name__.title().replace("_", "")
     body = {"__annotations__": {"kind": Literal[kind]}}
-    return new_class(name, (ValueSection,), {"of": of}, lambda namespace: namespace.update(body))
+    return new_class(name, (base,), {"of": of}, lambda namespace: namespace.update(body))
 
 
 def one_of(**kinds: Any) -> Any:

@@ -1,6 +1,7 @@
 """Services in a scenario file: a section for each kind, which validates and builds it.
 
-`KINDS` lists the sections. Start with `service`, their base class.
+Start with `service`, their base class. A service needs a written section only if its keys differ
+from the arguments of its constructor, or if it takes no calls.
 """
 
 from typing import TYPE_CHECKING, TypeAlias
@@ -37,36 +38,48 @@ from foundation_lab.scenario.services.server import ServerSpec
 from foundation_lab.scenario.services.service import ServiceSection, section_of
 from foundation_lab.scenario.services.supervisor import SupervisorSpec
 
+_WRITTEN: tuple[type[ServiceSection], ...] = (
+    BackendSpec,
+    ProcessorSharingSpec,
+    EventLoopSpec,
+    ServerSpec,
+    CircuitBreakerSpec,
+    RetrySpec,
+    TimeoutSpec,
+    FallbackSpec,
+    LoadShedderSpec,
+    AdaptiveLimiterSpec,
+    ConnectionManagerSpec,
+    ResourceManagerSpec,
+    RateLimiterSpec,
+    ClientRateLimiterSpec,
+    LoadBalancerSpec,
+    ReplicaSetSpec,
+    AutoscalerSpec,
+    QueueSpec,
+    ConsumerSpec,
+    BrokerSpec,
+    SupervisorSpec,
+    HealthMonitorSpec,
+)
+
+
+def _derived_sections() -> list[type[ServiceSection]]:
+    """Return a section for each exported service that takes calls and has no written one."""
+    written = {section.tag() for section in _WRITTEN}
+    exported = (getattr(classes, name) for name in classes.__all__)
+    return [
+        section_of(each)
+        for each in exported
+        if isinstance(each, type) and issubclass(each, classes.Service)
+        if hasattr(each, "call") or hasattr(each, "request")
+        if each.kind not in written
+        if each is not classes.OutlierDetector  # in a file, it is a key of its load balancer
+    ]
+
+
 KINDS: dict[str, type[ServiceSection]] = {
-    spec.tag(): spec
-    for spec in (
-        BackendSpec,
-        ProcessorSharingSpec,
-        EventLoopSpec,
-        ServerSpec,
-        CircuitBreakerSpec,
-        RetrySpec,
-        section_of(classes.Hedge),
-        TimeoutSpec,
-        FallbackSpec,
-        section_of(classes.Bulkhead),
-        LoadShedderSpec,
-        AdaptiveLimiterSpec,
-        section_of(classes.Cache),
-        ConnectionManagerSpec,
-        ResourceManagerSpec,
-        RateLimiterSpec,
-        ClientRateLimiterSpec,
-        section_of(classes.NetworkLink),
-        LoadBalancerSpec,
-        ReplicaSetSpec,
-        AutoscalerSpec,
-        QueueSpec,
-        ConsumerSpec,
-        BrokerSpec,
-        SupervisorSpec,
-        HealthMonitorSpec,
-    )
+    section.tag(): section for section in (*_WRITTEN, *_derived_sections())
 }
 """Section classes by the `kind` of the service."""
 

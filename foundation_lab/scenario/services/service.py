@@ -6,7 +6,7 @@ from enum import Enum
 from functools import partial
 from inspect import get_annotations, signature
 from types import new_class
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, NamedTuple
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal, NamedTuple, TypeAlias
 
 from pydantic import Field
 
@@ -225,28 +225,20 @@ def _with_properties(
 # -- Names of errors -------------------------------------------------------------------------------
 
 
-ErrorName = Literal[
-    "BackendError",
-    "BulkheadFull",
-    "CheckoutTimeout",
-    "CircuitOpen",
-    "ConnectFailed",
-    "ConnectionLost",
-    "ConnectionReset",
-    "CoordinationError",
-    "DeadlinePassed",
-    "LimitReached",
-    "LoadShed",
-    "NoHost",
-    "QueueFull",
-    "RateLimited",
-    "Rejected",
-    "ResourceExhausted",
-    "ServiceDown",
-    "ServiceError",
-    "Throttled",
-    "TimedOut",
-]
+def _error_names() -> tuple[str, ...]:
+    """Return the names of the `ServiceError` classes, without those that only agents raise."""
+    return tuple(
+        name
+        for name, each in sorted(vars(errors).items())
+        if isinstance(each, type) and issubclass(each, errors.ServiceError)
+        if errors.CoordinationError not in each.__mro__[1:]
+    )
+
+
+if TYPE_CHECKING:
+    ErrorName: TypeAlias = str
+else:
+    ErrorName = Literal[_error_names()]
 """The name of a `ServiceError`, which includes all its subclasses."""
 
 Errors = Annotated[list[ErrorName], Field(min_length=1)]

@@ -6,27 +6,25 @@ from foundation_lab import analytics, lab
 from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.services import KINDS
 from foundation_lab.scenario.services.service import CallPosition
+from tests.plain_arguments import plain_arguments
 
 DB = {"kind": "backend", "concurrency": 8, "service_time": {"kind": "exponential", "mean": 0.02}}
 WORKER = {"kind": "consumer", "queue": "it", "concurrency": 4, "call": ["db"]}
 
-AROUND_DB = {
-    "adaptive_limiter": {},
+AROUND_DB = [
+    kind for kind, section in KINDS.items() if section.call_position is CallPosition.WRAPPER
+]
+
+KEYS = {
     "bulkhead": {"max_concurrent": 4, "max_wait": None},
     "cache": {"ttl": 0.2},
-    "circuit_breaker": {},
-    "client_rate_limiter": {},
     "connection_manager": {"size": 4},
-    "fallback": {},
-    "hedge": {"delay": 0.05},
-    "load_shedder": {"max_concurrent": 4},
     "network_link": {"latency": 0.001},
     "rate_limiter": {"limit": {"kind": "token_bucket", "rate": 100, "capacity": 100}},
     "resource_manager": {"limits": {"licence": 4}},
-    "retry": {},
     "timeout": {"seconds": 1},
 }
-"""The keys of each kind that wraps a call."""
+"""The keys of the kinds that wrap a call, if plain values do not let the requests pass."""
 
 AT_THE_END = {
     "backend": {"it": DB | {"concurrency": 4}},
@@ -54,6 +52,11 @@ BEHIND_A_QUEUE = {
 
 WITHOUT_CALLS = {"autoscaler", "health_monitor", "supervisor"}
 """The kinds through which no request passes."""
+
+ADVICE = (
+    "each call needs an event at its start and one at its end, also while the service is down; "
+    f"if the service hinders 50 requests per second, give it other KEYS in {__file__}"
+)
 
 LOST = {"probability": 0.5, "detect_after": 0.1}
 FAULTS = {
@@ -97,7 +100,9 @@ def run(services, call, *faults, horizon=12):
 def with_kind(kind):
     """Return services among which `it` has the kind, and the call that passes through it."""
     if kind in AROUND_DB:
-        return {"it": {"kind": kind, **AROUND_DB[kind]}}, ["it", "db"]
+        advice = f"add {kind!r} to KEYS in {__file__}"
+        keys = KEYS.get(kind) or plain_arguments(KINDS[kind].origins[0], after=2, otherwise=advice)
+        return {"it": {"kind": kind, **keys}}, ["it", "db"]
     services = AT_THE_END[kind]
     return services | {"it": {**services["it"], "kind": kind}}, ["it"]
 
@@ -107,14 +112,16 @@ def crash(service):
 
 
 def test_every_kind_of_service_has_an_entry():
-    assert sorted(KINDS) == sorted([*AROUND_DB, *AT_THE_END, *BEHIND_A_QUEUE, *WITHOUT_CALLS])
+    listed = [*AROUND_DB, *AT_THE_END, *BEHIND_A_QUEUE, *WITHOUT_CALLS]
+    advice = f"add the kind to AT_THE_END, BEHIND_A_QUEUE or WITHOUT_CALLS in {__file__}"
+    assert sorted(KINDS) == sorted(listed), advice
     assert {KINDS[kind].call_position for kind in WITHOUT_CALLS} == {CallPosition.OUTSIDE}
 
 
 @pytest.mark.grid
 @pytest.mark.parametrize("kind", [*AROUND_DB, *AT_THE_END])
 def test_service_that_crashes_is_named(kind):
-    assert analytics.investigate(run(*with_kind(kind), crash("it"))).service == "it"
+    assert analytics.investigate(run(*with_kind(kind), crash("it"))).service == "it", ADVICE
 
 
 @pytest.mark.parametrize("kind", BEHIND_A_QUEUE)
@@ -135,7 +142,7 @@ def test_crash_behind_a_queue_is_named(kind):
 )
 def test_service_with_a_fault_that_it_supports_is_named(kind, fault):
     injected = {"kind": fault, "service": "it", "start": 6, "duration": 3, **FAULTS[fault]}
-    assert analytics.investigate(run(*with_kind(kind), injected)).service == "it"
+    assert analytics.investigate(run(*with_kind(kind), injected)).service == "it", ADVICE
 
 
 @pytest.mark.grid
@@ -143,7 +150,7 @@ def test_service_with_a_fault_that_it_supports_is_named(kind, fault):
 @pytest.mark.parametrize("fault", ["error_rate", "slow_down"])
 def test_service_is_not_named_for_a_fault_behind_it(kind, fault):
     injected = {"kind": fault, "service": "db", "start": 6, "duration": 3, **FAULTS[fault]}
-    assert analytics.investigate(run(*with_kind(kind), injected)).service == "db"
+    assert analytics.investigate(run(*with_kind(kind), injected)).service == "db", ADVICE
 
 
 @pytest.mark.grid
@@ -153,6 +160,7 @@ def test_model_that_is_learned_from_a_run_has_its_requests(kind, form):
     recorded = run(*with_kind(kind))
     modelled = lab.run(lab.learn(recorded, form=form))
     before, after = (analytics.requests(each.calls) for each in (recorded, modelled))
-    assert len(after) == pytest.approx(len(before), rel=0.15)
+    assert len(after) == pytest.approx(len(before), rel=0.15), ADVICE
     if kind != "hedge":  # its attempts are learned as parallel calls, which all have to end
-        assert after["duration"].mean() == pytest.approx(before["duration"].mean(), rel=0.15)
+        mean = before["duration"].mean()
+        assert after["duration"].mean() == pytest.approx(mean, rel=0.15), ADVICE

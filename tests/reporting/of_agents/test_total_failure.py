@@ -23,6 +23,10 @@ from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer
 from foundation_lab.reporting.of_agents.findings import trouble
 from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.scenario.build import build as build_scenario
+from foundation_lab.scenario.model import Scenario
+from foundation_lab.scenario.sections.agents import PROTOCOLS
+from tests.plain_arguments import plain_arguments
 from tests.recording.sessions.teams import NAMES, team
 
 
@@ -128,7 +132,22 @@ def test_every_protocol_is_made_to_fail():
     classes = [each for each in vars(protocols).values() if inspect.isclass(each)]
     rules = {each for each in classes if {"handle", "answer", "grant"} & vars(each).keys()}
     tested = {protocol for protocol, _, _ in FAILURES}
-    assert rules - tested == {protocols.CoordinationProtocol}
+    coordinated_ones = {section.origins[0] for section in PROTOCOLS.values()}
+    advice = f"add a run in which all its sessions fail to FAILURES in {__file__}"
+    assert rules - tested - coordinated_ones == {protocols.CoordinationProtocol}, advice
+
+
+@pytest.mark.parametrize("kind", sorted(PROTOCOLS.keys() - {"majority_vote"}))
+def test_sessions_of_a_protocol_in_a_scenario_file_fail_if_all_messages_are_lost(kind):
+    advice = f"add it to FAILURES in {__file__}, and leave it out of this test"
+    keys = plain_arguments(PROTOCOLS[kind].origins[0], after=0, otherwise=advice)
+    sessions = {"protocol": {"kind": kind, **keys}, "interval": 5, "timeout": 2, "times": 3}
+    agents = {"members": NAMES, "network": {"loss": 1.0}, "sessions": sessions}
+    data = {"name": "lost", "description": "?", "seed": 1, "horizon": 19, "agents": agents}
+    sim = build_scenario(Scenario.model_validate(data))
+    sim.run(until=19)
+    assert sim.recording.sessions["protocol"].to_list() == [kind] * 3
+    assert "3 of 3 sessions of agents failed" in first_sentence(sim)
 
 
 # -- Sessions that do not end once -----------------------------------------------------------------

@@ -17,6 +17,7 @@ from foundation_lab.scenario.services.service import ErrorName
 from foundation_lab.services.circuit_breaker import presets as breaker_presets
 from foundation_lab.services.connection_pool import presets as pool_presets
 from foundation_lab.simulation.engine import Simulation
+from tests.plain_arguments import SERVICES
 from tests.scenario.parts import BACKEND, scenario
 from tests.scenario.shop import line_of, wrong
 
@@ -64,18 +65,25 @@ def test_every_data_argument_of_a_service_has_a_scenario_key(kind: str) -> None:
     arguments = set(inspect.signature(CLASSES[kind].__init__).parameters)
     older = getattr(CLASSES[kind], "older_names", ())
     arguments -= {"self", "sim", "name", *older, *OTHERWISE_SAID.get(kind, ())}
-    assert arguments <= KINDS[kind].model_fields.keys()
+    advice = f"declare the key in a section, or add the argument to OTHERWISE_SAID in {__file__}"
+    assert arguments <= KINDS[kind].model_fields.keys(), advice
 
 
-def test_error_names_match_the_service_error_classes() -> None:
-    tree = {
-        name
-        for name, cls in vars(errors).items()
-        if isinstance(cls, type)
-        and issubclass(cls, ServiceError)
-        and errors.CoordinationError not in cls.__mro__[1:]  # raised only by agent sessions
-    }
-    assert set(get_args(ErrorName)) == tree
+def test_files_name_the_errors_of_services_but_not_those_of_sessions() -> None:
+    names = set(get_args(ErrorName))
+    assert names >= {"ServiceError", "BackendError", "CheckoutTimeout", "CoordinationError"}
+    assert names.isdisjoint({"AgentLost", "SessionFailed", "InvalidFile"})
+    assert all(issubclass(getattr(errors, name), ServiceError) for name in names)
+
+
+def test_every_service_but_the_outlier_detector_is_a_kind() -> None:
+    built = tuple(section.origins[0] for section in KINDS.values())
+    without_kind = [cls for cls in SERVICES if not any(issubclass(each, cls) for each in built)]
+    advice = (
+        "give the class a `kind` of its own; if it takes no calls, write a section for it, and "
+        "list that in foundation_lab/scenario/services/__init__.py"
+    )
+    assert without_kind == [made.OutlierDetector], advice
 
 
 # Priorities and deadlines
