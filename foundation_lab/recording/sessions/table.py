@@ -172,7 +172,7 @@ def _find(recording: Recording) -> Sessions:
     sent = guessed.with_session_ids(recording.frame(coordination.MessageSent), shapes)
     ends = _endings(recording, sent, shapes)
     opened = _openings(recording, sent, shapes, ends).with_row_index("number")
-    messages = _with_fates(recording, _with_numbers(sent, opened))
+    messages = _with_deliveries(recording, _with_numbers(sent, opened))
 
     first_ends = _with_numbers(ends, opened).unique("number", keep="first").drop("session_id")
     rows = opened.join(first_ends, on="number", how="left", maintain_order="left")
@@ -242,7 +242,8 @@ def _with_numbers(events: pl.DataFrame, opened: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def _with_fates(recording: Recording, sent: pl.DataFrame) -> pl.DataFrame:
+def _with_deliveries(recording: Recording, sent: pl.DataFrame) -> pl.DataFrame:
+    """Add to each sent message when it `arrived`, and how many copies were `lost` and `late`."""
     is_late = pl.col("reason") == TOO_LATE
     drops = (
         recording.frame(coordination.MessageDropped, ["message_id", "reason"])
@@ -254,8 +255,8 @@ def _with_fates(recording: Recording, sent: pl.DataFrame) -> pl.DataFrame:
         .group_by("message_id")
         .agg(arrived=pl.col("time").min())
     )
-    for fates in (drops, arrivals):
-        sent = sent.join(fates, on="message_id", how="left", maintain_order="left")
+    for outcomes in (drops, arrivals):
+        sent = sent.join(outcomes, on="message_id", how="left", maintain_order="left")
     return sent.with_columns(pl.col("lost", "late").fill_null(0).cast(pl.Int64))
 
 

@@ -68,6 +68,7 @@ def _model_calls(run: Aggregates) -> CountedWork | None:
 
 
 def _messages(run: Aggregates) -> CountedWork | None:
+    """Return the messages of queues, without the dead letters that no consumer reads."""
     if queue.Published.event_name not in run.counts:
         return None
     read = {each.service for each in _groups(run, queue.Delivered)}
@@ -84,6 +85,7 @@ def _messages(run: Aggregates) -> CountedWork | None:
 
 
 def _own_events(run: Aggregates) -> CountedWork | None:
+    """Return the most frequent kind of work among the user's own events."""
     timed = [name for name in run.counts if _is_own_work(run, name)]
     own = filter(own_events.is_own, run.counts)
     of_spans = [name for name in own if _labels(run.groups(name), "span_id")]
@@ -95,14 +97,16 @@ def _own_events(run: Aggregates) -> CountedWork | None:
     count = sum(each.moments.count for each in _times(ends))
     outcomes, errors = _labels(ends, "outcome"), _labels(ends, "error")
     if own_events.are_outcomes(outcomes):
-        failed, tells = outcomes.total() - outcomes["ok"], True
+        failed, has_outcomes = outcomes.total() - outcomes["ok"], True
     else:
-        failed, tells = errors.total() - errors[""], bool(errors or work.failure)
+        failed, has_outcomes = errors.total() - errors[""], bool(errors or work.failure)
     finished = count + run.counts.get(work.failure or "", 0)
     started = run.counts.get(work.start or "", finished)
+    # Aggregates cannot separate the durations of failures, nor convert them from another unit.
     is_timed = not failed and run._units(work.end).get("duration") not in own_events.SECONDS_IN
-    ok = max(0, count - failed) if tells else None
-    durations, starts = _times(ends) * is_timed, run.groups(work.start or "")
+    ok = max(0, count - failed) if has_outcomes else None
+    durations = _times(ends) if is_timed else []
+    starts = run.groups(work.start or "")
     return CountedWork(kinds.kind_named(name), started, finished, ok, durations, starts)
 
 

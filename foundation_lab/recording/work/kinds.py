@@ -78,8 +78,11 @@ KINDS: Final = {
 """The kinds of this package by name; every other name is that of an own event."""
 
 OVERDUE: Final = 2
-"""The end of a run cuts off work that is going well. Open work is therefore overdue only if it is
-so many times as old as the longest that ended."""
+"""Open work is overdue if it is this many times as old as the longest work that ended.
+
+The end of a run also cuts off work that is going well, and such work may be a little slower than
+any before it. The factor is a convention.
+"""
 
 _ROWS: Final = {
     MESSAGES.name: rows.messages,
@@ -130,12 +133,12 @@ class Work:
 
     @property
     def in_seconds(self) -> bool:
-        """Whether its times are seconds; a SimPy model does not state its unit."""
+        """Whether its times are in seconds. A SimPy model does not state its unit of time."""
         return not simpy.is_simpy_model(self.recording.counts)
 
     @property
     def has_outcomes(self) -> bool:
-        """Whether a failure would show; an own event that states no outcome counts as ``ok``."""
+        """Whether its events tell failures from successes. If not, all of it counts as ``ok``."""
         if self.kind.name in KINDS:
             return True
         events = own_events.own_work_of(self.recording)[self.kind.name]
@@ -272,6 +275,7 @@ def _sessions_of(protocols: Iterable[str]) -> Kind:
 
 
 def _rows_of(recording: Recording, name: str) -> _Rows:
+    """Return the rows of a kind other than requests and sessions; they are computed only once."""
     found = _ROWS_FOUND.setdefault(recording, {})
     if name not in found:
         if name == MESSAGES.name and imported_calls(recording):

@@ -29,8 +29,9 @@ _MOST_SERVICES: Final = 8
 _STRONG: Final = 0.5
 """The correlation that is conventionally called large (Cohen, 1988)."""
 
-_CHANCE: Final = 0.01
-"""The p-value, corrected for the number of pairs, below which a correlation is named."""
+_SIGNIFICANCE: Final = 0.01
+"""The p-value, corrected for the number of pairs, below which a correlation is named. Every report
+makes this test, so it is stricter than the usual 0.05."""
 
 _TREND, _CORRELATIONS = "Trend", "Correlations"
 
@@ -69,7 +70,7 @@ def _of_sessions(evidence: Evidence) -> list[Pattern]:
     if len(sessions) < FEWEST_VALUES:
         return [trend, Pattern(_CORRELATIONS, "There are too few sessions to tell.")]
     pairs = analytics.correlations(sessions, ["duration", "lost"], max_lag=0)
-    clear = pairs.filter(pl.col("p_value") < _CHANCE)["correlation"]
+    clear = pairs.filter(pl.col("p_value") < _SIGNIFICANCE)["correlation"]
     sentence = f"{subject.capitalize()} is not clearly correlated with lost messages."
     if len(clear):
         sentence = f"{subject.capitalize()} is correlated with lost messages ({clear[0]:.2f})."
@@ -111,7 +112,7 @@ def _correlations(recording: Recording) -> Pattern:
         return Pattern(_CORRELATIONS, f"The services cannot be compared: {reason}.")
 
     strength = pl.col("correlation").abs()
-    strong = pairs.filter(strength >= _STRONG, pl.col("p_value") < _CHANCE)
+    strong = pairs.filter(strength >= _STRONG, pl.col("p_value") < _SIGNIFICANCE)
     strongest = strong.sort(strength, descending=True, maintain_order=True)
     nested = _nested_pairs(every) if len(strong) else set()
     texts = [

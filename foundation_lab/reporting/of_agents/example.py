@@ -13,7 +13,7 @@ from foundation_lab.recording.sessions.guessed_in_old_recordings import NO_RESUL
 from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.reporting.figures.reading import from_plotly
-from foundation_lab.reporting.of_agents.findings import role_of, telling_session
+from foundation_lab.reporting.of_agents.findings import example_session, role_of
 from foundation_lab.reporting.picture.page import picture
 from foundation_lab.reporting.sequence_diagram import traces_and_layout
 from foundation_lab.reporting.sequence_rows import Row, places_of, rows_of
@@ -41,7 +41,7 @@ class Example(NamedTuple):
 
 def example_of(recording: Recording) -> Example | None:
     """Return the diagram of one session, if it has messages."""
-    found = telling_session(recording) if len(recording) <= _MOST_EVENTS else None
+    found = example_session(recording) if len(recording) <= _MOST_EVENTS else None
     if found is None or not found.session["messages"]:
         return None
     session = found.session

@@ -47,7 +47,7 @@ def key_figures(recording: Recording, summary: Summary) -> list[KeyFigure]:
         detail = f"{failed:,} failed" + (f", {running:,} still open" if running else "")
         value = f"{len(completed):,} of {len(sessions):,}"
         figures.append(KeyFigure(f"{noun.capitalize()}s completed", value, detail, failed > 0))
-        if len(completed) and not summary.requests.started:  # else a row has too many cards
+        if len(completed) and not summary.requests.started:  # or the row has too many cards
             p50, p99 = (duration_text(completed.quantile(q, "linear")) for q in (0.5, 0.99))
             figures.append(KeyFigure("Median time to a result", p50, f"p99 {p99}"))
     elif len(still_open := open_sessions(recording)):
@@ -80,7 +80,7 @@ def trouble(recording: Recording, summary: Summary) -> list[str]:
 
 def reasons(recording: Recording, summary: Summary) -> list[tuple[str, str]]:
     """Return why sessions failed, and one explained session, as headings and sentences."""
-    example = telling_session(recording)
+    example = example_session(recording)
     if example is None:
         return []
     noun = noun_for(sessions_of(recording).all["protocol"].unique())
@@ -94,18 +94,18 @@ def reasons(recording: Recording, summary: Summary) -> list[tuple[str, str]]:
 
 
 def role_of(recording: Recording, example: Explanation) -> str:
-    """Return the words before the noun of the result of `telling_session`, such as ``A failed``."""
+    """Return the words before the noun of the result of `example_session`, such as ``A failed``."""
     if example.session["outcome"] != "ok":
         return "An open" if example.session["outcome"] is None else "A failed"
     is_disputed = example.session["number"] in later_ends(recording)["number"]
     return "A disputed" if is_disputed else "The slowest"
 
 
-def telling_session(recording: Recording) -> Explanation | None:
-    """Return a session that ended twice, or else one with the most frequent error.
+def example_session(recording: Recording) -> Explanation | None:
+    """Return the session that explains most about a run; ``None`` if none ended or is overdue.
 
-    That is the middle one of these failures. If none failed, it is the oldest overdue session, or
-    else the slowest.
+    A session that ended twice comes first. Next is the middle one of the sessions with the most
+    frequent error, then the oldest overdue session, and last the slowest one.
     """
     overdue = _overdue(recording)
     if recording.sessions.is_empty() and overdue.is_empty():

@@ -24,7 +24,11 @@ from foundation_lab.telemetry.events.coordination import MessageDropped, Message
 _SESSIONS_PER_WINDOW: Final = 4
 """With fewer, a bar has one outcome or none, and the chart looks like a barcode."""
 
-_FEWEST_WINDOWS, _MOST_WINDOWS = 10, 120
+_FEWEST_WINDOWS: Final = 10
+"""Even a run with few sessions gets this many windows, so that the bars show when they ended."""
+
+_MOST_WINDOWS: Final = 120
+"""The same limit as in the other charts over time; more bars would be too narrow to read."""
 
 
 def coordination(

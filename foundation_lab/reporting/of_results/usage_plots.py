@@ -32,7 +32,18 @@ if TYPE_CHECKING:
     """The bars of a row by name: how each is computed, and its colour."""
 
 _MESSAGE_COLOURS: Final = {"handled": GREEN, "dropped": RED, "waiting": ORANGE, "in_flight": GREY}
+
 _WHOLE: Final = (0, 100)
+"""The range of an axis of percentages."""
+
+_BAR_WIDTH: Final = 0.9
+"""The share of its window that a bar fills, which leaves a gap to the next one."""
+
+_ROW_PIXELS: Final = 32
+"""The height of a row of bars."""
+
+_PANEL_PIXELS: Final = 50
+"""The height of a panel without its rows."""
 
 
 def resource_usage(usage: pl.DataFrame, _about: About) -> Chart:
@@ -96,7 +107,7 @@ def messages(rows: pl.DataFrame, _about: About) -> Chart:
     middles = sent.with_columns(((pl.col("time") / length).floor() + 0.5) * length)
     counts = middles.group_by("outcome", "time").len().sort("time")
     canvas, time = over_time("Messages", counts["time"], Axis(f"sent in {length_text(length)}"))
-    (width,) = time.at(pl.Series([0.9 * length]))
+    (width,) = time.at(pl.Series([_BAR_WIDTH * length]))
     for outcome, colour in _MESSAGE_COLOURS.items():
         if len(own := counts.filter(outcome=outcome)):
             name = outcome.replace("_", " ")
@@ -128,7 +139,7 @@ def _bars(
     shown = rows.head(MOST_ROWS)
     names = [group_name(key) for key in shown.select(keys).iter_rows()] if keys else ["all"]
     y = Axis(scale="category", categories=list(dict.fromkeys(names)), is_reversed=True)
-    height = 50 + 32 * len(names)
+    height = _PANEL_PIXELS + _ROW_PIXELS * len(names)
     canvas = Canvas(title, y=y, headings=[""] * len(panels), panel_height=height, gap=80)
     if len(shown) < len(rows):
         canvas.notes.append(f"the first {len(shown)} of {len(rows)} rows")
