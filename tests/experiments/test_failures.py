@@ -1,12 +1,17 @@
 """A bug in a model is never hidden: it gives a warning, and every result says so first."""
 
+import asyncio
 import inspect
+import json
 import warnings
 
 import pytest
 
 from foundation_lab import Simulation, Workload, lab, timestamps
 from foundation_lab.errors import ModelFailed
+from foundation_lab.experiments.failures import line_of, shortfall
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.experiments.results import Runs
 from tests.experiments.failing import with_failing_runs
 from tests.experiments.models import sweep_here
 
@@ -115,3 +120,42 @@ def test_gate_fails_although_the_surviving_runs_meet_the_limit():
     verdicts = lab.gate(wait, seeds=4, overrides={"servers": 2}, at_most={"value": 1}, workers=0)
     assert not verdicts
     assert verdicts.headline == "wait failed: 2 of 4 runs did not complete."
+
+
+def test_shortfall_tells_failed_runs_from_those_that_did_not_finish():
+    def text(*outcomes, **setting):
+        return shortfall([Runs(setting, None, [0, 1, 2], dict(enumerate(outcomes)))])
+
+    assert text(Outcome()) == "2 of 3 runs did not finish, so the figures rest on the other 1."
+    assert text(Outcome("Why?\nBecause"), Outcome("Later")) == (
+        "2 of 3 runs failed and 1 did not finish, so there are no figures. The first error, with "
+        "seed 0: Why?"
+    )
+    assert text(Outcome("Broken"), plan="a", limit=None, sizes=[1, 2]) == (
+        "1 of 3 runs failed and 2 did not finish, so there are no figures. The first error, with "
+        "plan=a, limit=null, sizes=[1, 2] and seed 0: Broken."
+    )
+
+
+def place_of(function):
+    with pytest.raises(Exception, match=r".") as raised:
+        function()
+    return line_of(raised.value)
+
+
+def test_line_of_an_error_is_the_innermost_of_the_user_or_else_of_a_library():
+    assert place_of(lambda: json.loads("{")).file == __file__
+    with pytest.raises(ValueError, match="Expecting") as raised:
+        json.loads("{")
+    of_library = raised.value.with_traceback(raised.value.__traceback__.tb_next)
+    assert line_of(of_library).file == json.decoder.__file__
+    assert place_of(lambda: exec("1 / 0", {"__name__": "generated"})).file == __file__
+    assert place_of(lambda: exec("1 / 0", {"__name__": "__main__"})).file == "<string>"
+
+
+def test_line_of_a_group_is_that_of_its_first_error():
+    async def both():
+        async with asyncio.TaskGroup() as group:
+            group.create_task(bug_in_a_coroutine())
+
+    assert place_of(lambda: Simulation().run_async(both())).number == LINE

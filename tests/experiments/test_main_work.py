@@ -4,6 +4,7 @@ import pytest
 
 from foundation_lab import Simulation, lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from foundation_lab.telemetry.events.model import Call
 from tests.experiments.messaging import messages
 
 
@@ -64,3 +65,53 @@ def test_aggregates_give_no_latency_that_failed_work_would_distort():
 def test_events_that_state_no_failure_have_no_success_rate(keep):
     results = sweep(orders, keep, outcomes=("won", "lost"))
     assert results.frame.select("success", "mean").row(0) == (None, 0.375)
+
+
+def answers(seed, keep, outcomes):
+    sim = Simulation(seed=seed, keep=keep)
+    for outcome in outcomes:
+        sim.telemetry.emit(Call("llm", "ada", "small", outcome, "stop", 5, 5, 0.0, 2.0))
+    sim.run(until=10)
+    return sim
+
+
+def figures_of(model, keep, **values):
+    return sweep(model, keep, **values).frame.select("finished", "success", "mean").row(0)
+
+
+def test_aggregates_count_the_calls_of_models():
+    assert figures_of(answers, "aggregates", outcomes=("ok", "ok")) == (2, 1, 2)
+    assert figures_of(answers, "aggregates", outcomes=("ok", "error")) == (2, 0.5, None)
+
+
+@pytest.mark.parametrize("keep", ["events", "aggregates"])
+def test_own_events_fail_by_their_field_error(keep):
+    def sales(seed, keep, errors):
+        sim = Simulation(seed=seed, keep=keep)
+        for error in errors:
+            sim.telemetry.emit("shop.sold", {"duration": 1.0}, {"error": error})
+        sim.run(until=1)
+        return sim
+
+    assert figures_of(sales, keep, errors=("", "", "", "KeyError"))[:2] == (4, 0.75)
+    assert figures_of(sales, keep, errors=("KeyError",))[:2] == (1, 0)
+
+
+def test_metrics_have_titles_and_units():
+    results = sweep(messages, "aggregates", has_client=True)
+    metrics = results.metrics("success", "jobs.p99", "jobs.success", "throughput", "finished")
+    assert [(each.title, each.unit, each.whose) for each in metrics] == [
+        ("success rate", "%", ""),
+        ("p99 latency of jobs", "s", "jobs"),
+        ("success rate of jobs", "%", "jobs"),
+        ("throughput per second", "", None),
+        ("finished", "", None),
+    ]
+
+
+def test_rounding_is_no_change():
+    results = sweep(orders, "aggregates")
+    latency, rate = results.metrics("mean", "throughput")
+    assert rate.change(1.0, 1 + 0.9e-9) == latency.change(0.0, 1e-13) == 0
+    assert 0 not in {rate.change(1.0, 1 + 1.5e-9), rate.change(0.0, 1e-13)}
+    assert rate.change(10**12, 10**12 + 1) == 1

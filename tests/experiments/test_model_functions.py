@@ -12,6 +12,7 @@ import simpy
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
 from foundation_lab.errors import EventsNotKept, InvalidRecording, SimulationFailed
 from foundation_lab.experiments.experiment import SameRuns
+from foundation_lab.experiments.settings import noted
 from foundation_lab.recording.origin import model_of
 from tests.experiments.models import sweep_here
 
@@ -261,3 +262,159 @@ def test_stored_sweep_is_reused_only_with_the_same_end_and_arguments(tmp_path):
 
     assert [resumed(until=1), resumed(until=1), resumed(until=2)] == [0, 1, 0]
     assert resumed(until=2, overrides={"concurrency": 2}) == 0
+
+
+# -- Seeds, ends and results -----------------------------------------------------------------------
+
+
+def seen(model, verb=lab.run, **options):
+    """Return what a function passes to its keyword `note`, which returns a simulation."""
+    notes = []
+
+    def note(*values):
+        notes.append(values)
+        sim = Simulation(seed=len(notes))
+        sim.run(until=1)
+        return sim
+
+    verb(model(note), **options)
+    return notes
+
+
+def test_a_run_passes_a_seed_only_if_it_has_one_or_the_function_needs_one():
+    assert seen(lambda note: lambda seed: note(seed)) == [(0,)]  # noqa: PLW0108
+    assert seen(lambda note: lambda seed=7: note(seed)) == [(7,)]
+    assert seen(lambda note: lambda rng: note(rng), overrides={"seed": 3}) == [(3,)]  # noqa: PLW0108
+    assert seen(lambda note: lambda *given: note(*given)) == [()]  # noqa: PLW0108
+    assert seen(lambda note: lambda size=5: note(size)) == [(5,)]
+
+
+def test_global_generators_start_from_the_seed_that_the_function_has():
+    def first(**options):
+        return seen(lambda note: lambda seed=7: note(random.random()), **options)
+
+    assert first() == first(seed=7) != first(seed=0)
+    assert seen(lambda note: lambda: note(random.random())) == first(seed=0)
+
+
+def test_a_bare_sweep_gives_the_seed_to_the_first_parameter_and_warns_of_a_lost_default():
+    assert seen(lambda note: lambda n: note(n), sweep_here, seeds=2) == [(0,), (1,)]  # noqa: PLW0108
+    with pytest.warns(UserWarning, match="size gets the seed in place of its default 5"):
+        assert seen(lambda note: lambda size=5: note(size), sweep_here, seeds=1) == [(0,)]
+
+
+def test_function_with_a_parameter_for_the_end_gets_it_and_may_stop_earlier():
+    def model(seed=1, until=9):
+        sim = library(seed)
+        sim.run(until=until / 2)
+        return sim
+
+    assert [lab.run(model, **end).horizon[1] for end in ({}, {"until": 2})] == [4.5, 1]
+    assert lab.run(lambda until: lab.run(library(), until=until / 2), until=2).horizon[1] == 1
+
+
+def test_simulation_that_the_function_has_begun_runs_on_to_the_end():
+    assert lab.run(finished, until=4).digest == by_hand(4)
+
+
+def environment(until=None):
+    env = simpy.Environment()
+    env.timeout(1)
+    if until:
+        env.run(until=until)
+    return env
+
+
+def recorded(count):
+    with lab.record() as runs:
+        for _ in range(count):
+            environment(until=2)
+    return runs
+
+
+def test_function_may_return_the_one_run_that_it_has_recorded():
+    assert lab.run(lambda: recorded(1)).horizon == (0, 2)
+    assert lab.run(lambda: environment(until=2), until=2).horizon == (0, 2)
+
+
+@pytest.mark.parametrize(
+    ("call", "reason"),
+    [
+        (lambda: lab.run(lambda: None, until=1), "returned nothing, so there is no recording"),
+        (lambda: lab.run(lambda: 0.5), "returned a float, so there is no recording"),
+        (lambda: lab.run(environment), "returned a SimPy environment; give until="),
+        (lambda: lab.run(lambda: environment(until=3), until=2), "itself, to t=3"),
+        (lambda: lab.run(lambda: recorded(2)), "ran 2 environments"),
+        (lambda: lab.run(library, until=1, variant="x"), "variant='x' is an option for a scenario"),
+        (lambda: lab.run(library, until=1, overrides="rate"), "'rate' is not an override"),
+        (lambda: lab.run(lambda size: 1), "missing a required argument: 'size'"),
+        (lambda: lab.gate(library, variant="x"), "only scenarios have variants"),
+        (lambda: sweep_here(library, keep="events"), "set it inside the function"),
+        (lambda: sweep_here("first_run", keep="all"), "give 'events' or 'aggregates'"),
+        (lambda: sweep_here("model.py"), "model.py is a script"),
+        (lambda: sweep_here(library()), "give the function that builds it, without calling it"),
+        (lambda: sweep_here(environment()), "build and run the SimPy model inside"),
+        (lambda: sweep_here(3), "give a simulation, a function, a scenario"),
+    ],
+    ids=count(),
+)
+def test_what_cannot_be_run_is_refused_with_a_remedy(call, reason):
+    with pytest.raises((TypeError, ValueError), match=reason):
+        call()
+
+
+def test_override_without_a_value_is_none_and_a_similar_name_is_no_typo():
+    assert seen(lambda note: lambda size=5: note(size), overrides="size=") == [(None,)]
+    options = {"overrides": {"rate_b": 2}}
+    assert seen(lambda note: lambda seed=1, rate_a=1, **more: note(more), **options) == [
+        ({"rate_b": 2},)
+    ]
+
+
+def test_aggregates_of_a_function_that_keeps_events_are_computed():
+    run = lab.aggregate(library, until=1)
+    assert (type(run).__name__, run.counts) == ("Aggregates", lab.run(library, until=1).counts)
+
+
+def test_error_of_a_repeat_is_raised_unless_the_run_had_it_too():
+    def fail(sim):
+        sim.call_in(0.5, lambda: 1 / 0)
+
+    for model in (library, "first_run"):
+        with pytest.raises(SimulationFailed):
+            model_of(lab.run(model, until=1)).repeat(fail)
+
+
+@pytest.mark.parametrize(("model", "until"), [(library, 1), ("first_run", 1)])
+def test_prepared_repeat_does_not_claim_to_be_its_model(model, until):
+    made = model_of(lab.run(model, until=until))
+    assert model_of(made.repeat()) is not None
+    assert model_of(made.repeat(lambda sim: None)) is None
+
+
+def test_stored_call_names_only_the_options_that_it_had():
+    def advice(**options):
+        with pytest.raises(InvalidRecording) as raised:
+            lab.run(pickle.loads(pickle.dumps(lab.run(finished, **options))))
+        return str(raised.value).partition(" call ")[2].partition(";")[0]
+
+    assert (advice(), advice(seed=2)) == ("lab.run(finished)", "lab.run(finished, seed=2)")
+
+
+@pytest.mark.parametrize(
+    ("value", "text"),
+    [
+        ([0] * 20, str([0] * 20)),
+        ([0] * 21, "<list>"),
+        ("a" * 200, repr("a" * 200)),
+        ("a" * 201, "<str>"),
+        ([[[1, [2]]]], "[[[1, <list>]]]"),
+        ({"a": {"b": {"c": {}}}}, "{'a': {'b': {'c': <dict>}}}"),
+        ({(((1,),),): None}, "{[[<tuple>]]: None}"),
+        (library, "library"),
+        (Simulation, "Simulation"),
+    ],
+    ids=count(),
+)
+def test_large_argument_is_noted_by_its_type(value, text):
+    assert noted("size", value) == text

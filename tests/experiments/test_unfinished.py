@@ -4,6 +4,12 @@ import pytest
 
 from foundation_lab import Backend, Consumer, Queue, Simulation, Workload, lab, poisson
 from foundation_lab.agents import AgentRegistry, PeerSession
+from foundation_lab.experiments.metrics import metric_named, why_no_limit_is_met
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.experiments.unfinished import Backlog, cautions_of, overdue_in_aggregates
+from foundation_lab.recording.work.kinds import MESSAGES, SESSIONS
+from foundation_lab.reporting.summary.measures import Latency
+from foundation_lab.reporting.summary.requests import client_of
 from tests.experiments.messaging import messages
 
 FOREVER = 1e6
@@ -140,3 +146,123 @@ def test_find_on_requests_that_only_publish_points_to_the_messages():
     options = {"overrides": {"has_client": True}, "max_runs": 40, "workers": 0}
     found = lab.find(messages, "keep", ["aggregates"], "p99", at_most=1, **options)
     assert "only publish, so see the messages in jobs.p99" in found.headline
+
+
+# -- Counts that are written by hand ---------------------------------------------------------------
+
+
+def client(still_open, *, started=100, longest=1.0, name="web"):
+    """Return a client that started its requests within 100 s."""
+    ended = dict.fromkeys(("finished", "ok"), started - still_open)
+    return client_of(name, started, ended, Latency(max=longest), 100)
+
+
+def of_clients(*clients, **more):
+    figures = {"success": 1.0, "p99": 1.0, "web.success": 1.0, "web.p99": 1.0}
+    return Outcome(digest="d", figures=figures, clients=clients, **more)
+
+
+def of_sessions(*backlog, success=1.0):
+    figures = {"success": success, "p99": 1.0, "finished": 1}
+    return Outcome(digest="d", figures=figures, work=SESSIONS, backlog=Backlog(*backlog))
+
+
+def obstacle(name, outcome):
+    return why_no_limit_is_met(metric_named(name, [outcome]), outcome)
+
+
+@pytest.mark.parametrize(
+    ("backlog", "has_caution"),
+    [
+        ((200, 20, 0), False),
+        ((200, 21, 0), True),
+        ((20, 9, 0), False),
+        ((20, 10, 0), True),
+        ((3, 3, 0), True),
+        ((200, 1, 1), True),
+    ],
+)
+def test_caution_needs_overdue_work_or_more_than_the_last_arrivals(backlog, has_caution):
+    assert bool(cautions_of({"baseline": [of_sessions(*backlog)]})) == has_caution
+
+
+@pytest.mark.parametrize(
+    ("backlog", "name", "is_met"),
+    [
+        ((100, 50, 10), "p99", True),
+        ((100, 51, 0), "p99", False),
+        ((100, 11, 11), "p99", False),
+        ((100, 70, 20), "success", True),
+        ((100, 70, 19), "success", False),
+    ],
+)
+def test_no_limit_is_met_if_most_work_is_open_or_much_is_overdue(backlog, name, is_met):
+    expected = None if is_met else "too many sessions never ended"
+    assert obstacle(name, of_sessions(*backlog)) == expected
+
+
+def test_reason_for_a_miss_tells_failed_work_from_open_work():
+    assert obstacle("p99", of_sessions(100, 0, 0, success=0.01)) == "too few sessions succeeded"
+    assert obstacle("p99", of_sessions(100, 90, 90, success=0.01)).startswith("too many")
+    assert obstacle("p99", of_sessions(100, 0, 0, success=None)) is None
+
+
+def test_open_requests_count_for_their_own_client_and_for_all():
+    # At one request a second, two may be under way, and ten more may just have arrived.
+    assert obstacle("web.p99", of_clients(client(22))) is None
+    assert obstacle("web.p99", of_clients(client(24))) == "too many requests never ended"
+    stuck = of_clients(client(0), client(90, name="app"))
+    assert (obstacle("web.p99", stuck), obstacle("p99", stuck)) == (
+        None,
+        "too many requests never ended",
+    )
+
+
+@pytest.mark.parametrize(
+    ("work", "pauses", "overdue"),
+    [
+        (client(100), [0], 100),
+        (client(20, longest=None), [0], 0),
+        (client(20, longest=1.25), [1, 2.5, 2.6], 15),
+        (client(20, longest=1.25), [2.6], 20),
+        (client(2, longest=1.25), [0], 0),
+    ],
+)
+def test_aggregates_call_overdue_what_rate_and_duration_do_not_explain(work, pauses, overdue):
+    assert overdue_in_aggregates(work, pauses) == overdue
+
+
+def test_cautions_name_whose_work_never_ended_and_the_first_settings():
+    both = of_clients(client(30), consumers=(client(40, name="jobs"),))
+    assert cautions_of({"baseline": [both]}) == [
+        (
+            "Of the requests of web, 30 % never ended. The success rate and the latencies "
+            "leave them out."
+        ),
+        (
+            "Of the jobs of jobs, 40 % never ended. The success rate and the latencies leave "
+            "them out."
+        ),
+    ]
+    assert cautions_of({"n=1": [of_sessions(100, 30, 0), of_sessions(100, 0, 0)]}) == [
+        (
+            "Of the sessions, 15 % (n=1) never ended. The latencies leave them out, and those "
+            "long overdue count as failures."
+        )
+    ]
+    assert cautions_of({name: [of_sessions(10, 10, 0)] for name in "abcdef"}) == [
+        (
+            "Of the sessions, 100 % (a), 100 % (b), 100 % (c), 100 % (d), 100 % (e), ... never "
+            "ended. The latencies leave them out, and those long overdue count as failures."
+        )
+    ]
+    assert "..." not in cautions_of({name: [of_sessions(10, 10, 0)] for name in "abcde"})[0]
+    assert cautions_of({"baseline": [of_clients(client(0, longest=None))]}) == []
+
+
+def test_messages_are_not_counted_again_as_jobs():
+    run = of_clients(
+        consumers=(client(40, name="jobs"),), work=MESSAGES, backlog=Backlog(100, 40, 0)
+    )
+    (caution,) = cautions_of({"baseline": [run]})
+    assert caution.startswith("Of the messages, 40 % never ended.")

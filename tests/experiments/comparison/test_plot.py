@@ -5,6 +5,15 @@ from itertools import cycle
 import pytest
 
 from foundation_lab import Backend, Simulation, Workload, exponential, lab, poisson
+from foundation_lab.errors import UnknownName
+from foundation_lab.experiments.comparison.plot import (
+    Options,
+    calls_for_logarithms,
+    estimates_chart,
+)
+from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.reporting.drawing.marks import Line, Points
+from tests.experiments.comparison.by_hand import costs, measured, over_n, results_of, served
 from tests.experiments.failing import with_failing_runs
 
 
@@ -105,3 +114,206 @@ def test_measured_list_named_latency_leaves_the_percentiles_of_requests_alone():
     ours = sweep(store).summary("p99")["estimate"][0]
     assert results.summary("p99", "latency.p99")["estimate"].to_list() == [ours, 7]
     assert results.percentile(0.5, of="latency")["estimate"][0] == 7
+
+
+# -- Figures that are written by hand --------------------------------------------------------------
+
+
+def chart_of(results, *names, **options):
+    return estimates_chart(results, names, Options(**options))
+
+
+def over(name, values):
+    """Return the chart of a cost that is 1, 2, … for some values of a parameter."""
+    outcomes = [[measured(cost=place + 1)] for place in range(len(values))]
+    return chart_of(results_of([{name: each} for each in values], outcomes))
+
+
+def test_single_runs_lie_small_and_pale_behind_their_estimates_in_each_panel():
+    runs = [[measured(a=n + seed, b=-n - seed) for seed in range(3)] for n in (10, 20)]
+    chart = chart_of(over_n(*runs))
+    assert [(type(each), each.panel, each.in_legend) for each in chart.marks] == [
+        *((kind, panel, False) for panel in (0, 1) for kind in (Points, Line))
+    ]
+    single, estimates = chart.marks[:2]
+    assert (single.x, single.y) == ([1, 1, 1, 2, 2, 2], [10, 11, 12, 20, 21, 22])
+    assert single.texts == ["seed 0", "seed 1", "seed 2"] * 2
+    assert [(each.colour, each.marker.size) for each in (single, estimates)] == [
+        ("rgba(0,114,178,0.3)", 4),
+        ("#0072b2", 9),
+    ]
+    assert (estimates.x, estimates.y) == ([1, 2], [11, 21])
+    half = 4.303 / 3**0.5  # Student's t with two degrees of freedom
+    assert estimates.y_intervals.low == pytest.approx([11 - half, 21 - half], abs=0.01)
+    assert estimates.y_intervals.high == pytest.approx([11 + half, 21 + half], abs=0.01)
+    assert list(chart.notes) == [
+        "estimates from 3 seeds, with 95 % intervals",
+        "small points are single runs",
+    ]
+
+
+def test_panels_become_lower_if_there_are_several():
+    results = over_n(measured(a=1, b=2), measured(a=2, b=1))
+    assert [chart_of(results, *names).height for names in ("a", "ab")] == [490, 570]
+
+
+def test_notes_count_the_seeds_and_the_runs_without_a_value():
+    assert list(chart_of(costs(1, 2)).notes) == [
+        "one run for each setting, so there are no intervals"
+    ]
+    chart = chart_of(over_n([measured(a=1), measured(a=None)], [measured(a=2), Outcome("Broken")]))
+    assert (chart.title, list(chart.notes), chart.panels[0].heading) == (
+        "Only 3 of 4 runs · shop: a by n",
+        ["1 run failed", "estimates from 2 seeds, with 95 % intervals"],
+        "1 run without a value",
+    )
+    assert "with 80 % intervals" in chart_of(costs([1, 2], [3, 4]), confidence=0.8).notes[0]
+
+
+def test_chart_without_a_complete_run_says_why():
+    chart = chart_of(over_n(Outcome("Broken")))
+    assert (chart.title, list(chart.marks)) == ("Only 0 of 1 run · shop: results", [])
+    assert "Broken" in chart.guides[0].text
+
+
+@pytest.mark.parametrize(
+    ("settings", "seeds", "are_drawn"),
+    [(2, 2, True), (2, 50, True), (2, 51, False), (10, 50, True), (11, 50, False)],
+)
+def test_too_many_single_runs_give_way_to_their_range(settings, seeds, are_drawn):
+    chart = chart_of(costs(*([n + seed % 2 for seed in range(seeds)] for n in range(settings))))
+    assert len(chart.marks) == 1 + are_drawn
+    assert chart.panels[0].heading == ("" if are_drawn else f"single runs: 0 to {settings}")
+    assert ("small points are single runs" in chart.notes) == are_drawn
+
+
+@pytest.mark.parametrize(("seeds", "are_drawn"), [(16, True), (24, False)])
+def test_an_outlier_is_left_out_if_it_would_flatten_the_estimates(seeds, are_drawn):
+    # One outlier gives an interval of about 4.2 / seeds of its size: 27 % and 17 %.
+    chart = chart_of(costs([1000] + [0] * (seeds - 1)))
+    assert len(chart.marks) == 1 + are_drawn
+
+
+def test_flags_are_shares_without_single_runs():
+    chart = chart_of(costs([True, False], [True, True]))
+    (line,) = chart.marks
+    assert (line.y, chart.panels[0].y.title, chart.panels[0].heading) == ([50, 100], "cost (%)", "")
+
+
+def test_an_interval_that_reaches_zero_ends_below_all_others_on_a_logarithmic_axis():
+    chart = chart_of(costs([0.1, 0.7], [0.5, 0.5], [0, 8]), log_y=True)
+    assert chart.marks[-1].y_intervals.low == pytest.approx([0.2, 0.5, 0.2])
+    assert (chart.panels[0].y.scale, len(chart.marks)) == ("log", 2)
+    assert chart_of(costs([0.1, 0.7], [1, 1])).marks[-1].y_intervals.low[0] < 0
+
+
+def test_only_a_flat_line_has_its_axis_from_zero():
+    assert [chart_of(costs(5, last)).panels[0].y.from_zero for last in (5, 6)] == [True, False]
+
+
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [([1, 4, 15], True), ([1, 4, 14], False), ([0.1, 1, 10], True), ([1, 100], False)],
+)
+def test_a_logarithmic_axis_needs_three_values_over_a_wide_range(values, expected):
+    assert calls_for_logarithms(values) == expected
+
+
+@pytest.mark.parametrize(
+    ("name", "values", "title", "positions"),
+    [
+        ("pause", ["500ms", "20ms"], "pause (ms)", [20, 500]),
+        ("pause", ["0s", "2s"], "pause (s)", [0, 2]),
+        ("size_bytes", [1, 2], "size (bytes)", [1, 2]),
+        ("calls_per_s", [1, 2], "calls_per_s", [1, 2]),
+        ("ms", [1, 2], "ms", [1, 2]),
+    ],
+)
+def test_numbers_are_joined_in_their_order_and_unit(name, values, title, positions):
+    chart = over(name, values)
+    (line,) = chart.marks
+    assert (chart.panels[0].x.title, type(line)) == (title, Line)
+    assert line.x == list(chart.panels[0].x.ticks) == pytest.approx(positions)
+
+
+@pytest.mark.parametrize(
+    "values", [["b", "a"], ["1.10", "1.9"], [True, False], [1, None], [1, float("inf")]]
+)
+def test_other_values_are_categories_without_a_line(values):
+    chart = over("plan", values)
+    (points,) = chart.marks
+    assert (chart.panels[0].x.scale, type(points), points.y) == ("category", Points, [1, 2])
+
+
+@pytest.mark.parametrize(("second", "has_ticks"), [(10_700, True), (10_400, False)])
+def test_values_have_their_own_ticks_if_the_labels_do_not_touch(second, has_ticks):
+    assert bool(over("n", [10_000, second, 20_000]).panels[0].x.ticks) == has_ticks
+
+
+def test_zero_has_no_tick_on_a_logarithmic_axis():
+    for first, has_ticks in ((0, False), (0.5, True)):
+        results = results_of([{"n": first}, {"n": 2}], [[measured(a=1)]] * 2)
+        assert bool(chart_of(results, log_x=True).panels[0].x.ticks) == has_ticks
+
+
+def grid(plans):
+    settings = [{"plan": f"p{plan}", "n": n} for plan in range(plans) for n in (1, 2)]
+    return results_of(settings, [[measured(cost=place)] for place in range(len(settings))])
+
+
+def test_a_number_takes_the_horizontal_axis_and_other_parameters_make_the_curves():
+    first, second = chart_of(grid(2)).marks
+    assert [(each.name, each.y) for each in (first, second)] == [
+        ("plan=p0", [0, 1]),
+        ("plan=p1", [2, 3]),
+    ]
+    assert first.colour != second.colour
+    assert first.marker.symbol != second.marker.symbol
+    assert [(each.name, each.x) for each in chart_of(grid(2), x="plan").marks] == [
+        ("n=1", ["p0", "p1"]),
+        ("n=2", ["p0", "p1"]),
+    ]
+
+
+@pytest.mark.parametrize(("plans", "has_legend"), [(2, True), (20, True), (21, False)])
+def test_many_curves_are_named_in_their_tooltips_only(plans, has_legend):
+    chart = chart_of(grid(plans))
+    assert {each.in_legend for each in chart.marks} == {has_legend}
+    assert ("21 curves, named in their tooltips" in chart.notes) != has_legend
+
+
+def test_a_single_setting_is_the_baseline():
+    chart = chart_of(results_of([{}], [[measured(cost=1)]]))
+    assert (chart.title, chart.marks[0].x) == ("shop: cost", ["baseline"])
+
+
+@pytest.mark.parametrize("options", [{"x": "m"}, {"labels": {"m": "nodes"}}])
+def test_an_option_with_an_unknown_name_is_refused(options):
+    with pytest.raises(UnknownName, match="'m'"):
+        chart_of(costs(1, 2), **options)
+
+
+def test_a_constant_metric_keeps_its_panel_if_it_is_named_alone_or_measured_once():
+    def titles(results, *names):
+        return [each.y.title for each in chart_of(results, *names).panels]
+
+    changing = over_n(served(mean=0), served(mean=0.2))
+    assert titles(changing) == ["mean latency (ms)"]
+    assert titles(changing, "success", "mean") == ["success rate (%)", "mean latency (ms)"]
+    assert len(titles(over_n(served(), served()))) == len(titles(over_n(served()))) == 3
+    assert titles(over_n(served(mean=0, p99=2), served(mean=0, p99=3)), "mean", "p99") == [
+        "mean latency (s)",
+        "p99 latency (s)",
+    ]
+
+
+def test_a_page_plots_the_first_four_measures_and_variants_as_rows():
+    page = over_n(*(measured(a=n, b=n, c=n, d=n, e=n) for n in (1, 2))).view()
+    assert page.title == "shop: a, b, c and d by n"
+    assert 'class="figure"' in page.body
+    assert [each.name for each in page.opening.tables] == ["settings", "runs"]
+    assert over_n(served(own=1), served(mean=1, own=2)).view().title == "shop: own by n"
+    variants = results_of([{"variant": None}, {"variant": "x"}], [[measured(a=1)]] * 2).view()
+    assert variants.title == "shop: which change helped?"
+    assert 'class="figure"' not in variants.body
+    assert over_n(measured(a=1)).view().title == "shop"
