@@ -164,3 +164,34 @@ def test_an_awaited_call_of_a_service_is_refused_with_the_form_that_works(start)
 
     with pytest.raises(Exception, match=re.escape("await sim.do(db.request())")):
         start(sim, order)
+
+
+def refusal(call):
+    with pytest.raises((TypeError, AttributeError)) as raised:
+        call()
+    return str(raised.value).partition("; ")[2]
+
+
+def test_a_keyword_of_a_verb_may_be_ours_or_the_models(names):
+    assert refusal(lambda: lab.run("first_run", duration=5)) == (
+        "did you mean until? To change a parameter of the model, give overrides={'duration': value}"
+    )
+    assert refusal(lambda: lab.sweep("first_run", runs=5)) == (
+        "did you mean seeds? To change a parameter of the model, give its values, as in "
+        "lab.sweep(model, {'runs': [1, 2]})"
+    )
+    assert (
+        refusal(lambda: lab.aggregate("first_run", slots=5))
+        == "to change a parameter of the model, give overrides={'slots': value}"
+    )
+    assert (
+        refusal(lambda: lab.reproduce(names["run"], seed=5))
+        == "to replay a run with a change, call lab.run(run, seed=...)"
+    )
+
+
+def test_a_name_from_elsewhere_is_answered_with_its_import_and_an_odd_one_with_nothing(names):
+    assert refusal(lambda: lab.Workload) == "write: from foundation_lab import Workload"
+    assert refusal(lambda: names["run"].reqests) == "did you mean requests or open_requests?"
+    assert "import" not in refusal(lambda: names["run"].Workload)
+    assert refusal(lambda: lab.qqqq) == ""

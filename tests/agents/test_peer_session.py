@@ -6,6 +6,7 @@ import pytest
 
 from foundation_lab import Crash, ServiceDown, TimedOut, analytics, inject
 from foundation_lab.agents import PeerSession
+from foundation_lab.analytics.calls.session_causes import explain, session_named
 from tests.recording.sessions.teams import team
 
 
@@ -142,3 +143,97 @@ def test_statements_do_not_become_the_causes_of_later_events():
     sim.run()
     first, second = sim.recording.frame("mabeam.coordination.message_sent").rows(named=True)
     assert second["cause"] in {first["sequence"], first["cause"]}
+
+
+def test_a_session_shows_its_state_and_keeps_the_text_of_an_exception():
+    sim, _, (ada, *_) = team()
+    sessions = [PeerSession(ada, "lookup") for _ in range(4)]
+    sessions[1].complete()
+    sessions[2].fail(ConnectionError("cut"))
+    sessions[3].fail(ConnectionError("cut"), "no route")
+    states = [repr(each).rpartition(": ")[2] for each in sessions]
+    assert states == ["running>", "completed>", "failed>", "failed>"]
+    assert sim.recording.frame(PeerSession.Failed)["detail"].to_list() == ["cut", "no route"]
+
+
+def test_an_ended_session_states_no_progress_and_no_second_failure():
+    sim, _, (ada, *_) = team()
+    failed, completed = PeerSession(ada, "lookup"), PeerSession(ada, "lookup")
+    failed.progress(0, 0)
+    failed.fail("outbid")
+    completed.complete()
+    for session in (failed, completed):
+        session.progress(1, 2)
+        session.fail("late")
+    assert sim.recording.frame(PeerSession.Progressed)["reached"].to_list() == [0]
+    again = sim.recording.frame(PeerSession.EndedAgain).select("session_id", "error")
+    assert again.rows() == [("lookup-2", "late")]
+
+
+def test_a_session_without_agents_is_found_by_all_and_a_leader_prefers_its_own():
+    _, _, (ada, bela, chen, *_) = team()
+    own, later = PeerSession(ada, "paxos", 1), PeerSession(bela, "paxos", 1)
+    third = PeerSession(bela, "paxos", 1, agents=["ada", "bela"])
+    assert [PeerSession.find(each, "paxos", 1) for each in (ada, chen)] == [own, later]
+    assert (third.session_id, third.agents) == ("paxos-1#3", ("ada",))
+    own.complete()
+    third.complete()
+    later.complete()
+    PeerSession(chen, "paxos", 1, agents=["dora"])
+    assert PeerSession.find(ada, "paxos", 1) is own
+    with pytest.raises(ValueError, match="protocol=''"):
+        PeerSession(ada, "")
+
+
+def explained(sim, session_id):
+    return explain(sim.recording, session_named(sim.recording, session_id)).text
+
+
+def test_only_an_agent_that_should_answer_is_called_silent():
+    def text(protocol, *, does_bela_answer):
+        def handle(agent, message):
+            if agent.name == "bela" and does_bela_answer:
+                agent.reply(message)
+
+        sim, _, (ada, *_) = team(behaviour=handle)
+        session = PeerSession(ada, protocol, agents=["bela", "chen"], timeout=1)
+        session.progress(1, 3)
+        for name in session.agents:
+            ada.send(name, "ask", session=session)
+        sim.run()
+        return explained(sim, session.session_id).partition("after 1 s")[2]
+
+    assert text("poll", does_bela_answer=True) == (
+        "; it had reached 1 of 3; 1 of 2 agents had answered. Reached, but sent no answer in "
+        "time: chen."
+    )
+    assert (
+        text("poll", does_bela_answer=False)
+        == text("gossip", does_bela_answer=True)
+        == "; it had reached 1 of 3. No message was lost, and no agent was down."
+    )
+
+
+def test_other_losses_count_only_during_a_session_that_has_not_succeeded():
+    sim, _, (ada, bela, *_) = team(loss=1)
+    ada.send("bela", "before")
+    won, lost = PeerSession(ada, "lookup"), PeerSession(ada, "lookup")
+    ada.send("bela", "during")
+    bela.send("chen", "among others")
+    won.complete()
+    lost.fail("outbid")
+    assert "outside" not in explained(sim, "lookup-1")
+    assert explained(sim, "lookup-2").endswith("lost 1 message outside of any session.")
+
+
+def test_a_later_end_belongs_to_its_session_although_the_id_is_used_again():
+    sim, _, (ada, *_) = team()
+    first = PeerSession(ada, "paxos", 1)
+    first.fail("outbid")
+    sim.run(until=5)
+    PeerSession(ada, "paxos", 1).complete("x")
+    first.complete("y")
+    assert explained(sim, "paxos-1") == (
+        "The session 'paxos-1' failed with outbid at 0 s, after 0 ms. It was ended again with "
+        "the result 'y' at 5 s. No message was lost, and no agent was down."
+    )

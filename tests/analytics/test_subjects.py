@@ -9,6 +9,8 @@ import pytest
 from scipy import stats
 
 from foundation_lab import Backend, Simulation, Workload, analytics, poisson
+from foundation_lab.analytics import subjects
+from foundation_lab.analytics.display import about_of
 from tests.analytics import kinds
 
 
@@ -217,3 +219,68 @@ def test_changes_of_a_broker_are_those_of_its_messages_also_by_service():
     assert "416 messages before" in str(analytics.what_changed(recording, recording, by="service"))
     with pytest.raises(ValueError, match="one side has messages, the other requests"):
         analytics.what_changed(recording, kinds.nested())
+
+
+def test_analysis_of_trees_names_what_shows_the_time_of_other_work():
+    assert subjects.lack_of_trees(kinds.own_events()) == (
+        "this recording has shop.order.packed events, but no calls of services; see "
+        "recording.work() and analytics.percentiles(recording)"
+    )
+    assert subjects.lack_of_trees(kinds.agents()) == (
+        "this recording has sessions of agents, but no calls of services; see "
+        "recording.sessions, analytics.agent_activity(recording) and "
+        "analytics.messages(recording)"
+    )
+    for source in (kinds.nested(), kinds.metrics(), kinds.agents().sessions):
+        assert subjects.lack_of_trees(source) is None
+
+
+def test_first_other_kinds_of_work_are_named_also_for_rows_that_an_analysis_chose():
+    sim = Simulation(seed=1)
+    Workload(sim, "web", poisson(5), Backend(sim, "db", service_time=0.01).request)
+    sim.run(until=2)
+    for name in "abcd":
+        sim.telemetry.emit(f"shop.{name}", {"duration": 1})
+    notes = subjects.note_on_other_work(sim.recording)
+    assert notes == [
+        f"for the shop.{name} events, give recording.work('shop.{name}')" for name in "abc"
+    ]
+    assert subjects.note_on_other_work(subjects.unmixed(sim.recording)) == notes
+    assert subjects.warn_of_rows(sim.recording, ["service"]) == tuple(notes)
+    assert (
+        subjects.note_on_other_work(kinds.broker())
+        == subjects.note_on_other_work(kinds.agents())
+        == []
+    )
+    (*_, last) = analytics.what_changed(sim.recording, sim.recording).notes
+    assert last == (
+        "The shop.c events were not compared; to compare them, give before.work('shop.c') and "
+        "after.work('shop.c')."
+    )
+
+
+def test_broker_stands_for_its_messages_unless_they_lack_what_is_asked():
+    broker = kinds.broker()
+    assert subjects.note_on_timing(subjects.messages_instead(broker)) == [
+        "messages are timed from publication to acknowledgement"
+    ]
+    assert (
+        subjects.messages_instead(broker, "service")
+        is subjects.messages_instead(broker, (), "attempt")
+        is broker
+    )
+    for other in (kinds.own_events().work(), kinds.agents().sessions, kinds.nested().calls):
+        assert subjects.note_on_timing(other) == []
+    assert "start" not in subjects.measures_of(broker.work())
+
+
+def test_rates_of_other_work_say_what_counts_as_a_failure():
+    assert (
+        about_of(analytics.red_metrics(kinds.own_events(), window=1000)).notes[-1]
+        == "an own event has failed only if its field error or outcome says so"
+    )
+    assert about_of(analytics.red_metrics(kinds.language_model(), window=1000)).notes == (
+        "model calls are timed from request to last token",
+        "the rows end 199 s into the last window, so its rate is too low",
+        "durations are those of the successful model calls",
+    )

@@ -277,3 +277,62 @@ def test_picture_has_the_percentiles_of_the_successes_and_the_rates_of_all() -> 
     drawn = {each.name: {*np.round(each.y, 6)} for each in chart.marks[:2]}
     drawn |= {each.name: {*np.round(each.lengths, 6)} for each in chart.marks[2:]}
     assert drawn == {"p50": {200}, "p99": {200}, "ok": {5}, "timeout": {5}}
+
+
+def parts_of(recording: Recording) -> tuple[list[list[str]], list[str], list[str]]:
+    """Return the texts of the key figures, and the anchors above the appendix and within it."""
+    page = BeautifulSoup(render(recording), "html.parser")
+    appendix = page.select_one("details.appendix").extract()
+    cards = [[*each.stripped_strings, *each.b.get("class", ())] for each in page.select(".card")]
+    anchors = ([each["id"] for each in part.select("section[id]")] for part in (page, appendix))
+    return cards, *anchors
+
+
+def test_page_of_requests_marks_failures_and_folds_the_table_of_an_only_client() -> None:
+    ends = [
+        (n + 1.0, e.request.Finished("web", "error" if n < 2 else "ok", None, 0.1))
+        for n in range(8)
+    ]
+    assert parts_of(play(ends, until=10.0)) == (
+        [
+            ["Requests", "8", "0.8 per second"],
+            ["Success rate", "75 %", "2 failed", "missed"],
+            ["Latency p50", "100 ms", "of successful requests"],
+            ["Latency p99", "100 ms", "of successful requests"],
+        ],
+        ["answer", "overview", "evidence", "playback"],
+        ["explore", "clients", "events", "method", "again"],
+    )
+
+
+def test_page_of_own_events_names_them_and_claims_no_success() -> None:
+    sim = Simulation()
+    sim.run(until=2)
+    sim.telemetry.emit("shop.sold", {"duration": 1})
+    assert parts_of(sim.recording) == (
+        [
+            ["Shop.sold events", "1", "0.5 per second"],
+            ["Latency p50", "1 s", "of shop.sold events, by their duration"],
+            ["Latency p99", "1 s", "of shop.sold events, by their duration"],
+        ],
+        ["answer", "overview"],
+        ["events", "again"],
+    )
+
+
+def test_picture_is_named_after_the_work_and_has_its_rates_below_its_latency() -> None:
+    def picture(outcome: str) -> tuple[object, ...]:
+        ended = pl.DataFrame({"time": [1.0], "outcome": [outcome], "duration": [0.2]})
+        chart = overview(play([], until=40.0), REQUESTS, ended)
+        assert (chart.title, list(chart.notes)) == ("Requests over time", ["in windows of 2 s"])
+        assert chart.has_joint_tooltip
+        assert all(each.y.from_zero for each in chart.panels)
+        assert list(chart.marks[-1].width) == [2] * len(chart.marks[-1].places)
+        marks = [(each.name, each.panel, each.unit) for each in chart.marks]
+        return [each.heading for each in chart.panels], marks
+
+    assert picture("ok") == (
+        ["latency (ms)", "requests per second"],
+        [("p50", 0, "ms"), ("p99", 0, "ms"), ("ok", 1, "per second")],
+    )
+    assert picture("odd") == (["requests per second"], [("error", 0, "per second")])

@@ -1,5 +1,7 @@
 """What the built-in protocols state about their sessions."""
 
+from functools import partial
+
 import networkx as nx
 import pytest
 
@@ -7,6 +9,7 @@ from foundation_lab import Crash, Simulation, inject, uniform
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, ModelServer, Network
 from foundation_lab.agents.protocols import (
     Auction,
+    ContractNet,
     Elected,
     Election,
     FailureDetector,
@@ -16,6 +19,7 @@ from foundation_lab.agents.protocols import (
     Suspected,
     TwoPhaseCommit,
 )
+from foundation_lab.recording.sessions.table import sessions_of
 from tests.recording.sessions.teams import NAMES, team
 
 
@@ -131,3 +135,143 @@ def test_a_ballot_can_wait_for_a_language_model():
     sim.run()
     assert session.result == "no"
     assert sim.recording.sessions["duration"][0] >= 3
+
+
+def stated(sim):
+    """Return how each session has ended, with its messages; all messages must have a session."""
+    columns = ("result", "error", "detail", "messages")
+    sent = sim.recording.frame("mabeam.coordination.message_sent")
+    assert "" not in sent.filter(~sent["type"].is_in(["heartbeat", "newer_term"]))["session_id"]
+    return sessions_of(sim.recording).all.select(columns).rows()
+
+
+def invited(sim):
+    return sim.recording.frame("mabeam.coordination.peer_started")["agents"].to_list()
+
+
+def test_a_tender_is_won_by_the_lowest_bid_and_a_repeated_one_replaces_the_first():
+    rules = ContractNet(["bela", "chen"], lambda agent, task: {"chen": 1}.get(agent.name, 2))
+    sim, _, (manager, *_) = team(behaviour=rules.handle)
+    rules.announce(manager, "dig")
+    rules.announce(manager, "dig")
+    sim.run()
+    assert stated(sim) == [
+        (None, "cancelled", "the task was announced again", 2),
+        ("chen", None, None, 9),
+    ]
+    rules.announce(manager, "dig")  # it is awarded already
+    assert invited(sim) == [["bela", "chen"]] * 2
+
+
+def test_two_managers_have_their_own_tenders_for_one_task():
+    rules = ContractNet(["bela", "chen"], lambda agent, task: 1)
+    sim, _, (ada, bela, *_) = team(behaviour=rules.handle)
+    for manager in (ada, bela):
+        rules.announce(manager, "dig")
+    sim.run()
+    assert ends(sim) == [("bela", None)] * 2
+
+
+def test_an_auction_states_its_buyer_or_how_far_the_bids_fell_short():
+    rules = Auction(
+        lambda agent, item: {"vase": 9, "lamp": 1}[item] + (agent.name == "dora"), reserve=5
+    )
+    sim, _, (seller, *_) = team(behaviour=rules.handle)
+    for item in ("vase", "lamp"):
+        rules.offer(seller, item)
+    sim.run()
+    assert stated(sim) == [
+        ("dora", None, None, 12),
+        (None, "reserve_missed", "the highest bid was 2, and the reserve is 5", 12),
+    ]
+    assert invited(sim) == [NAMES[1:]] * 2
+
+
+def test_a_transaction_states_why_it_aborted():
+    def outcome(vote=lambda agent, name: True, crash=None):
+        rules = TwoPhaseCommit(["bela", "chen"], vote=vote)
+        sim, _, agents = team(behaviour=rules.handle, on_start=rules.start)
+        if crash is not None:
+            inject(sim, agents[crash], Crash(start=0.01, down_for=5))
+        rules.begin(agents[0], "t")
+        sim.run(until=20)
+        assert invited(sim) == [["bela", "chen"]]
+        return stated(sim)[0][:3]
+
+    assert outcome() == ("commit", None, None)
+    assert outcome(lambda agent, name: agent.name != "chen") == (None, "aborted", "chen voted no")
+    assert outcome(crash=1) == (None, "aborted", "1 of 2 votes did not arrive in time")
+    assert outcome(crash=0) == (None, "aborted", "the coordinator had crashed before its decision")
+
+
+def election(timeouts, *, until, crash=None, pre_vote=True, **options):
+    """Return a run in which only the agents with these timeouts stand for election."""
+    rules = Election(NAMES, timeout=lambda agent: timeouts.get(agent.name, 99), pre_vote=pre_vote)
+    sim, _, agents = team(behaviour=rules.handle, on_start=rules.start, **options)
+    if crash is not None:
+        inject(sim, agents[0], Crash(start=crash))
+    sim.run(until=until)
+    return sim
+
+
+def test_a_term_begins_with_its_votes_and_has_no_heartbeats():
+    sim = election({"ada": 1}, until=1.5)
+    (term,) = sim.recording.sessions.select("result", "start", "messages").rows()
+    assert (term, invited(sim)) == (("ada", pytest.approx(1.04), 8), [NAMES[1:]])
+
+
+def test_a_failed_term_states_the_votes_of_its_best_candidate():
+    assert stated(election({"ada": 1}, until=2.5, pre_vote=False, loss=1)) == [
+        (None, "no_leader", "the best candidate had 1 of the 3 votes it needed", 4),
+        (None, None, None, 4),
+    ]
+    assert sessions_of(election({"ada": 1}, until=3.5, loss=1).recording).all.select(
+        "start", "error", "detail", "messages"
+    ).rows() == [
+        (2, "no_quorum", "the best candidate had 1 of the 3 pre-votes it needed", 4),
+        (3, None, None, 4),
+    ]
+
+
+def test_a_term_lasts_until_its_last_candidate_is_gone():
+    options = {"until": 1.9, "crash": 1.5, "pre_vote": False, "loss": 1}
+    assert ends(election({"ada": 1}, **options)) == [(None, "no_leader")]
+    assert ends(election({"ada": 1, "bela": 1.2}, **options)) == []
+
+
+def test_a_rumour_states_its_progress_and_outlives_its_origin():
+    gossip = Gossip(rounds=2, members=["ada", "bela"])
+    sim, registry, (ada, *_) = team(behaviour=gossip.handle, latency=0.5)
+    registry.network.rewire(nx.Graph([("ada", "bela")]))
+    gossip.tell(ada, "news")
+    inject(sim, ada, Crash(start=1.2))
+    sim.run(until=2)
+    progress = sim.recording.frame("mabeam.coordination.peer_progressed")
+    assert progress.select("time", "reached", "goal").rows() == [(0, 1, 2), (1.5, 2, 2)]
+    assert sim.recording.sessions.select("result", "time").rows() == [("all informed", 1.5)]
+
+
+def test_a_rumour_dies_out_after_its_last_round():
+    def end(**options):
+        gossip = Gossip(**options)
+        sim, _, (ada, *_) = team(behaviour=gossip.handle, loss=1)
+        gossip.tell(ada, "news")
+        sim.run()
+        return sim.recording.sessions.select("result", "error", "time", "messages").row(0)
+
+    assert end() == ("reached 1 of 5", "died_out", 10, 10)
+    assert end(rounds=2, members=["ada"]) == ("all informed", None, 2, 2)
+
+
+def test_a_lease_is_requested_again_until_it_is_free_or_nobody_answers():
+    def requests(loss):
+        lease = FencedLease(duration=4)
+        sim, _, agents = team(behaviour=lease.grant, latency=0, loss=loss)
+        for agent in agents[:2]:
+            agent.after(0, partial(lease.acquire, agent, "emil"))
+        sim.run()
+        assert invited(sim) == [["emil"]] * 2
+        return sim.recording.sessions.select("time", "messages", "error").rows()
+
+    assert requests(loss=0) == [(0, 2, None), (4, 10, None)]
+    assert requests(loss=1) == [(40, 10, "timeout")] * 2

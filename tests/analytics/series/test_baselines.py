@@ -5,6 +5,7 @@ import polars as pl
 import pytest
 
 from foundation_lab.analytics import baseline
+from foundation_lab.analytics.display import about_of
 
 HOUR, DAY = 3600, 86400
 
@@ -100,3 +101,35 @@ def test_office_hours_stay_usual_after_a_clock_change(month, as_text):
     times = hours.dt.to_string("%Y-%m-%dT%H:%M:%S%:z") if as_text else hours
     bands = baseline(pl.DataFrame({"time": times, "value": hours.dt.hour()}))
     assert bands["expected"].to_list() == bands["value"].to_list()
+
+
+def days(*values):
+    """Return rows for some days, each with the values of its first hours."""
+    rows = [
+        (day * DAY + hour * HOUR, each)
+        for day, own in enumerate(values)
+        for hour, each in enumerate(own)
+    ]
+    return pl.DataFrame(rows, schema={"time": float, "value": float}, orient="row")
+
+
+def test_band_has_the_errors_of_the_other_days_as_factors_or_else_as_differences():
+    def first_band(lowest):
+        frame = days([0.4, 0.8], [lowest, 0.5], [0.3, 0.7], [0.5, 0.9])
+        return baseline(frame, period="1d", coverage=0.6).select("low", "expected", "high").row(0)
+
+    # The other days are expected at 0.4, 0.4 and 0.3 in this hour, and at 0.8, 0.8 and 0.7 later.
+    assert first_band(0.1) == pytest.approx((0.3 * 0.1 / 0.4, 0.3, 0.3 * 0.5 / 0.3))
+    assert first_band(0.0) == pytest.approx((0.3 - 0.4, 0.3, 0.3 + 0.2))
+
+
+def test_note_counts_the_rows_without_a_range_and_says_what_they_need():
+    frame = days([1, 2, 3], [2, 3, 4], [3, 4])
+    assert about_of(baseline(frame, period="1d", coverage=0.6)).notes == (
+        (
+            "2 rows have no range, since the history is too short: a window needs values in 3 "
+            "periods of 1 d, and a coverage of 0.6 needs 4 such windows in the other periods; "
+            "give more data, or a shorter period or window"
+        ),
+    )
+    assert baseline(frame.clear(), period="1d").is_empty()

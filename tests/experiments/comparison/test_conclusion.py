@@ -179,13 +179,16 @@ def test_only_one_seed_leaves_room_for_chance():
         ((1, 2, 3), "rises from 1 at n=1 to 3 at n=3"),
         ((0.3, 0.2, 0.1), "falls from 0.3 at n=1 to 0.1 at n=3"),
         ((1, None, 3), "rises from 1 at n=1 to 3 at n=3"),
-        ((5, 9, 1, 5), "rises from 5 at n=1 to 9 at n=2, then falls to 1 at n=3, then rises to 5 at n=4"),
+        (
+            (5, 9, 1, 5),
+            "rises from 5 at n=1 to 9 at n=2, then falls to 1 at n=3, then rises to 5 at n=4",
+        ),
         ((1, 3.1, 3), "rises from 1 at n=1 to 3 at n=3, most of it by n=2 (3.1)"),
         ((110, 50, 19, 11, 10), "falls from 110 at n=1 to 10 at n=5, most of it by n=3 (19)"),
         ((110, 50, 21, 11, 10), "falls from 110 at n=1 to 10 at n=5"),
         ((10, 12.5, 13, 11.5), "is 10 at n=1, but 13 at n=3"),
     ],
-)  # fmt: skip
+)
 def test_a_curve_names_its_ends_its_turns_and_where_it_flattens(values, expected):
     assert text(costs(*values)) == f"cost {expected}."
 

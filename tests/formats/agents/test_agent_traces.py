@@ -483,3 +483,83 @@ def test_spans_of_phoenix_keep_their_tree_and_their_tokens(tmp_path, ending):
     recording = formats.read(path)
     assert len(recording.requests) == 1
     assert usage(recording, "calls", "tokens") == [("plan", 1, 70)]
+
+
+def langsmith(tmp_path, *runs, **options):
+    (path := tmp_path / "desk.jsonl").write_text("\n".join(map(json.dumps, runs)), encoding="utf-8")
+    return formats.read(path, **options)
+
+
+def test_run_of_langsmith_fails_by_its_status_or_its_error_but_not_by_a_pause(tmp_path):
+    runs = [
+        langsmith_run("a", None, "status", "chain") | {"status": "error"},
+        langsmith_run("b", None, "text", "chain", "it brokeTraceback (most recent call last)"),
+        langsmith_run("c", None, "pause", "chain", "GraphInterrupt('wait')") | {"status": "error"},
+    ]
+    calls = langsmith(tmp_path, *runs).calls.sort("operation")
+    assert calls.select("operation", "service", "kind", "outcome", "error").rows() == [
+        ("pause", "desk", "internal", "ok", None),
+        ("status", "desk", "internal", "error", "error"),
+        ("text", "desk", "internal", "error", "it broke"),
+    ]
+
+
+def test_run_of_langsmith_has_times_in_milliseconds_and_tokens_in_its_outputs(tmp_path):
+    tokens = {"usage_metadata": {"input_tokens": 7, "output_tokens": 2}}
+    run = langsmith_run("a", None, "chat", "llm") | {
+        "start_time": 1_772_442_000_000,
+        "end_time": 1_772_442_000_250.5,
+        "prompt_tokens": 0,
+        "completion_tokens": "",
+        "outputs": {"generations": [[{"message": {"kwargs": tokens}}]]},
+    }
+    recording = langsmith(tmp_path, run)
+    assert recording.facts.start.startswith("2026-03-02T09:00:00")
+    assert recording.calls["duration"].to_list() == [pytest.approx(0.2505)]
+    assert analytics.model_usage(recording)["tokens"].to_list() == [9]
+
+
+@pytest.mark.filterwarnings("ignore:.*not ended")
+def test_run_of_langsmith_that_has_not_ended_is_named(tmp_path):
+    recording = langsmith(tmp_path, RUNS[0], RUNS[1] | {"end_time": None})
+    assert len(recording.calls) == 1
+    assert "a run that has not begun or not ended" in " ".join(recording.facts.unread)
+
+
+@pytest.mark.parametrize(
+    ("other", "calls"),
+    [
+        (chat(1, 4.7, None), 1),
+        (chat(1, 4.5, None), 2),
+        (chat(0.9995, 4.9, (7, 2)), 1),
+        (chat(0.9985, 4.9, (7, 2)), 2),
+        (chat(2, 5.0005, (7, 2)), 1),
+        (chat(2, 5, (7, 3)), 2),
+        (chat(2, 5, (7, 2), failed=True), 2),
+        (chat(2, 5, (7, 2), model="small-2"), 2),
+    ],
+)
+def test_two_spans_are_one_call_if_times_outcomes_and_tokens_agree(read, other, calls):
+    recording = read(agent("clerk", 0, 9, answer(1, 5, (7, 2)), other))
+    assert usage(recording, "calls") == [("clerk", calls)]
+
+
+def test_spans_of_different_agents_are_never_one_call(read):
+    agents = agent("a", 0, 9, answer(1, 5, (7, 2))), agent("b", 0, 9, chat(2, 5, (7, 2)))
+    assert usage(read(served(*agents)), "calls") == [("a", 1), ("b", 1)]
+
+
+@pytest.mark.parametrize(
+    ("requests", "left"),
+    [
+        ([span("POST", 1.1, 4.9, {"http.request.method": "POST"}, kind="CLIENT")], []),
+        ([span("POST", 2, 3, {"http.request.method": "POST"}, kind="CLIENT")], [1]),
+        ([span("GET", 1, 5, {"http.request.method": "GET"}, kind="CLIENT")], [4]),
+        ([request(1, 2), request(2.5, 5)], [1]),
+        ([request(1, 4, 429), request(3, 5)], [3]),
+        ([request(2, 3, 429)], [1]),
+    ],
+)
+def test_request_stays_beside_a_call_unless_it_can_be_one_of_its_attempts(read, requests, left):
+    recording = read(served(agent("clerk", 0, 9, answer(1, 5)), *requests))
+    assert recording.calls.filter(kind="client")["duration"].to_list() == left

@@ -6,7 +6,9 @@ import pytest
 
 from foundation_lab import lab
 from foundation_lab.errors import InvalidFile
+from foundation_lab.learning.limits.providers import find_providers
 from foundation_lab.learning.limits.slots import find_slots
+from foundation_lab.recording.traces.requests import table_of
 from tests.learning.by_hand import random_queue, request
 from tests.learning.traced import CLIENT, World
 
@@ -139,3 +141,46 @@ def test_refusals_are_counted():
 def test_calls_that_slow_each_other_down_are_noticed():
     assert "as on a shared GPU" in repr(learned(("llama", "llama"), cores=1))
     assert "GPU" not in repr(learned(("llama",), slots=2))
+
+
+def test_providers_are_told_apart_by_address_and_a_call_begins_with_its_last_attempt():
+    def handle(visit):
+        def model(name, **more):
+            attributes = {"gen_ai.operation.name": "chat", "gen_ai.request.model": name}
+            return app.span("chat", CLIENT, **attributes, **more)
+
+        with visit.span("ask", 2, "app") as app:
+            with model("small", **{"gen_ai.system": "acme"}) as call:
+                for host in ("old", "llm"):
+                    with call.span(
+                        "POST", CLIENT, **{"http.method": "POST", "server.address": host}
+                    ):
+                        yield visit.env.timeout(1)
+            for name, port in (("large", ""), ("other", "81")):
+                with model(name, **{"server.address": "llm", "server.port": port}):
+                    yield visit.env.timeout(1)
+
+    recording = World(handle, count=1).recording()
+    rows, providers = find_providers(recording, table_of(recording)[0])
+    assert providers == [("acme", ["small", "large"], 3, 0), ("provider", ["other"], 1, 0)]
+    lengths = rows.select("service", (rows["end"] - rows["start"]) / 1e9).rows()
+    assert [(name, round(seconds, 3)) for name, seconds in lengths] == [
+        ("app", 4),
+        ("small", 1),
+        ("large", 1),
+        ("other", 1),
+    ]
+
+
+def test_slots_are_unknown_in_a_sample_and_refused_calls_take_none():
+    calls = [request(0, 10), request(1, 11), request(2, 3, outcome="rejected")]
+    (slots,) = find_slots(calls, ["api"], can_count=False)
+    assert (slots.peak, slots.is_contended, slots.evidence) == (2, False, 0)
+    assert slots.queueing.workers[:3] == (None, 1, "unknown")
+
+
+def test_model_says_which_slots_are_shared():
+    model = learned(slots=2)
+    assert "Calls to small, large waited for 2 slots that they share" in " ".join(model.remarks())
+    assert repr(model).count("2 shared") == 2
+    assert model.text.count("a number gives this model slots of its own") == 2

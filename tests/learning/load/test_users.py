@@ -4,6 +4,8 @@ import json
 import warnings
 from functools import cache
 
+import numpy as np
+import polars as pl
 import pytest
 
 from foundation_lab import (
@@ -16,6 +18,7 @@ from foundation_lab import (
     lab,
     poisson,
 )
+from foundation_lab.learning.load.users import estimate_users, find_changing_rate, fit_users
 from tests.cli.running import command_line, refused
 
 ONE_RUN = {"seeds": 1, "workers": 0, "progress": False}
@@ -136,3 +139,61 @@ def test_command_takes_the_users(tmp_path):
     assert "in progress on average" in refused(
         command_line("learn", folder, "--users", "1", folder=tmp_path)
     )
+
+
+# -- Requests that are written by hand -------------------------------------------------------------
+
+SECOND = 10**9
+
+
+def rows(times, target="shop.get"):
+    starts, ends = (
+        np.round(SECOND * np.array(each)).astype(int) for each in zip(*times, strict=True)
+    )
+    return pl.DataFrame({"start": starts, "end": ends, "target": target})
+
+
+def test_users_think_for_the_rest_of_their_time_and_choose_as_recorded():
+    requests = pl.concat([rows([(0, 1)] * 3, "a.get"), rows([(0, 1)], "b.get")])
+    users = fit_users(2, requests, seconds=4)
+    assert users == (2, 1, {"a.get": 0.75, "b.get": 0.25})
+    assert users.describe_workload("a.get")["think_first"]
+    assert fit_users(1, requests, seconds=4).think_time == pytest.approx(1e-4)
+    with pytest.raises(ValueError, match="only messages"):
+        fit_users(1, requests.clear(), seconds=4)
+
+
+@pytest.mark.parametrize(
+    ("first", "last", "changes"),
+    [(10, 37, False), (10, 38, True), (400, 599, False), (400, 600, True)],
+)
+def test_rate_has_changed_if_the_difference_is_large_and_beyond_chance(first, last, changes):
+    starts = SECOND * np.repeat([1, 3, 5, 7, 9], [first] * 4 + [last])
+    assert find_changing_rate(starts, 10) == ((first / 2, last / 2) if changes else None)
+
+
+def loop(users, count, *, think=1.0, seed=1):
+    """Return the first requests of users who wait about 1 s for each response."""
+    dice, times = np.random.default_rng(seed), []
+    for _ in range(users):
+        moments = (dice.exponential(size=(count, 2)) * [think, 1]).cumsum()
+        times += moments.reshape(-1, 2).tolist()
+    return sorted(times)[:count]
+
+
+def test_users_are_estimated_from_enough_requests_that_avoid_busy_moments():
+    assert [estimate_users(rows(loop(2, count))) for count in (49, 50)] == [None, 2]
+    assert [estimate_users(rows(loop(10, count))) for count in (60, 150, 400)] == [None, 10, 10]
+    assert estimate_users(rows([(0, 0)] * 60)) is None
+
+
+def test_a_ramp_at_the_start_does_not_hide_the_users():
+    ramp = [(second - 400, second - 390) for second in range(0, 400, 11)]
+    assert estimate_users(rows([*ramp, *loop(10, 400)])) == 10
+
+
+def test_a_crowd_at_one_moment_is_not_explained_by_users():
+    def with_crowd(size):
+        return estimate_users(rows([*loop(2, 600), *[(100, 100.001)] * size]))
+
+    assert (with_crowd(2), with_crowd(5)) == (3, None)

@@ -19,9 +19,17 @@ from foundation_lab import (
     poisson,
 )
 from foundation_lab.errors import UnknownName
-from foundation_lab.recording.work.kinds import kind_of_rows, main_work, work_named, work_of
+from foundation_lab.recording.work.kinds import (
+    kind_of_rows,
+    main_work,
+    only_publish,
+    work_named,
+    work_of,
+)
 from foundation_lab.recording.work.rows import CORE
+from foundation_lab.telemetry import events as e
 from tests.analytics import kinds
+from tests.reporting.worlds import play
 
 NAMES = {
     kinds.nested: ["requests"],
@@ -217,3 +225,109 @@ def test_the_declared_unit_of_an_own_duration_is_converted():
     sim.telemetry.emit("bakery.opened", {"temperature": 200})
     (work,) = work_of(sim.recording)
     assert work.ended["duration"].to_list() == [0.25]
+
+
+def core(rows):
+    return rows.select("start", "time", "duration", "outcome", "error", "service").rows()
+
+
+def test_a_model_call_has_its_reason_as_an_error_only_if_it_failed():
+    ends = (("ok", "stop"), ("rejected", "429"))
+    script = [(3, e.model.Call("llm", "ada", "small", *each, 1, 1, 0.0, 2.0)) for each in ends]
+    work = main_work(play(script, until=5))
+    assert core(work.ended) == [(1, 3, 2, "ok", None, "llm"), (1, 3, 2, "rejected", "429", "llm")]
+    assert not {"question", "reason", "node"} & set(work.ended.columns)
+
+
+def test_a_message_between_agents_lasts_until_its_first_end():
+    def route(name):
+        return "", name, "ada", "bela", "note"
+
+    c = e.coordination
+    script = [(start, c.MessageSent(*route(name))) for start, name in enumerate("abcd")]
+    script += [
+        (5, c.MessageHandled(*route("a"), 0.0, 0)),
+        (6, c.MessageDropped(*route("a"), "loss")),
+        (6, c.MessageDropped(*route("b"), "loss")),
+        (7, c.MessageDropped(*route("c"), "session_over")),
+    ]
+    work = work_named(play(script, until=9), "agent_messages")
+    assert core(work.ended) == [
+        (0, 5, 5, "ok", None, "bela"),
+        (1, 6, 5, "error", "loss", "bela"),
+        (2, 7, 5, "cancelled", "session_over", "bela"),
+    ]
+    assert core(work.unfinished) == [(3, None, None, None, None, "bela")]
+
+
+def test_a_message_has_its_queue_and_an_open_request_its_client():
+    recording = brokered(publish, capacity=1, overflow="block")
+    assert set(main_work(recording).ended["service"]) == {"jobs"}
+    assert set(work_named(recording, "requests").unfinished["service"]) == {"web"}
+
+
+def test_uses_before_the_end_of_the_warm_up_are_left_out():
+    with lab.record(warm_up=1) as runs:
+        desk = simpy.Resource(env := simpy.Environment(), capacity=2)
+
+        def visit(arrival):
+            yield env.timeout(arrival)
+            with desk.request() as turn:
+                yield turn
+                yield env.timeout(2)
+
+        for arrival in (0, 1):
+            env.process(visit(arrival))
+        env.run()
+    (use,) = main_work(runs[0]).ended.rows(named=True)
+    assert (use["start"], use["duration"], use["service"]) == (1, 2, use["resource"])
+    assert (use["time_unit"], use["sequence"] > 0) == ("model", True)
+
+
+@pytest.mark.parametrize(("until", "overdue"), [(2, 0), (2.5, 1)])
+def test_open_work_is_overdue_at_twice_the_longest_that_ended(until, overdue):
+    sim = Simulation()
+
+    def pack(seconds):
+        with sim.telemetry.span("shop.pack"):
+            yield seconds
+
+    for seconds in (1, 9):
+        sim.process(pack(seconds))
+    sim.run(until=0.5)
+    assert len(main_work(sim.recording).overdue) == 2
+    sim.run(until=until)
+    assert len(main_work(sim.recording).overdue) == overdue
+
+
+@pytest.mark.parametrize(
+    ("unit", "seconds"),
+    [("ns", 2e-9), ("us", 2e-6), ("µs", 2e-6), ("min", 120), ("h", 7200), ("s", 2)],
+)
+def test_each_declared_unit_becomes_seconds(unit, seconds):
+    class Proved(Event, frozen=True):
+        event_name = f"bakery.dough.proved_{unit.replace('µ', 'micro_')}"
+        duration: Annotated[float, Measurement(unit)]
+
+    sim = Simulation()
+    sim.telemetry.emit(Proved(2))
+    assert main_work(sim.recording).ended["duration"][0] == pytest.approx(seconds)
+
+
+def test_spans_that_are_emitted_by_hand_are_one_kind_and_frequent_kinds_come_first():
+    sim = Simulation()
+    emit = sim.telemetry.emit
+    emit("shop.pack.start", {}, {"service": "packer"})
+    emit("shop.pack.exception", {"duration": 1}, {"service": "packer"})
+    for _ in range(2):
+        emit("shop.till.stop", {"duration": 2})
+    for name in ("untimed.start", "untimed.stop", "failed.start", "failed.exception", "note.seen"):
+        emit(name, {}, {"span_id": "1"})
+    assert names(sim.recording) == ["shop.till.stop", "shop.pack"]
+    assert core(work_of(sim.recording)[1].ended) == [(-1, 0, 1, "error", None, "packer")]
+
+
+def test_requests_only_publish_if_each_has_published_at_once():
+    assert only_publish([0, 0], succeeded=1, published=1)
+    assert not only_publish([0], succeeded=2, published=1)
+    assert not only_publish([], succeeded=0, published=1)

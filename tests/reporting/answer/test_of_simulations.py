@@ -2,8 +2,10 @@
 
 import itertools
 import re
+from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import replace
 
 from foundation_lab import (
     Backend,
@@ -24,6 +26,7 @@ from foundation_lab.recording.excerpt import excerpt
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer, reasons
+from foundation_lab.reporting.answer.trouble import other_trouble
 from foundation_lab.reporting.impact import account
 from foundation_lab.reporting.report import render
 from foundation_lab.reporting.views import evidence
@@ -293,3 +296,92 @@ def test_a_run_without_work_does_not_claim_that_it_was_repeated():
     assert answer(known, summary).sentence.startswith("The outage of db from 20 s to 30 s was inj")
     assert "Basis" not in dict(reasons(known, summary))
     assert "was repeated" in dict(reasons(Evidence(incident()), summarise(incident())))["Basis"]
+
+
+def test_reasons_name_the_errors_and_one_slow_request():
+    run = lab.run(shop(error_rate=0.5), until=3)
+    assert reasons(Evidence(run), summarise(run)) == [
+        ("Errors", "BackendError (4)."),
+        ("Slowest request", "250 ms, ended at 0.75 s: 250 ms in db."),
+    ]
+
+
+def test_a_single_peak_is_not_counted_and_unfinished_requests_are_stated_beyond_one_percent():
+    def text(waiting):
+        sim = Simulation()
+        for _ in range(100):
+            sim.telemetry.emit(e.request.Finished("web", "ok", None, 0.1))
+        for number in range(waiting):
+            with sim.telemetry.context(correlation_id=str(number)):
+                sim.telemetry.emit(e.request.Started("web"))
+        return answer_on(sim.recording).sentence
+
+    assert (text(1), text(2)) == (
+        ("100 % of 100 requests succeeded, with p50 100 ms and p99 100 ms. No fault was injected."),
+        (
+            "Of 102 requests, 2 had not ended and 100 succeeded, with p50 100 ms and p99 100 "
+            "ms. No fault was injected."
+        ),
+    )
+    assert "peaks" not in answer_on(requests([0.1] * 380 + [0.4] * 20)).sentence
+
+
+def test_run_without_ended_work_says_what_it_has():
+    assert answer_on(play([], until=1)) == (
+        "This recording has no requests, messages, sessions or other timed work.",
+        False,
+    )
+    assert answer_on(play([(0, e.request.Started("web"))], until=1)) == (
+        "No request ended in this recording.",
+        False,
+    )
+    sim = Simulation()
+    sim.telemetry.emit("shop.sold", {"duration": 1})
+    assert answer_on(sim.recording) == (
+        "The run has 1 shop.sold event, with p50 1 s and p99 1 s. No fault was injected.",
+        False,
+    )
+
+
+def test_rise_of_other_work_is_named_with_its_kind():
+    sim = Simulation()
+    for number in range(400):
+        sim.run(until=number + 3)
+        sim.telemetry.emit("shop.sold", {"duration": 1 + number / 400}, {"outcome": "ok"})
+    assert "; the duration of shop.sold events rose steadily" in answer_on(sim.recording).sentence
+
+
+def test_trouble_of_components_is_listed():
+    run = play([], until=1)
+    calm, each = summarise(run), SimpleNamespace
+
+    def trouble(**parts):
+        return other_trouble(Evidence(run), replace(calm, **parts))
+
+    def in_flight(count, **figures):
+        return trouble(requests=replace(calm.requests, started=99, in_flight=count, **figures))
+
+    busy = {"throughput": 5.0, "latency": replace(calm.requests.latency, max=2.0)}
+    assert trouble() == in_flight(10) == in_flight(30, **busy) == []
+    assert in_flight(11) + in_flight(31, **busy) == [
+        "11 of 99 requests never ended",
+        "31 of 99 requests never ended",
+    ]
+    assert in_flight(11, throughput=5.0) == in_flight(11, latency=busy["latency"]) != []
+    states = {"db": "down", "scaled_in": "down", "api": "up"}
+    assert trouble(
+        run=replace(calm.run, error="Broken"),
+        faults=[each(service="db"), each(service="api")],
+        services=[each(name=name, status=status) for name, status in states.items()],
+        breakers=[each(name="a", state="open"), each(name="b", state="closed")],
+        queues=[each(dead_lettered=5, dropped=1, redriven=2)],
+        alerts=[each()],
+        notifiers=[each(undelivered=2)],
+    ) == [
+        "the run ended with an error",
+        "down at the end: db",
+        "open at the end: a",
+        "queues gave up on 4 messages",
+        "1 alert fired",
+        "2 notifications did not arrive",
+    ]

@@ -1,9 +1,13 @@
 """Busy time includes abandoned work, and a route's share counts each second once. Seed 1."""
 
 import pytest
+from msgspec.structs import replace
 
 from foundation_lab import Backend, Server, Simulation, Timeout, Workload, constant, poisson
 from foundation_lab.reporting import summarise
+from foundation_lab.reporting.summary.services.abandoned import wasted_seconds
+from foundation_lab.telemetry import events as e
+from tests.reporting.worlds import play
 
 
 def impatient(rate, slots, patience):
@@ -52,3 +56,41 @@ def test_share_of_a_route_is_that_of_the_time_for_which_clients_waited():
     sim.run(until=100)
     shares = {each.route: each.time_share for each in summarise(sim.recording).routes}
     assert shares == pytest.approx({"page": 0.8, "read": 0.6}, abs=0.01)
+
+
+def served(start, end, wait=0.0):
+    return end, e.backend.Served("db", "ok", wait, end - start - wait, end - start)
+
+
+def abandoned(start, end, stage="serving"):
+    return end, e.backend.Abandoned("db", stage, end - start)
+
+
+@pytest.mark.parametrize(
+    ("script", "slots", "seconds"),
+    [
+        ([abandoned(0, 0.5)], None, 0.5),
+        ([abandoned(0, 0)], None, 0),
+        ([served(0, 4), abandoned(1, 6)], 1, 2),
+        ([served(0, 4), abandoned(1, 6)], 2, 5),
+        ([served(0, 4), abandoned(1, 6)], None, None),
+        ([served(0, 4), served(0, 4), abandoned(1, 6)], 1, 2),
+        ([served(0, 4), abandoned(1, 6), served(10, 12), served(11, 13, 1.0)], None, 2),
+        ([served(0, 4), abandoned(1, 6), served(10, 12), served(10, 13, 2.0)], None, 2),
+        ([served(0, 4), abandoned(0, 6), abandoned(0, 1, "waiting")], None, None),
+        ([served(0, 4), abandoned(1, 6), abandoned(0.5, 0.75, "waiting")], None, 2),
+        ([served(0, 0.3), served(0.3, 4), abandoned(1, 6)], 1, 2),
+        ([served(0, 50), abandoned(49, 52)], None, 2),
+        ([served(0, 50), abandoned(48.5, 52)], None, None),
+    ],
+)
+def test_abandoned_work_is_wasted_from_when_a_slot_was_free(script, slots, seconds):
+    assert wasted_seconds(play(script, until=60), "db", slots) == pytest.approx(seconds)
+
+
+@pytest.mark.parametrize(("concurrency", "expected"), [(1, (1, 6, 0.6)), (0, (None, None, None))])
+def test_backend_of_a_scenario_has_its_stated_slots(concurrency, expected):
+    run = play([served(0, 4), abandoned(1, 6)], until=10)
+    run.facts = replace(run.facts, scenario={"services": {"db": {"concurrency": concurrency}}})
+    (db,) = summarise(run).backends
+    assert (db.concurrency, db.busy_seconds, db.mean_busy) == expected

@@ -227,3 +227,46 @@ def test_model_without_coroutines_loads_no_patches():
         "print([name for name in sys.modules if 'patching' in name or 'time_machine' in name])"
     )
     assert subprocess.check_output([sys.executable, "-c", program], text=True).strip() == "[]"
+
+
+def test_each_reading_of_a_busy_wait_is_a_millisecond_later(monkeypatch):
+    monkeypatch.setattr(clock, "READS_AT_ONCE", 3)
+
+    async def main():
+        await asyncio.sleep(1)
+        readings = [time.monotonic() for _ in range(5)]
+        return [each - readings[0] for each in readings]
+
+    with pytest.warns(RuntimeWarning, match="busy wait") as warned:
+        assert Simulation().run_async(main()) == pytest.approx([0, 0, 0, 0.001, 0.002], abs=1e-7)
+    assert len(warned) == 1
+
+
+def test_all_functions_of_time_show_the_same_moment():
+    async def main():
+        await asyncio.sleep(1.5)
+        assert time.time_ns() == pytest.approx(time.time() * 1e9, abs=1000)
+        assert time.monotonic_ns() == pytest.approx(time.monotonic() * 1e9, abs=10)
+        if hasattr(time, "clock_gettime"):
+            assert time.clock_gettime(time.CLOCK_REALTIME) == time.time()
+            assert time.clock_gettime_ns(time.CLOCK_MONOTONIC) == time.monotonic_ns()
+        assert time.strftime("%c") == time.strftime("%c", time.localtime(time.time()))
+        return time.gmtime()[:6], time.gmtime(0).tm_year
+
+    sim = Simulation(start=dt.datetime(2026, 3, 2, 9, tzinfo=dt.UTC))
+    assert sim.run_async(main()) == ((2026, 3, 2, 9, 0, 1), 1970)
+
+
+def test_sleep_of_no_length_does_nothing_and_a_negative_one_is_refused():
+    def block():
+        time.sleep(0)
+        with pytest.raises(ValueError, match="non-negative"):
+            time.sleep(-0.5)
+        time.sleep(0.5)
+
+    async def main():
+        block()
+
+    sim = Simulation()
+    sim.run_async(main())
+    assert sim.now == 0.5

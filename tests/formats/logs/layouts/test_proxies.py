@@ -137,3 +137,40 @@ def test_common_duration_is_read_if_it_includes_the_response(read, points, secon
     recording = read("2026-03-02T12:00:00.000Z 200 2500", format=text)
     assert recording.calls["duration"].to_list() == [pytest.approx(seconds)]
     assert ("which is only the time from" in recording.describe()) == is_part
+
+
+@pytest.mark.parametrize(
+    ("text", "start", "duration"),
+    [
+        ("[%T] %Tt %Ta", 1.51, 0.052),
+        ("%Ts %Tt %Ta", 1.51, 0.052),
+        ("[%t] %Ts [%T] %Tt %Ta", 1.76, 0.052),
+        ("[%trg] %Tq %TR %Tt", 1, 0.052),
+        ("[%t] %ST %Tt", 0.25, 1.562),
+    ],
+)
+@pytest.mark.filterwarnings("ignore:.*whole seconds")
+def test_the_most_exact_date_counts(read, text, start, duration):
+    assert timing(read(logged(text), format=text)) == (start, duration)
+
+
+def test_timers_of_zero_count_and_a_duration_is_never_negative(read):
+    text = "[%t] %Th %Ti %Tt"
+    assert timing(read(logged(text, Th="0"), format=text)) == (1.75, 0.062)
+    assert timing(read(logged(text, Tt="1000"), format=text)) == (1.76, 0)
+
+
+@pytest.mark.parametrize(
+    "better",
+    [
+        ("%DURATION%", "%COMMON_DURATION(DS_RX_BEG:DS_TX_END)%"),
+        ("%COMMON_DURATION(DS_RX_BEG:DS_TX_END)%", "%RESPONSE_DURATION%"),
+        ("%RESPONSE_DURATION%", "%RESP(X-ENVOY-UPSTREAM-SERVICE-TIME)%"),
+        ("%RESP(X-ENVOY-UPSTREAM-SERVICE-TIME)%", "%COMMON_DURATION(US_TX_BEG:US_RX_END)%"),
+    ],
+)
+def test_the_more_complete_duration_of_envoy_counts_wherever_it_stands(read, better):
+    for values, names in (("7 5", better), ("5 7", better[::-1])):
+        text = f"%START_TIME% %RESPONSE_CODE% {' '.join(names)}"
+        recording = read(f"2026-03-02T12:00:00.000Z 200 {values}", format=text)
+        assert recording.calls["duration"].to_list() == [0.007]

@@ -25,6 +25,7 @@ from foundation_lab import (
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
 from foundation_lab.errors import InvalidRecording
 from foundation_lab.faults import LostResponse
+from foundation_lab.reporting.of_recordings.impact_chart import impact_chart
 
 WINDOW = Window(start=20, duration=10)
 
@@ -207,3 +208,61 @@ def test_a_slightly_different_latency_is_not_stated_beside_failures(seed):
 def test_a_recovery_excepts_the_requests_that_hang_for_ever():
     (sentence,) = impact_of(shop(("db", LostResponse(probability=1), WINDOW))).sentences
     assert "remained unfinished instead of none; apart from these, the system recovered" in sentence
+
+
+def test_frame_and_page_have_each_fault():
+    found = impact_of(shop(("db", Outage(), Window(start=2, duration=1))), until=6)
+    assert found.frame.drop("fault").rows(named=True) == [
+        {
+            "kind": "outage",
+            "service": "db",
+            "times": 1,
+            "start": 2,
+            "end": 3,
+            "recovered": 3,
+            "extra_failures": 2,
+            "extra_wait": -0.5,
+            "extra_unfinished": 0,
+            "is_clear": True,
+            "work": "requests",
+        }
+    ]
+    assert found.sentences[0] in found._repr_html_()
+    assert repr(impact_of(shop(), until=1)) == "No fault was injected in this run."
+
+
+def test_impact_needs_a_run_with_work():
+    def idle(seed=1):
+        sim = Simulation(seed)
+        inject(sim, Backend(sim, "db", service_time=1), Outage(), when=WINDOW)
+        return sim
+
+    with pytest.raises(ValueError, match="has no requests, messages or sessions"):
+        impact_of(idle)
+    with pytest.raises(TypeError, match="not of a function"):
+        lab.impact(idle)
+    with pytest.raises(InvalidRecording, match="cannot be repeated without a fault"):
+        impact_of(lambda: lab.run(shop()(), until=1), until=1)
+
+
+def test_plot_without_failures_has_the_latency_and_the_rate_of_the_first_twins():
+    delays = [("db", Latency(delay=0.1), Window(start=n, duration=1)) for n in range(1, 10, 2)]
+    chart = impact_chart(impact_of(shop(*delays), until=20))
+    assert [each.heading for each in chart.panels] == [
+        "p95 latency of successful requests (ms)",
+        "successful requests per second",
+    ]
+    assert (list(chart.notes), chart.height, chart.has_joint_tooltip) == (
+        ["in windows of 1 s", "the first 4 of 5 faults"],
+        550,
+        True,
+    )
+    assert all(each.y.from_zero for each in chart.panels)
+    assert [each.name[0] for each in chart.marks if each.panel == 1] == [*"1234t"]
+    assert len({each.colour for each in chart.marks}) == 5
+    twin, run = chart.marks[0], chart.marks[-2]
+    assert [round(each.y[1]) for each in (twin, run)] == [250, pytest.approx(350, abs=6)]
+    assert len(run.marker.size) == len(run.y)
+    assert not impact_chart(impact_of(shop(), until=1)).marks
+    harmless = impact_chart(impact_of(shop(("spare", Outage(), Window(start=1, duration=1))), 3))
+    assert len(harmless.notes) == 1

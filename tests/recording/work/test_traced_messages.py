@@ -1,0 +1,82 @@
+"""The messages in imported traces, and which of their spans are requests."""
+
+import json
+
+import pytest
+
+from foundation_lab import formats
+from foundation_lab.recording.calls import finished_requests
+from foundation_lab.recording.work.kinds import work_named
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*whole seconds")
+
+
+@pytest.fixture
+def read(tmp_path):
+    """Return a function that reads traces; in each, a span is the parent of the next."""
+
+    def read(*traces):
+        spans = []
+        for number, trace in enumerate(traces, 1):
+            for place, (service, kind, start, end) in enumerate(trace):
+                own = {"traceId": f"{number:032x}", "id": f"{len(spans) + 1:016x}", "name": "job"}
+                own |= {"parentId": spans[-1]["id"]} if place else {}
+                own |= {"kind": kind.upper(), "localEndpoint": {"serviceName": service}}
+                times = {
+                    "timestamp": round((1.7e9 + start) * 1e6),
+                    "duration": round((end - start) * 1e6),
+                }
+                spans.append(own | times)
+        (path := tmp_path / "spans.json").write_text(json.dumps(spans), encoding="utf-8")
+        return formats.read(path)
+
+    return read
+
+
+def sent(at):
+    return "api", "producer", at - 1, at
+
+
+def handled(start, end):
+    return "worker", "consumer", start, end
+
+
+def test_message_lasts_from_its_sending_and_those_after_the_last_handled_are_open(read):
+    recording = read(
+        [sent(1), handled(3, 4)], [sent(2)], [sent(6), handled(5.5, 8)], [sent(9)], [sent(7)]
+    )
+    work = work_named(recording, "messages")
+    columns = ("service", "start", "time", "duration", "wait")
+    assert work.ended.select(columns).rows() == [("worker", 1, 4, 3, 2), ("worker", 6, 8, 2, 0)]
+    assert work.unfinished.select("service", "start").rows() == [("worker", 7), ("worker", 9)]
+
+
+def test_message_that_ended_before_its_sender_lasts_as_long_as_its_handling(read):
+    recording = read([("api", "server", 0, 9), handled(3, 4)])
+    assert recording.work("messages").select("start", "duration", "wait").rows() == [(3, 1, 0)]
+
+
+def test_a_poll_is_no_sender_but_a_producer_in_the_same_service_is(read):
+    poll = [("worker", "client", 0, 1), handled(1, 2)]
+    assert read(poll).work("messages").is_empty()
+    assert len(read(poll, [("worker", "producer", 3, 4), handled(5, 6)]).work("messages")) == 1
+
+
+@pytest.mark.parametrize(
+    ("traces", "kinds"),
+    [
+        ([[("api", "server", 0, 1)], [handled(1, 2)], [("worker", "client", 2, 3)]], ["server"]),
+        ([[sent(1)], [handled(1, 2)]], ["producer"]),
+        ([[("worker", "producer", 0, 1)], [handled(1, 2)]], ["producer"]),
+        (
+            [[("worker", "server", 0, 1)], [handled(1, 2)], [("worker", "client", 2, 3)]],
+            ["server", "client"],
+        ),
+        ([[handled(0, 2), ("worker", "producer", 1, 2)]], ["consumer"]),
+        ([[handled(0, 2), ("api", "server", 1, 2)]], ["consumer"]),
+    ],
+)
+def test_work_on_messages_is_no_request_unless_there_is_nothing_else(read, traces, kinds):
+    recording = read(*traces)
+    assert recording.requests["kind"].to_list() == kinds
+    assert finished_requests(recording, ["time"]).rows() == recording.requests.select("time").rows()

@@ -1,0 +1,55 @@
+"""The sentences on trends and on sessions, for drifts and events that are written by hand."""
+
+import re
+
+import numpy as np
+import polars as pl
+import pytest
+
+from foundation_lab import (
+    Backend,
+    Simulation,
+    Workload,
+    poisson,
+)
+from foundation_lab.analytics.series.drift import Drift
+from foundation_lab.reporting.documents.patterns import patterns
+from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.telemetry import events
+from tests.reporting.worlds import play
+
+
+@pytest.mark.parametrize(
+    ("last", "trend", "ending"),
+    [
+        (0.114, None, "has no trend of more than 15 %."),
+        (0.116, None, "has no clear trend."),
+        (0.05, object(), "fell from about 100 ms to 50 ms, but not evenly."),
+    ],
+)
+def test_trend_is_worded_by_its_size_and_says_what_it_leaves_out(last, trend, ending):
+    sim = Simulation(seed=1)
+    Workload(sim, "web", poisson(5), Backend(sim, "db", service_time=0.1).request)
+    sim.run(until=2)
+    evidence = Evidence(sim.recording)
+    evidence.drift, evidence.hidden_drifts = Drift(pl.DataFrame(), 0.1, last, trend), {}
+    evidence.passing_periods = [(0, 1)]
+    assert patterns(evidence) == [
+        ("Trend", f"Apart from the faults, latency {ending}", trend is not None),
+        ("Correlations", "There are fewer than two services to compare.", False),
+    ]
+
+
+@pytest.mark.parametrize("do_losses_delay", [True, False])
+def test_sessions_are_compared_with_their_lost_messages(do_losses_delay):
+    dice, script, c = np.random.default_rng(1), [], events.coordination
+    for number, lost in enumerate(dice.integers(0, 3, 60).tolist()):
+        name, start, took = f"s{number}", 5 * number, 1 + dice.random() + lost * do_losses_delay
+        script += [(start, c.PeerStarted(name, "probe", "ada", ()))]
+        for route in ((name, f"{name}-{each}", "ada", "bela", "ping") for each in range(lost)):
+            script += [(start, c.MessageSent(*route)), (start, c.MessageDropped(*route, "loss"))]
+        script += [(start + took, c.PeerCompleted(name, "up", took))]
+    _, found = patterns(Evidence(play(script, until=300)))
+    ending = r"correlated with lost messages \(0\.9\d\)" if do_losses_delay else "not clearly .*"
+    assert re.fullmatch(rf"The duration of sessions is {ending}\.", found.sentence)
+    assert found.is_found == do_losses_delay

@@ -1,0 +1,45 @@
+"""Values that Excel cannot hold become text, and long texts are cut with a warning."""
+
+import io
+from datetime import date
+from decimal import Decimal
+
+import pytest
+from python_calamine import CalamineWorkbook
+
+from foundation_lab.reporting.summary.description import Column
+from foundation_lab.reporting.tables import Table
+from foundation_lab.reporting.workbook import workbook
+
+
+def read_back(*values):
+    table = Table("data", "Data", (Column("value", "text"),), tuple((each,) for each in values), "")
+    content = workbook({}, [table], is_report=False)
+    heading, *rows = (
+        CalamineWorkbook.from_filelike(io.BytesIO(content)).get_sheet_by_index(0).to_python()
+    )
+    assert heading == ["value"]
+    return [value for (value,) in rows]
+
+
+def test_numbers_and_dates_beyond_excel_become_text():
+    pairs = [
+        (10**15 - 1, 10**15 - 1),
+        (-(10**15), "-1000000000000000"),
+        (1e20, 1e20),
+        (Decimal("1.23456789012345000"), 1.23456789012345),
+        (Decimal("1.234567890123456"), "1.234567890123456"),
+        (date(1900, 6, 1), date(1900, 6, 1)),
+        (date(1899, 6, 1), "1899-06-01"),
+        ("a\udc80b", "a\\udc80b"),
+        ("<r>x</r>", "<r>x</r>"),
+    ]
+    given, expected = zip(*pairs, strict=True)
+    assert read_back(*given) == list(expected)
+    assert read_back(True)[0] is True  # noqa: FBT003
+
+
+def test_text_is_cut_to_the_length_that_excel_counts():
+    assert read_back("a" * 32_767) == ["a" * 32_767]
+    with pytest.warns(UserWarning, match="was cut to Excel's 32,767 characters"):
+        assert read_back("😀" * 16_384) == ["😀" * 16_383]
