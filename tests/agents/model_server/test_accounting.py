@@ -4,7 +4,6 @@ import json
 import math
 from datetime import UTC, datetime
 
-import anthropic
 import openai
 import pytest
 
@@ -35,7 +34,7 @@ async def test_tools_count_as_input_of_openai(sim):
 
 
 @in_simulation
-async def test_tools_count_as_input_of_anthropic_and_against_the_quota(sim):
+async def test_tools_count_as_input_of_anthropic_and_against_the_quota(sim, anthropic):
     client = client_of(sim, package="anthropic", tokens_per_minute=200)
     request = {"model": "m", "messages": HI, "tools": [TOOL | {"input_schema": {"type": "object"}}]}
     counted = await client.messages.count_tokens(**request)
@@ -93,7 +92,9 @@ def answered(content, **more):
     ],
 )
 @in_simulation
-async def test_anthropic_refuses_empty_messages_except_a_final_answer(sim, messages, reason):
+async def test_anthropic_refuses_empty_messages_except_a_final_answer(
+    sim, anthropic, messages, reason
+):
     client = client_of(sim, package="anthropic")
     with pytest.raises(anthropic.BadRequestError, match=reason):
         await client.messages.create(model="m", messages=messages, max_tokens=9)
@@ -149,7 +150,7 @@ def test_headers_of_quotas_have_the_names_and_formats_of_each_provider():
 
 @pytest.mark.parametrize(("status", "kind"), [(402, "billing_error"), (504, "timeout_error")])
 @in_simulation
-async def test_error_of_anthropic_has_the_type_of_its_status(sim, status, kind):
+async def test_error_of_anthropic_has_the_type_of_its_status(sim, anthropic, status, kind):
     client = client_of(sim, [ModelError(status)], package="anthropic")
     with pytest.raises(anthropic.APIStatusError) as refused:
         await client.messages.create(model="m", messages=HI, max_tokens=9)
@@ -167,7 +168,7 @@ async def test_conversation_is_updated_and_its_items_are_retrieved(sim):
 
 
 @in_simulation
-async def test_anthropic_refuses_an_empty_block_of_the_system_prompt(sim):
+async def test_anthropic_refuses_an_empty_block_of_the_system_prompt(sim, anthropic):
     client = client_of(sim, package="anthropic")
     request = {"model": "m", "messages": failed_tool("No money"), "max_tokens": 9}
     with pytest.raises(anthropic.BadRequestError, match="system: text content blocks"):

@@ -1,6 +1,5 @@
 """The protocols of the scripted model, with the clients of OpenAI and Anthropic."""
 
-import anthropic
 import numpy as np
 import openai
 import pytest
@@ -123,19 +122,21 @@ async def test_embeddings_are_close_if_their_texts_share_words(sim):
         await client.embeddings.create(model="m", input=[])
 
 
-@pytest.mark.parametrize("package", [openai, anthropic])
+@pytest.mark.parametrize("package", ["openai", "anthropic"])
 @in_simulation
-async def test_only_listed_models_exist(sim, package):
-    client = client_of(sim, package=package.__name__, models=["small", "our/large"])
+async def test_only_listed_models_exist(sim, anthropic, package):
+    client = client_of(sim, package=package, models=["small", "our/large"])
     assert [each.id async for each in client.models.list()] == ["small", "our/large"]
     assert (await client.models.retrieve("our/large")).id == "our/large"
-    api = client.chat.completions if package is openai else client.messages
-    with pytest.raises(package.NotFoundError, match="`huge` does not exist"):
+    sdk, api = (
+        (openai, client.chat.completions) if package == "openai" else (anthropic, client.messages)
+    )
+    with pytest.raises(sdk.NotFoundError, match="`huge` does not exist"):
         await api.create(model="huge", messages=HI, max_tokens=9)
 
 
 @in_simulation
-async def test_clients_of_azure_and_of_the_environment_reach_the_model(sim, monkeypatch):
+async def test_clients_of_azure_and_of_the_environment_reach_the_model(sim, anthropic, monkeypatch):
     model = ModelServer(sim, lambda _: "Yes")
     for name, value in model.environment.items():
         monkeypatch.setenv(name, value)
@@ -167,7 +168,7 @@ async def test_anthropic_client_streams_a_tool_call_and_answers_it(sim):
     assert (await client.messages.count_tokens(model="m", messages=HI)).input_tokens == 1
 
 
-def test_errors_for_anthropic_have_its_form_and_its_arguments_must_be_json(sim):
+def test_errors_for_anthropic_have_its_form_and_its_arguments_must_be_json(sim, anthropic):
     answers = [ModelError(529), ModelAnswer(tool_calls=[ToolCall("pay", "{")])]
     create = client_of(sim, answers, "anthropic").messages.create
     with pytest.raises(anthropic.BadRequestError, match="max_tokens: Field required"):
@@ -230,7 +231,7 @@ async def test_invalid_history_is_refused_as_by_openai(sim, items, text, param, 
     ],
 )
 @in_simulation
-async def test_invalid_history_is_refused_as_by_anthropic(sim, items, text):
+async def test_invalid_history_is_refused_as_by_anthropic(sim, anthropic, items, text):
     client = client_of(sim, package="anthropic")
     with pytest.raises(anthropic.BadRequestError, match=text):
         await client.messages.create(model="m", messages=HI + items, max_tokens=9)

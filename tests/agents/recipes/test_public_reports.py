@@ -6,19 +6,11 @@ A test fails when a framework changes the behaviour; then replace it with anothe
 # lab: allow-sleep-in-file every sleep is on the virtual clock
 
 import asyncio
+from importlib import import_module
 
-import agents
 import openai
-import pydantic_ai
 import pytest
 import requests
-from langchain_core.messages import AIMessage, convert_to_openai_messages
-from langgraph.checkpoint.memory import InMemorySaver
-from langgraph.graph import MessagesState, StateGraph
-from langgraph.prebuilt import ToolNode
-from langgraph.types import Command, RetryPolicy, interrupt
-from pydantic_ai.models.openai import OpenAIResponsesModel
-from pydantic_ai.providers.openai import OpenAIProvider
 
 from foundation_lab.agents import ModelError, ModelServer
 from tests.agents.model_server.clients import HI, PAY, calls, client_of, in_simulation
@@ -26,7 +18,16 @@ from tests.agents.model_server.clients import HI, PAY, calls, client_of, in_simu
 THREAD = {"configurable": {"thread_id": "1"}}
 
 
+@pytest.fixture(scope="module", autouse=True)
+def frameworks():
+    """Import the frameworks in real time, as programs do."""
+    for name in ("agents", "langgraph.prebuilt", "pydantic_ai.models.openai"):
+        import_module(name)
+
+
 def graph_of(node, **options):
+    from langgraph.graph import MessagesState, StateGraph
+
     return StateGraph(MessagesState).add_node("node", node, **options).set_entry_point("node")
 
 
@@ -61,6 +62,8 @@ async def test_broken_stream_is_paid_and_not_retried(sim):
 
 def test_default_policy_retries_a_404_but_no_timeout(virtual_time):
     """langchain-ai/langgraph#8802."""
+    from langgraph.types import RetryPolicy
+
     model = ModelServer(virtual_time, [ModelError(404)] * 3 + ["late"], first_token=5)
 
     def fetch(state, config):
@@ -90,6 +93,11 @@ async def test_error_handler_ignores_the_timeout(sim):
 @in_simulation
 async def test_parallel_tool_runs_again_after_an_interrupt(sim):
     """langchain-ai/langgraph#3126."""
+    from langchain_core.messages import AIMessage
+    from langgraph.checkpoint.memory import InMemorySaver
+    from langgraph.prebuilt import ToolNode
+    from langgraph.types import Command, interrupt
+
     paid = []
 
     async def pay():
@@ -111,6 +119,9 @@ async def test_parallel_tool_runs_again_after_an_interrupt(sim):
 @in_simulation
 async def test_thread_is_unusable_after_its_tool_was_cancelled(sim):
     """langchain-ai/langchain-aws#842, with OpenAI's protocol."""
+    from langchain_core.messages import convert_to_openai_messages
+    from langgraph.checkpoint.memory import InMemorySaver
+
     create = client_of(sim, [PAY]).chat.completions.create
 
     async def think(state):
@@ -130,6 +141,7 @@ async def test_thread_is_unusable_after_its_tool_was_cancelled(sim):
 @in_simulation
 async def test_run_cannot_continue_a_response_that_ended_with_a_tool_call(sim):
     """openai/openai-agents-python#1061."""
+    import agents
 
     @agents.function_tool
     async def pay(amount: int) -> str:
@@ -156,6 +168,10 @@ async def test_user_cannot_interrupt_a_tool_call(sim):
 @in_simulation
 async def test_retry_of_a_whole_run_repeats_its_tools(sim):
     """pydantic/pydantic-ai#928."""
+    import pydantic_ai
+    from pydantic_ai.models.openai import OpenAIResponsesModel
+    from pydantic_ai.providers.openai import OpenAIProvider
+
     client, paid = ModelServer(sim, [PAY, ModelError(429), PAY, "Done"]).client(max_retries=0), []
 
     async def pay(amount: int) -> None:
