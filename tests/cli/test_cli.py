@@ -21,7 +21,7 @@ from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
 from foundation_lab.telemetry import catalogue
 from tests.cli.running import ROOT, command_line, names, process, refused
-from tests.scenario.shop import SHOP, shop
+from tests.scenario.shop import SHOP, quiet_shop, shop
 from tests.systems import WINDOWS, not_on_windows
 
 if TYPE_CHECKING:
@@ -746,7 +746,7 @@ def test_validate_reports_every_file(path: Path, tmp_path: Path) -> None:
 
 
 def test_fault_after_the_horizon_is_valid_with_a_note(tmp_path: Path) -> None:
-    shop(tmp_path, ("start: 40", "when: {kind: periodic, every: 60}"), ("at: 50", "at: 59.9"))
+    quiet_shop(tmp_path, ("start: 40", "when: {kind: periodic, every: 60}"), ("at: 50", "at: 59.9"))
     note = (
         "note: faults.2: the error_rate never happens: it would begin at 60 s, and horizon=60 ends "
         "the run\n"

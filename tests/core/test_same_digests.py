@@ -1,3 +1,4 @@
+import json
 import os
 import subprocess
 import sys
@@ -9,15 +10,18 @@ from foundation_lab import _core
 
 SCENARIOS = sorted((Path(__file__).parents[2] / "scenarios").glob("*.yaml"))
 
+SHORTER = {"fan_out": 10, "hedging_at_the_tail": 5}
+"""The seconds of scenarios that have many requests, and in which nothing changes with time."""
+
 PROGRAM = """
-import sys
+import json, sys
 from foundation_lab import _core, lab
 from foundation_lab.scenario.load import load_scenario
 
 print(_core.IS_COMPILED)
-for path in sys.argv[2:]:
-    until = min(float(sys.argv[1]), load_scenario(path).horizon)
-    print(path, lab.run(load_scenario(path, until=until, keep="events")).digest)
+for path, seconds in json.loads(sys.argv[1]).items():
+    scenario = load_scenario(path, keep="events")
+    print(path, lab.run(scenario, until=min(seconds, scenario.horizon)).digest)
 """
 
 
@@ -25,9 +29,11 @@ for path in sys.argv[2:]:
 @pytest.mark.skipif(not _core.IS_COMPILED, reason=_core.DESCRIPTION)
 def test_shipped_scenarios_have_the_same_digests_with_and_without_the_compiled_core():
     """The runs end after 40 virtual seconds; `DIGESTS_UNTIL=inf` compares whole runs."""
+    given = os.environ.get("DIGESTS_UNTIL")
+    seconds = {str(path): float(given or SHORTER.get(path.stem, 40)) for path in SCENARIOS}
     compiled, pure = (
         subprocess.check_output(
-            [sys.executable, "-c", PROGRAM, os.environ.get("DIGESTS_UNTIL", "40"), *SCENARIOS],
+            [sys.executable, "-c", PROGRAM, json.dumps(seconds)],
             env={**os.environ, "FOUNDATION_LAB_PURE": choice},
             text=True,
         ).splitlines()

@@ -33,7 +33,7 @@ from foundation_lab.scenario.model import Scenario
 from foundation_lab.services import Backend
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events
-from tests.scenario.shop import shop
+from tests.scenario.shop import quiet_shop, shop
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator
@@ -47,7 +47,13 @@ ROOT = Path(__file__).parents[2]
 
 @pytest.fixture(scope="module")
 def path(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return shop(tmp_path_factory.mktemp("lab"))
+    return quiet_shop(tmp_path_factory.mktemp("lab"))
+
+
+@pytest.fixture
+def busy(tmp_path: Path) -> Path:
+    """A scenario with so many steps that its run reports progress several times."""
+    return shop(tmp_path)
 
 
 @pytest.fixture(scope="module")
@@ -202,16 +208,16 @@ def test_digest_is_independent_of_the_hash_seed(path: Path, recording: Recording
     assert digests == {recording.digest + "\n"}
 
 
-def test_progress_function_receives_the_virtual_time(path: Path) -> None:
+def test_progress_function_receives_the_virtual_time(busy: Path) -> None:
     times: list[float] = []
-    lab.run(path, progress=times.append)
+    lab.run(busy, progress=times.append)
     assert len(times) > 1
     assert times == sorted(times)
     assert times[-1] <= 60
 
 
 def test_escalation_to_a_notifier_that_the_run_lacks_is_undelivered(tmp_path: Path) -> None:
-    path = shop(
+    path = quiet_shop(
         tmp_path,
         (
             "    name: errors\n",
@@ -266,22 +272,22 @@ def test_sealed_recording_ignores_later_events() -> None:
 # Interrupts
 
 
-def test_first_ctrl_c_ends_the_run_and_keeps_the_recording(path: Path) -> None:
+def test_first_ctrl_c_ends_the_run_and_keeps_the_recording(busy: Path) -> None:
     before = signal.getsignal(signal.SIGINT)
-    recorded = lab.run(path, progress=once_after(20))
+    recorded = lab.run(busy, progress=once_after(20))
     assert recorded.facts.status == "interrupted"
     assert 20 < recorded.facts.until < 60
     assert recorded.events.filter(pl.col("time") > recorded.facts.until).is_empty()
     assert signal.getsignal(signal.SIGINT) is before
 
 
-def test_second_ctrl_c_interrupts_immediately(path: Path) -> None:
+def test_second_ctrl_c_interrupts_immediately(busy: Path) -> None:
     def twice(now: float) -> None:
         signal.raise_signal(signal.SIGINT)
         signal.raise_signal(signal.SIGINT)
 
     with pytest.raises(KeyboardInterrupt):
-        lab.run(path, progress=twice)
+        lab.run(busy, progress=twice)
 
 
 def test_run_outside_of_the_main_thread_handles_no_signals(path: Path) -> None:
@@ -292,8 +298,8 @@ def test_run_outside_of_the_main_thread_handles_no_signals(path: Path) -> None:
     assert recorded[0].facts.status == "complete"
 
 
-def test_interrupted_run_can_be_saved_and_reproduced(path: Path, tmp_path: Path) -> None:
-    recorded = lab.run(path, progress=once_after(20))
+def test_interrupted_run_can_be_saved_and_reproduced(busy: Path, tmp_path: Path) -> None:
+    recorded = lab.run(busy, progress=once_after(20))
     loaded = Recording.load(recorded.save(tmp_path / "run"))
     assert loaded.facts.status == "interrupted"
     again = lab.reproduce(loaded)
@@ -303,7 +309,7 @@ def test_interrupted_run_can_be_saved_and_reproduced(path: Path, tmp_path: Path)
 
 @pytest.mark.parametrize("name", ["request.started", "fault.injected", "service.restarted"])
 def test_run_interrupted_within_an_instant_can_be_reproduced(tmp_path: Path, name: str) -> None:
-    scenario = load_scenario(shop(tmp_path)).model_copy(update={"alerts": []})
+    scenario = load_scenario(quiet_shop(tmp_path)).model_copy(update={"alerts": []})
     sim = build(scenario)
     sim.telemetry.attach("interrupt", name, once_after(10), on_error="raise")
     recorded = lab.finish(sim, 60)
@@ -329,7 +335,7 @@ def test_run_with_another_horizon_is_reproduced_up_to_it(path: Path) -> None:
 
 
 def test_explicit_nulls_are_reproduced(tmp_path: Path) -> None:
-    path = shop(
+    path = quiet_shop(
         tmp_path,
         ("checkout_timeout: 0.2", "checkout_timeout: null"),
         ("    attempt_timeout: 1\n", ""),
@@ -515,7 +521,7 @@ def test_finish_raises_without_running_if_no_events_are_kept() -> None:
 
 
 def test_aggregate_equals_the_aggregates_of_the_recording(tmp_path: Path) -> None:
-    path = shop(tmp_path)
+    path = quiet_shop(tmp_path)
     counted = lab.aggregate(path, until=25)
     kept = Aggregates.of(lab.run(path, until=25))
     assert counted.digest == kept.digest
@@ -524,7 +530,7 @@ def test_aggregate_equals_the_aggregates_of_the_recording(tmp_path: Path) -> Non
 
 
 def test_run_raises_for_a_scenario_that_keeps_aggregates(tmp_path: Path) -> None:
-    path = shop(
+    path = quiet_shop(
         tmp_path, ("horizon: 60", "horizon: 1.0e+12\nkeep: aggregates")
     )  # would never finish
     with pytest.raises(EventsNotKept, match=r"'shop' keeps aggregates only.* lab\.aggregate"):
@@ -540,7 +546,7 @@ def test_failed_run_carries_its_aggregates(tmp_path: Path, monkeypatch: pytest.M
 
     monkeypatch.setattr(Backend, "request", broken)
     with pytest.raises(SimulationFailed, match="ZeroDivisionError") as caught:
-        lab.aggregate(shop(tmp_path))
+        lab.aggregate(quiet_shop(tmp_path))
     assert caught.value.recording is None
     assert caught.value.aggregates.facts.status == "failed"
     assert caught.value.aggregates.counts["foundation.request.started"] > 0

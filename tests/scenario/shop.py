@@ -107,6 +107,16 @@ def shop(folder: Path, *changes: tuple[str, str]) -> Path:
     return path
 
 
+def quiet_shop(folder: Path, *changes: tuple[str, str]) -> Path:
+    """Like `shop`, with a quarter of the requests, which keep the services just as busy."""
+    slower = (
+        ("rate: 40}", "rate: 10}"),
+        ("mean: 0.05}", "mean: 0.2}"),
+        ("rate: 60, capacity: 20", "rate: 15, capacity: 5"),
+    )
+    return shop(folder, *slower, *changes)
+
+
 def wrong(folder: Path, *changes: tuple[str, str]) -> list[Problem]:
     """Return the problems that loading the modified shop scenario reports."""
     path = shop(folder, *changes)

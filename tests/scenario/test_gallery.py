@@ -160,14 +160,15 @@ def test_expired_hot_key_causes_a_stampede_without_single_flight() -> None:
 
 def test_hedging_cuts_p99_latency_by_30_percent_for_5_percent_more_requests() -> None:
     plain, hedged = run("hedging_at_the_tail"), run("hedging_at_the_tail", "hedged")
-    at_once = run("hedging_at_the_tail", "at_once")
+    at_once = run("hedging_at_the_tail", "at_once", until=40)
     sent = plain.counts["foundation.request.started"]
     assert latency(hedged, 0.99) < 0.7 * latency(plain, 0.99)
     assert latency(hedged, 0.999) < 0.45 * latency(plain, 0.999)
     assert latency(hedged, 0.5) == pytest.approx(latency(plain, 0.5), rel=0.02)
     assert hedged.counts["foundation.hedge.started"] - sent == pytest.approx(0.054 * sent, rel=0.1)
     assert latency(at_once, 0.99) < 0.36 * latency(plain, 0.99)
-    assert at_once.counts["foundation.hedge.started"] == pytest.approx(2 * sent, abs=20)
+    twice = 2 * at_once.counts["foundation.request.started"]
+    assert at_once.counts["foundation.hedge.started"] == pytest.approx(twice, abs=20)
 
 
 def test_fixed_window_allows_twice_its_limit_at_a_boundary() -> None:
@@ -238,8 +239,9 @@ def test_dropping_expired_requests_does_not_help_with_too_long_deadlines() -> No
         FOLDER / "metastable_failure.yaml",
         variant="drop_the_expired",
         overrides=["workloads.clients.deadline=2"],
+        until=120,
     )
-    assert success(late, 60, 300) < 0.25
+    assert success(late, 60, 120) < 0.25  # with a deadline of 1 s, the failure has ended by 60 s
 
 
 def test_ratio_retry_budget_does_not_end_the_metastable_failure() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import lru_cache
 from pathlib import Path
 from typing import Final
 
@@ -58,6 +59,13 @@ _NO_DURATIONS: Final = (
 
 def recognise_format(lines: pl.Series, least: int = 1) -> LineFormat | None:
     """Return the built-in format that most lines have, if there are at least so many."""
+    return _recognise_format(tuple(lines), least)
+
+
+@lru_cache(maxsize=1)  # the first lines of a file are asked about twice
+def _recognise_format(texts: tuple[str | None, ...], least: int) -> LineFormat | None:
+    """Polars compiles the patterns of all formats for each call, which takes 20 ms."""
+    lines = pl.Series(texts, dtype=pl.String)
     for each in FORMATS:
         if each.is_csv and each.matches(lines.head(1)).any():
             return each

@@ -113,13 +113,17 @@ def test_edit_changes_the_digest_and_a_new_import_does_not(module, text):
 
 def test_digest_is_the_same_in_every_process(tmp_path):
     program = """
-from tests.experiments.reuse.test_fingerprint import CELL, fingerprint
-exec(CELL + "from random import random\\nclass S(set): pass\\nX = S('abcdef'), random, model")
+import sys
+from foundation_lab.experiments.reuse.fingerprint import fingerprint
+cell = sys.argv[1]
+exec(cell + "from random import random\\nclass S(set): pass\\nX = S('abcdef'), random, model")
 print(fingerprint(lambda: X).digest)
 """
     runs = (
         subprocess.check_output(
-            [sys.executable, "-c", program], cwd=ROOT, env=os.environ | {"PYTHONHASHSEED": str(n)}
+            [sys.executable, "-c", program, CELL],
+            cwd=ROOT,
+            env=os.environ | {"PYTHONHASHSEED": str(n)},
         )
         for n in (1, 2)
     )

@@ -43,9 +43,10 @@ def test_livelock_error_names_time_and_processes(
     progress: Callable[[float], object] | None,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(run_loop, "LOOK_EVERY", 8192)
+    monkeypatch.setattr(run_loop, "LOOK_EVERY", 1024)
+    monkeypatch.setattr(run_loop, "PROGRESS_EVERY", 512)
     sim = Simulation(seed=1)
-    sim.longest_instant = 10_000
+    sim.longest_instant = 1250
     model(sim)
     with pytest.raises(LivelockError, match=r"at t=1(\.1)? for [\d,]+ steps.* in .*users"):
         sim.run(until=60, progress=progress)
