@@ -142,6 +142,8 @@ def _variables(origins: Sequence[Origin]) -> dict[Origin, str]:
             if frame not in in_frame:
                 in_frame[frame] = _routes(frame.f_locals, wanted)
             routes += in_frame[frame][id(origin.resource)]
+            if routes and len(origins) == 1:  # no other resource can claim the first name
+                break
         if not routes and origin.frames:
             routes = _routes(origin.frames[0].f_globals, wanted)[id(origin.resource)]
         if made_at[origin.calls] > 1:  # the variable of the loop still holds the last one
