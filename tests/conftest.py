@@ -13,6 +13,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from tests import bytecode, downloads, sizes
+from tests.plugins import WITHOUT_SLOW_PLUGINS
 
 # nbformat imports jsonschema, which spends seconds on this package's parsers if it is installed.
 # They check the format "iri", which notebooks do not have.
@@ -41,7 +42,6 @@ OUTPUT_SWITCHES = (
     "GITHUB_ACTIONS",
     "LINES",
     "NO_COLOR",
-    "PYTEST_ADDOPTS",
     "PYTEST_THEME",
     "PYTEST_THEME_MODE",
     "PY_COLORS",
@@ -55,6 +55,7 @@ def same_output_everywhere() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as surroundings:
         for name in OUTPUT_SWITCHES:
             surroundings.delenv(name, raising=False)
+        surroundings.setenv("PYTEST_ADDOPTS", " ".join(WITHOUT_SLOW_PLUGINS))
         yield
 
 

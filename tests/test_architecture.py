@@ -97,6 +97,13 @@ def test_folders_have_few_modules_side_by_side() -> None:
     assert crowded == {}, "move the modules of one subject to a folder of their own"
 
 
+def test_no_test_module_is_imported() -> None:
+    imports = re.compile(r"^ *(from|import) tests[\w.]*\.test_", re.MULTILINE)
+    modules = (ROOT / "tests").rglob("*.py")
+    importing = [str(path) for path in modules if imports.search(path.read_text(encoding="utf-8"))]
+    assert importing == [], "move what several test modules need to a module of its own"
+
+
 def test_module_names_are_specific() -> None:
     modules = (ROOT / PACKAGE).rglob("*.py")
     assert [str(path) for path in modules if path.stem in NAMES_WITHOUT_A_NOUN] == []

@@ -38,10 +38,16 @@ def steps(recording):
     return readable(recording)["services"]["api"]["endpoints"]["get"]
 
 
-@pytest.mark.parametrize("form", ["exact", "readable"])
-def test_model_of_a_random_system_has_its_workers_and_latencies(form):
+@pytest.fixture(scope="module")
+def random_run():
     truth = random_system(4, requests=15_000, most=8)
-    model = lab.learn(lab.run(scenario(truth)), form=form)
+    return truth, lab.run(scenario(truth))
+
+
+@pytest.mark.parametrize("form", ["exact", "readable"])
+def test_model_of_a_random_system_has_its_workers_and_latencies(form, random_run):
+    truth, recording = random_run
+    model = lab.learn(recording, form=form)
     found = dict(model.services.filter(basis="observed")["service", "workers"].iter_rows())
     assert len(found) >= 4
     assert found == {name: truth["services"][name]["workers"] for name in found}
@@ -105,15 +111,20 @@ def test_calls_that_depend_on_each_other_become_kinds_of_requests():
     assert [*(each["steps"] for each in good["choose"]), bad] == ways
 
 
-@pytest.mark.parametrize("form", ["exact", "readable"])
-def test_retries_and_time_limits_are_learned_from_exported_traces(form, tmp_path):
+@pytest.fixture(scope="module")
+def exported_retries(tmp_path_factory):
     recording = run(
         api=server({"call": ["again", "limit", "db"]}),
         db=server(WORK, error_rate=0.3),
         again={"kind": "retry", "max_attempts": 3, "backoff": {"kind": "exponential", "base": 0.1}},
         limit={"kind": "timeout", "seconds": 0.2},
     )
-    model = lab.learn(formats.write_otlp(recording, tmp_path / "traces.jsonl"), form=form)
+    return formats.write_otlp(recording, tmp_path_factory.mktemp("retries") / "traces.jsonl")
+
+
+@pytest.mark.parametrize("form", ["exact", "readable"])
+def test_retries_and_time_limits_are_learned_from_exported_traces(form, exported_retries):
+    model = lab.learn(exported_retries, form=form)
     services = model.scenario().services
     retry = services["db_retry"]
     assert (retry.max_attempts, retry.backoff.base, retry.backoff.factor) == (3, 0.1, 2)

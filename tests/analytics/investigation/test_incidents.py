@@ -10,34 +10,16 @@ from foundation_lab.analytics.investigation.search.episodes import Episode
 from foundation_lab.analytics.investigation.search.incidents import Change
 from foundation_lab.analytics.investigation.search.signals import LATENCY
 from foundation_lab.telemetry.metrics import Series
-
-HOUR, DAY = 3_600, 86_400
-TIME = pl.col("time")
-
-
-def traffic(seconds=DAY, count=15_000, seed=1):
-    """Return healthy requests for three routes, of which 0.2 % fail."""
-    dice = np.random.default_rng(seed)
-    columns = {
-        "time": np.sort(dice.uniform(0, seconds, count)),
-        "duration": 0.08 * dice.lognormal(0, 0.4, count),
-        "outcome": np.where(dice.random(count) < 0.002, "error", "ok"),
-        "operation": dice.choice(["GET /home", "GET /search", "GET /cart"], count),
-        "service": "web",
-    }
-    return pl.DataFrame(columns)
-
-
-def during(start, length):
-    return TIME.is_between(start, start + length)
-
-
-def failing(rows, when):
-    return rows.with_columns(outcome=pl.when(when).then(pl.lit("error")).otherwise("outcome"))
-
-
-def slower(rows, when, factor):
-    return rows.with_columns(pl.col("duration") * pl.when(when).then(factor).otherwise(1))
+from tests.analytics.investigation.days import (
+    DAY,
+    HOUR,
+    TIME,
+    during,
+    failing,
+    slower,
+    traffic,
+    troubled_day,
+)
 
 
 def read(rows, folder):
@@ -47,12 +29,6 @@ def read(rows, folder):
 
 def periods(frame):
     return [pytest.approx(each, abs=150) for each in frame.select("start", "end").rows()]
-
-
-def troubled_day():
-    rows = failing(traffic(), during(15 * HOUR, 300))
-    rows = failing(rows, during(3 * HOUR, HOUR) & (pl.col("operation") == "GET /cart"))
-    return slower(rows, during(9 * HOUR, HOUR), 4)
 
 
 @pytest.fixture(scope="module")

@@ -8,7 +8,7 @@ from foundation_lab import analytics, formats
 from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.reporting import views
 from foundation_lab.reporting.report import render
-from tests.analytics.investigation.test_incidents import DAY, HOUR, slower, traffic, troubled_day
+from tests.analytics.investigation.days import DAY, HOUR, slower, traffic, troubled_day
 from tests.reporting.views.reading import parsed
 from tests.reporting.worlds import imported_incident, incident
 

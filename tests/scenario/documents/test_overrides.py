@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
@@ -109,13 +110,18 @@ def test_errors_in_overrides_and_in_the_file_are_reported_together(write: Write)
     assert len(found) == 3
 
 
+@pytest.fixture
+def valid(write: Write) -> Path:
+    return write(VALID)
+
+
 @given(st.lists(PIECES, max_size=12).map("".join))
 @settings(
     max_examples=200,
     deadline=None,
     suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
-def test_random_override_either_loads_or_raises_invalid_file(write: Write, tail: str) -> None:
+def test_random_override_either_loads_or_raises_invalid_file(valid: Path, tail: str) -> None:
     for overrides in ([tail], [f"delay={tail}", f"services.{tail}=1", tail]):
-        outcome = attempt(partial(load, write(VALID), Plan, overrides=overrides))
+        outcome = attempt(partial(load, valid, Plan, overrides=overrides))
         assert isinstance(outcome, Plan | InvalidFile)

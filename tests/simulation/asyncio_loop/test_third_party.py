@@ -21,6 +21,7 @@ from foundation_lab.services import CircuitBreaker
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.virtual_runtime.clocks.patched_time import patched_clock
 from foundation_lab.virtual_runtime.loop_factory import LoopFactory
+from tests.plugins import WITHOUT_SLOW_PLUGINS
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -237,5 +238,5 @@ def test_pytest_asyncio_runs_its_tests_on_virtual_loops(pytester: pytest.Pyteste
             assert (an_hour, asyncio.get_running_loop().time()) == (3600, 7200)
         """
     )
-    result = pytester.runpytest_subprocess("-o", "asyncio_mode=auto")
+    result = pytester.runpytest_subprocess("-o", "asyncio_mode=auto", *WITHOUT_SLOW_PLUGINS)
     result.assert_outcomes(passed=1)

@@ -13,6 +13,7 @@ from foundation_lab.testing import plugin
 if TYPE_CHECKING:
     from pytest import Pytester, RunResult  # noqa: PT013  (types alone)
 
+from tests.plugins import WITHOUT_SLOW_PLUGINS
 from tests.testing.inner import run_pytest
 
 pytest_plugins = ["pytester"]
@@ -539,5 +540,5 @@ def test_report_keeps_its_lines_in_a_pipe_that_lacks_a_character(pytester, monke
         "def pytest_terminal_summary(terminalreporter):\n"
         "    terminalreporter.write_line('a \\u2190 b\\nc')"
     )
-    result = pytester.runpytest_subprocess("--collect-only")
+    result = pytester.runpytest_subprocess("--collect-only", *WITHOUT_SLOW_PLUGINS)
     result.stdout.fnmatch_lines([r"a \u2190 b", "c"], consecutive=True)

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from foundation_lab.testing.plugin.search_rounds.snapshots import Snapshot, SnapshotError
+from tests.plugins import WITHOUT_SLOW_PLUGINS
 
 pytest_plugins = ["pytester"]
 
@@ -48,7 +49,7 @@ def test_without_polars():
 def test_only_the_test_that_waits_for_polars_is_declined(pytester):
     pytester.makepyfile(test_it=USES_POLARS)
 
-    result = pytester.runpytest_subprocess("--lab-search=6")
+    result = pytester.runpytest_subprocess("--lab-search=6", *WITHOUT_SLOW_PLUGINS)
 
     result.assert_outcomes(passed=1, failed=1)
     result.stdout.fnmatch_lines(["not fully searched: *test_with_polars: * blocked in polars/*"])
