@@ -10,7 +10,7 @@ import pytest
 import simpy
 from hypothesis import given, strategies as st
 
-from foundation_lab.distributions.distribution import erlang, gamma
+from foundation_lab.distributions.distribution import erlang
 from foundation_lab.errors import (
     BackendError,
     LimitReached,
@@ -299,7 +299,7 @@ def test_limit_converges_near_the_capacity_of_the_backend(
 ) -> None:
     """The load is twice the capacity: 200 requests per second * 0.1 s = 20 slots."""
     sim = Simulation(seed=13)
-    db = Backend(sim, "db", service_time=gamma(SERVICE, 100), concurrency=CAPACITY)
+    db = Backend(sim, "db", service_time=erlang(SERVICE, 100), concurrency=CAPACITY)
     limiter = AdaptiveLimiter(sim, "db", make)
     Workload(sim, "web", poisson(2 * CAPACITY / SERVICE), lambda: limiter.call(db.request))
     sim.run(until=60)
@@ -319,7 +319,7 @@ def mean_limit(permitted: pl.DataFrame, begin: float, end: float) -> float:
 
 def test_limit_falls_while_the_backend_is_slow_and_recovers_afterwards() -> None:
     sim = Simulation(seed=14)
-    db = Backend(sim, "db", service_time=gamma(SERVICE, 100), concurrency=CAPACITY)
+    db = Backend(sim, "db", service_time=erlang(SERVICE, 100), concurrency=CAPACITY)
     limiter = AdaptiveLimiter(sim, "db", lambda: AIMDLimit(5, least=1, timeout=0.25))
     Workload(sim, "web", poisson(2 * CAPACITY / SERVICE), lambda: limiter.call(db.request))
     inject(sim, db, [SlowDown(service="db", start=30, duration=30, factor=SLOWER)])
