@@ -6,6 +6,7 @@ import polars as pl
 import pytest
 
 from foundation_lab.analytics.frames import describe, values_of
+from foundation_lab.reporting.drawing.marks import Bars
 from foundation_lab.reporting.of_results.plots import plot
 
 DURATIONS = [0.01, 0.03, 0.2, 0.04]
@@ -49,6 +50,21 @@ def test_result_without_groups_has_one_bar_in_the_panel_of_the_chosen_column():
 def test_unknown_column_is_refused():
     with pytest.raises(ValueError, match="column='slow' is not a column"):
         plot(speed(CALLS), column="slow")
+
+
+def test_result_with_times_is_not_drawn_as_bars():
+    _, column, back = values_of(CALLS, "duration")
+    about = describe("speed", "Speed of {}", CALLS, CALLS, column, groups=["time"])
+    chart = plot(back(CALLS.select("time", fast=1.0), about))
+    assert chart.marks
+    assert not any(isinstance(mark, Bars) for mark in chart.marks)
+
+
+def test_result_with_several_rows_for_a_group_is_not_drawn_as_one_bar():
+    _, column, back = values_of(CALLS, "duration")
+    about = describe("speed", "Speed of {}", CALLS, CALLS, column, groups=["service"])
+    with pytest.raises(ValueError, match="'time' is not a column"):
+        plot(back(CALLS.select("service", fast=1.0), about))
 
 
 def test_analysis_of_the_recipe_for_contributors_is_computed_and_drawn():
