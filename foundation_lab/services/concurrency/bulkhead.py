@@ -106,8 +106,8 @@ class Bulkhead(CallLimiter):
     bulkhead is degraded while all slots are in use. It draws no random numbers.
 
     As in resilience4j's semaphore bulkhead, the default wait is 0, and waiting calls are served in
-    order of arrival. There, `max_wait` is called ``maxWaitDuration``, and `max_concurrent` is called
-    ``maxConcurrentCalls`` and is 25 by default.
+    order of arrival. There, `max_wait` is called ``maxWaitDuration``, and `max_concurrent` is
+    called ``maxConcurrentCalls`` and is 25 by default.
 
     A call that is interrupted while it waits for a slot emits no event.
 
