@@ -85,6 +85,12 @@ def no_garbage_collection() -> Iterator[None]:
     gc.enable()
 
 
+@pytest.fixture
+def one_worker_process(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep sweeps and large imports from starting a process for each core; a start is slow."""
+    monkeypatch.setenv("LOKY_MAX_CPU_COUNT", "1")
+
+
 NEEDS = ("browser", "server", "download", "trials")
 """The marks that keep a test out of the default run. Each of them also gives it `special`."""
 

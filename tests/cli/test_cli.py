@@ -307,7 +307,7 @@ def test_output_to_a_pipe_has_no_colours(path: Path, tmp_path: Path) -> None:
 @pytest.mark.parametrize("columns", ["80", "120"])
 def test_tables_fit_the_width_of_the_terminal(columns: str, path: Path, tmp_path: Path) -> None:
     done = command_line(
-        "run", path, "--until", 60, "--no-report", "--out", "r", folder=tmp_path, COLUMNS=columns
+        "run", path, "--until", 28, "--no-report", "--out", "r", folder=tmp_path, COLUMNS=columns
     )
     lines = done.stdout.splitlines()
     assert max(map(len, lines)) <= int(columns)

@@ -46,6 +46,7 @@ FILES = {
 
 
 @pytest.mark.parametrize("page", sorted({block.page for block in PROGRAMS}))
+@pytest.mark.usefixtures("one_worker_process")
 def test_python_examples_run(page, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     names = {}

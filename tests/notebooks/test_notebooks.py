@@ -185,6 +185,7 @@ CHECKS = {
 @pytest.mark.filterwarnings("ignore::DeprecationWarning", "ignore::ResourceWarning")
 @pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
 @pytest.mark.grid
+@pytest.mark.usefixtures("one_worker_process")
 def test_notebook_runs_and_displays_its_results(path, tmp_path, monkeypatch) -> None:
     shutil.copytree(FOLDER / "data", tmp_path / "data")
     monkeypatch.chdir(tmp_path)
