@@ -418,3 +418,7 @@ def test_stored_call_names_only_the_options_that_it_had():
 )
 def test_large_argument_is_noted_by_its_type(value, text):
     assert noted("size", value) == text
+
+
+def test_plain_model_stops_at_the_end():
+    assert lab.run(lambda: environment(), until=0.5).horizon == (0, 0.5)  # noqa: PLW0108

@@ -266,3 +266,8 @@ def test_messages_are_not_counted_again_as_jobs():
     )
     (caution,) = cautions_of({"baseline": [run]})
     assert caution.startswith("Of the messages, 40 % never ended.")
+
+
+def test_setting_is_named_if_there_is_another():
+    runs = {"fast": [of_sessions(10, 0, 0)], "slow": [of_sessions(10, 10, 0)]}
+    assert "100 % (slow) never ended" in cautions_of(runs)[0]

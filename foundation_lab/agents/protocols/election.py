@@ -204,7 +204,7 @@ class _Term(PeerSession):
         self.term = term
         self._needed = majority(len(members))
         self._most: Counter[str] = Counter()
-        super().__init__(candidate, "election", term, agents=members, outlives_leader=True)
+        super().__init__(candidate, "election", term, agents=members)
 
     @classmethod
     def enter(

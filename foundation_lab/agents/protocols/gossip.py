@@ -127,7 +127,7 @@ class _Rumour(PeerSession):
         self._counted_among: frozenset[str] = frozenset()
         self._reached: set[str] = set()
         self._under_way = 0
-        super().__init__(origin, "gossip", rumour, outlives_leader=True)
+        super().__init__(origin, "gossip", rumour)
 
     @classmethod
     def about(cls, agent: Agent, rumour: str) -> _Rumour | None:

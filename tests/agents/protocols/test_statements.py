@@ -275,3 +275,13 @@ def test_a_lease_is_requested_again_until_it_is_free_or_nobody_answers():
 
     assert requests(loss=0) == [(0, 2, None), (4, 10, None)]
     assert requests(loss=1) == [(40, 10, "timeout")] * 2
+
+
+def test_answers_to_repeated_pre_votes_belong_to_the_term():
+    rules = Election(NAMES, timeout=lambda agent: 1 if agent.name == "ada" else 99)
+    sim, _, agents = team(behaviour=rules.handle, on_start=rules.start)
+    inject(sim, agents[2:], Crash(start=0.5))
+    sim.run(until=3.5)
+    assert sessions_of(sim.recording).ended.select("detail", "messages").rows() == [
+        ("the best candidate had 2 of the 3 pre-votes it needed", 5)
+    ]

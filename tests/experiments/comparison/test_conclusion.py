@@ -186,7 +186,8 @@ def test_only_one_seed_leaves_room_for_chance():
         ((1, 3.1, 3), "rises from 1 at n=1 to 3 at n=3, most of it by n=2 (3.1)"),
         ((110, 50, 19, 11, 10), "falls from 110 at n=1 to 10 at n=5, most of it by n=3 (19)"),
         ((110, 50, 21, 11, 10), "falls from 110 at n=1 to 10 at n=5"),
-        ((10, 12.5, 13, 11.5), "is 10 at n=1, but 13 at n=3"),
+        ((10, 13, 12.5, 11.5), "is 10 at n=1, but 13 at n=2"),
+        ((1, 1.2, 1.5), "rises from 1 at n=1 to 1.5 at n=3"),
     ],
 )
 def test_a_curve_names_its_ends_its_turns_and_where_it_flattens(values, expected):

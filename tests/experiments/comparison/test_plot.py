@@ -12,6 +12,7 @@ from foundation_lab.experiments.comparison.plot import (
     estimates_chart,
 )
 from foundation_lab.experiments.outcome import Outcome
+from foundation_lab.reporting.drawing.chart import Margins
 from foundation_lab.reporting.drawing.marks import Line, Points
 from tests.experiments.comparison.by_hand import costs, measured, over_n, results_of, served
 from tests.experiments.failing import with_failing_runs
@@ -155,6 +156,7 @@ def test_single_runs_lie_small_and_pale_behind_their_estimates_in_each_panel():
 def test_panels_become_lower_if_there_are_several():
     results = over_n(measured(a=1, b=2), measured(a=2, b=1))
     assert [chart_of(results, *names).height for names in ("a", "ab")] == [490, 570]
+    assert chart_of(results).margins.bottom == 1.5 * Margins().bottom  # room for long categories
 
 
 def test_notes_count_the_seeds_and_the_runs_without_a_value():
@@ -317,3 +319,22 @@ def test_a_page_plots_the_first_four_measures_and_variants_as_rows():
     assert variants.title == "shop: which change helped?"
     assert 'class="figure"' not in variants.body
     assert over_n(measured(a=1)).view().title == "shop"
+
+
+def test_latencies_take_the_unit_of_the_shortest_that_has_a_value():
+    def titles(mean):
+        chart = chart_of(over_n(served(mean=mean, p99=2), served(mean=mean, p99=3)), "mean", "p99")
+        return [each.y.title.rpartition(" ")[2] for each in chart.panels]
+
+    assert (titles(0.2), titles(None)) == (["(ms)"] * 2, ["(s)"] * 2)
+
+
+def test_confidence_of_a_plot_reaches_its_intervals():
+    results = costs([1, 2], [3, 4])
+    assert "with 95 % intervals" in results.plot().svg()
+    assert "with 50 % intervals" in results.plot(confidence=0.5).svg()
+
+
+def test_flags_and_percentiles_of_own_lists_are_own_measures():
+    results = sweep(lambda seed: {"won": seed > 0, "waits": [1.0, seed]}, seeds=2)
+    assert all(each.is_measured for each in results.metrics("won", "waits", "waits.p50"))

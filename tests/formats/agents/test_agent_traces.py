@@ -1,5 +1,7 @@
 """Agents, tools and models in traces become services, and their tokens are counted once."""
 
+import csv
+import io
 import json
 import re
 
@@ -447,13 +449,20 @@ RUNS = [
 FLAT_RUNS = [run | {key: json.dumps(run[key]) for key in ("extra", "inputs")} for run in RUNS]
 
 
+def as_csv(rows):
+    writer = csv.DictWriter(text := io.StringIO(), rows[0], lineterminator="\n")
+    writer.writeheader()
+    writer.writerows(rows)
+    return text.getvalue()
+
+
 @pytest.mark.parametrize(
     "text",
     [
         "\n".join(map(json.dumps, RUNS)),
         json.dumps({"runs": RUNS, "cursors": {}}),
         json.dumps([RUNS[0] | {"child_runs": RUNS[1:]}], indent=1),
-        pl.DataFrame(FLAT_RUNS).write_csv(),
+        as_csv(FLAT_RUNS),
     ],
     ids=["lines", "answer", "nested", "table"],
 )

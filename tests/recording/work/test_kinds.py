@@ -331,3 +331,15 @@ def test_requests_only_publish_if_each_has_published_at_once():
     assert only_publish([0, 0], succeeded=1, published=1)
     assert not only_publish([0], succeeded=2, published=1)
     assert not only_publish([], succeeded=0, published=1)
+
+
+def test_our_kinds_state_outcomes_and_a_failed_request_does_not_show_that_requests_work():
+    script = [
+        (0, e.request.Started("web")),
+        (0, e.queue.Published("jobs", "m", None, 0.0, 0.0, 1)),
+        (0, e.request.Finished("web", "ok", None, 0.0)),
+        (1, e.queue.Delivered("jobs", "m", "worker", 1, 1.0, 1.0)),
+        (2, e.request.Finished("app", "timeout", "TimedOut", 2.0)),
+    ]
+    work = main_work(play(script, until=3))
+    assert (work.kind.name, work.has_outcomes) == ("messages", True)

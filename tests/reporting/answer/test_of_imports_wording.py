@@ -9,10 +9,11 @@ import pytest
 from foundation_lab.analytics.series.drift import Drift
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer, reasons
+from foundation_lab.reporting.units import duration_text
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.reporting.worlds import imported_incident
 
-RISE = Drift(pl.DataFrame(), 0.04, 0.06, trend=object(), is_steady=True)
+RISE = Drift(None, 0.04, 0.06, trend=object(), is_steady=True)
 
 
 @pytest.fixture(scope="module")
@@ -147,4 +148,19 @@ def test_recording_without_a_change_is_described_by_what_was_examined(told):
     assert said(none, examined=(), unexamined=("metrics", "logs")) == (
         "This recording has logs and metrics but no requests; a period must be given.",
         False,
+    )
+
+
+def test_a_change_is_trouble_and_its_slowest_request_is_described(told):
+    found, why = told()
+    assert found.is_trouble
+    assert why["Slowest request"].startswith(
+        f"{duration_text(told.requests['duration'].max())}, ended at"
+    )
+    two = told.found.services.head(2)
+    assert told(services=two, affected=())[0].sentence.endswith("the cause is probably db.")
+    assert "Runner-up" in told(services=two)[1]
+    assert (
+        "; only a: slow; the"
+        in told(evidence="weak", affected=("only a: slow", "only b: slow"))[0].sentence
     )

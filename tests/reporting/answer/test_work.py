@@ -6,6 +6,7 @@ import polars as pl
 import pytest
 
 from foundation_lab import formats
+from foundation_lab.clock import Clock
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting.answer.slowest_period import slowest_period
 from foundation_lab.reporting.answer.wording import listed
@@ -99,10 +100,20 @@ def period(*durations, until=20, count=5):
 def test_slowest_period_has_the_neighbours_above_half_of_the_peak():
     assert period(1, 1, 7, 5, 6, 9, 7, 8, 1, 7, *[1] * 10) == (4, 8, 7.5, 2, 3)
     assert period(*[1] * 18, 9, 9) == (18, 20, 9, 1, 1)
+    assert period(1, 9, 7, 1, 7, *[1] * 15).text(REQUESTS, Clock()) == (
+        "the slowest period was 1 s to 3 s, when a request took 8 s on average instead of 1.33 s "
+        "(one of 2 such peaks)"
+    )
     assert period(*[1] * 19, 9, count=4) is None
     assert period(*[1] * 19, 1.0001) is None
 
 
 def test_short_remainder_joins_the_last_window():
-    assert period(*[1] * 18, 9, 9, until=19.25, count=6)[:2] == (18, 19.25)
+    assert period(*[1] * 18, 9, 9, until=19.4, count=6)[:2] == (18, 19.4)
+    assert period(*[1] * 19, 9, until=19.4, count=6)[:2] == (18, 19.4)
     assert period(*[1] * 18, 9, 1, until=19.7, count=6)[:2] == (18, 19)
+
+
+def test_failures_make_no_period_slow():
+    rows = ended(*["Broken"] * 5).with_columns(duration=pl.when(outcome="ok").then(1).otherwise(9))
+    assert slowest_period(play([], until=100), rows.with_columns(pl.col("time") - 0.5)) is None

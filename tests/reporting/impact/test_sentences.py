@@ -4,6 +4,7 @@ import pytest
 
 from foundation_lab.clock import Clock
 from foundation_lab.recording.work.kinds import REQUESTS, SESSIONS, Work
+from foundation_lab.reporting.impact.account import faults_of
 from foundation_lab.reporting.impact.amplifiers import (
     amplifiers,
     amplifiers_during,
@@ -231,3 +232,23 @@ def test_without_a_twin_the_time_before_is_the_reference():
         "20 retries added to the load (1 in as long a time before)",
     )
     assert amplifiers_during(run, 9, 20) == ()
+
+
+def test_latency_is_that_of_the_successes():
+    work = rows([0.4 if place == 10 else 0.1 for place in range(40)], failed=[10])
+    assert "p95" not in figures(work)
+
+
+def test_without_a_twin_faults_are_ranked_by_their_failures_and_then_by_their_latency():
+    script = [
+        (1, e.fault.Injected("db", "f1", "outage", {})),
+        (2, e.request.Finished("web", "error", "Down", 0.25)),
+        (3, e.fault.Cleared("db", "f1", "outage", 2.0)),
+        (5, e.fault.Injected("db", "f2", "latency", {})),
+        (6, e.request.Finished("web", "ok", None, 0.5)),
+    ]
+    run = play(script, until=9)
+    found = faults_of(run, Work(REQUESTS, run), None, may_call_function=True)
+    assert [each.harm for each in found.accounts] == [(1, 0), (0, 0.5)]
+    unseen = faults_of(run, None, None, may_call_function=True)
+    assert [each.is_trouble for each in unseen.accounts] == [False, False]

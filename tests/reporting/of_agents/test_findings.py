@@ -218,3 +218,17 @@ def test_table_of_tokens_begins_with_the_largest_user_and_has_costs_if_there_are
     )
     assert "US dollars" not in table(0.0)[0]
     assert token_tables(play([], until=1)) == []
+
+
+def test_an_overdue_session_is_explained_although_a_slow_protocol_has_an_older_one():
+    sim, _, (ada, *_) = team()
+    sim.call_at(9, PeerSession(ada, "slow").complete)
+    PeerSession(ada, "slow")
+    PeerSession(ada, "quick")
+    sim.run(until=10)
+    assert "'quick-1'" in of(reasons, sim)[0][1]
+
+
+def test_the_last_state_of_an_agent_counts():
+    paused = (3, e.agent.StateChange("ada", "busy", "paused", "test"))
+    assert "stayed paused" in stalls(play([*inbox([1, 2]), paused], until=100))[0]

@@ -9,7 +9,7 @@ from foundation_lab.analytics.changes.result import Change, Changes
 from foundation_lab.reporting.of_results.change_plots import changes
 
 
-def chart(*, times=(None,) * 4, others=(0.01, 0.02, 0.03, 0.04), **options):
+def chart(*, times=(None,) * 4, others=(0.01, 0.02, 0.03, 0.04), panels=1, **options):
     sides = {"side": ["before", "before", "after", "after"], "block": range(4)}
     values = {"slice": [0.1, 0.2, 0.3, 0.4], "others": others, "time": times}
     blocks = pl.DataFrame(sides | values).cast(dict.fromkeys(values, pl.Float64))
@@ -17,7 +17,7 @@ def chart(*, times=(None,) * 4, others=(0.01, 0.02, 0.03, 0.04), **options):
     slower = Change(
         measure="latency", slice="route = a", conditions={}, requests=100, blocks=blocks, **figures
     )
-    found = (replace(slower, **options),)
+    found = (replace(slower, **options),) * panels
     compared = {"requests": (100, 100), "measures": ("latency",), "columns": ("route",)}
     return changes(Changes(findings=found, undecided=(), overall=found, notes=(), **compared))
 
@@ -73,3 +73,8 @@ def test_sides_with_one_clock_lie_over_each_other():
 def test_values_are_in_the_unit_of_their_axis(measure, in_model_time, title, first):
     drawn = chart(measure=measure, in_model_time=in_model_time)
     assert (drawn.panels[0].y.title, drawn.marks[-1].y[0]) == (title, pytest.approx(first))
+
+
+def test_each_finding_has_its_lines_and_its_shade_in_its_own_panel():
+    drawn = chart(panels=2)
+    assert [each.panel for each in (*drawn.marks, *drawn.guides)] == [0, 0, 1, 1, 0, 1]

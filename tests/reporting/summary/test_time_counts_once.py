@@ -94,3 +94,14 @@ def test_backend_of_a_scenario_has_its_stated_slots(concurrency, expected):
     run.facts = replace(run.facts, scenario={"services": {"db": {"concurrency": concurrency}}})
     (db,) = summarise(run).backends
     assert (db.concurrency, db.busy_seconds, db.mean_busy) == expected
+
+
+def test_waiting_requests_and_other_backends_add_no_busy_time():
+    of_cache = [
+        (9, e.backend.Served("cache", "ok", 0.0, 9.0, 9.0)),
+        (9, e.backend.Abandoned("cache", "serving", 1.0)),
+    ]
+    run = play([*of_cache, abandoned(0, 2), abandoned(1, 5, "waiting")], until=10)
+    assert wasted_seconds(run, "db", 1) == 2
+    summary = summarise(play([served(0, 4), abandoned(1, 2, "waiting")], until=10))
+    assert summary.backends[0].mean_busy == 0.4

@@ -1,0 +1,38 @@
+"""Where in time the blocks of a comparison lie, and in which unit."""
+
+import numpy as np
+import polars as pl
+import pytest
+
+from foundation_lab import analytics
+from tests.analytics import kinds
+
+
+def requests(start, count=400):
+    """Return requests of 100 s that become sparser, so that later blocks are longer."""
+    return pl.DataFrame({"time": start + 100 * np.linspace(0, 1, count) ** 2, "duration": 0.1})
+
+
+def times(change, side):
+    return change.blocks.filter(side=side)["time"].to_numpy()
+
+
+@pytest.mark.parametrize("start", [10, 1.7e9])
+def test_blocks_of_overlapping_sides_lie_at_their_middles_and_dates_count_from_the_first(start):
+    (change,) = analytics.what_changed(
+        requests(start), requests(start + 1), measures="latency"
+    ).overall
+    count = len(times(change, "before"))
+    middles = 100 * ((np.arange(count) + 0.5) / count) ** 2 + (10 if start == 10 else 0)
+    assert times(change, "before") == pytest.approx(middles, abs=0.01)
+    assert times(change, "after") == pytest.approx(middles + 1, abs=0.01)
+
+
+def test_sides_that_follow_each_other_share_no_clock():
+    (change,) = analytics.what_changed(requests(0), requests(200), measures="latency").overall
+    assert (change.blocks["time"].count(), change.in_model_time) == (0, False)
+
+
+def test_changes_of_a_simpy_model_are_in_its_own_unit():
+    changes = analytics.what_changed(kinds.simpy_model(), kinds.simpy_model(), measures="latency")
+    assert [(each.in_model_time, each.noun) for each in changes.overall] == [(True, "resource use")]
