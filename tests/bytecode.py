@@ -3,6 +3,7 @@
 This matters in the first run after an installation or a checkout, which is every run of CI.
 """
 
+import compileall
 import importlib.util
 import os
 import shutil
@@ -13,6 +14,9 @@ from contextlib import suppress
 from importlib.machinery import PathFinder
 
 import pytest
+
+LARGE_LIBRARIES = ("scipy.stats", "pandas", "openai", "IPython", "polars", "networkx")
+"""Those that test modules import, and that take about a second or more to compile."""
 
 
 def share_among_processes(config: pytest.Config) -> None:
@@ -39,21 +43,30 @@ def leave_package_unchanged() -> None:
     sys.meta_path.insert(0, _PackageFinder)
 
 
-def rewrite_share_of_tests(config: pytest.Config) -> None:
-    """Let a worker store the rewritten bytecode of its share of the test modules.
+def compile_share_of_worker(config: pytest.Config) -> None:
+    """Let a worker store the bytecode of its share of the modules that the collection imports.
 
-    Each worker collects all modules in the same order, so each would otherwise rewrite them all.
+    All workers collect the same modules at the same time, so each would otherwise compile them all.
     """
     worker = getattr(config, "workerinput", None)
     if worker is None or config.option.file_or_dir or sys.dont_write_bytecode:
         return
-    number = int(worker["workerid"].removeprefix("gw"))
-    paths = sorted(config.rootpath.glob("tests/**/test_*.py"))
-    for path in paths[number :: worker["workercount"]]:
-        name = ".".join(path.relative_to(config.rootpath).with_suffix("").parts)
-        # The collection reports what is wrong with a module; nothing is stored after a warning.
-        with warnings.catch_warnings(action="error"), suppress(Exception):
-            spec = importlib.util.find_spec(name)
-            module = importlib.util.module_from_spec(spec)
-            module.__builtins__ = {}  # ends the module at its first import, so that nothing runs
-            spec.loader.exec_module(module)
+    share = slice(int(worker["workerid"].removeprefix("gw")), None, worker["workercount"])
+    root = config.rootpath
+    for path in sorted(root.glob("foundation_lab/**/*.py"))[share]:
+        compileall.compile_file(path, quiet=2)
+    for path in sorted(root.glob("tests/**/test_*.py"))[share]:
+        _rewrite_assertions(".".join(path.relative_to(root).with_suffix("").parts))
+    for name in LARGE_LIBRARIES[share]:
+        with suppress(ImportError):  # the collection reports it
+            importlib.import_module(name)
+
+
+def _rewrite_assertions(name: str) -> None:
+    """Let pytest store the bytecode of a test module, without running the module."""
+    # Nothing is stored after a warning or an error, so the collection meets and reports them.
+    with warnings.catch_warnings(action="error"), suppress(Exception):
+        spec = importlib.util.find_spec(name)
+        module = importlib.util.module_from_spec(spec)
+        module.__builtins__ = {}  # ends the module at its first import
+        spec.loader.exec_module(module)

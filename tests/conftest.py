@@ -133,7 +133,7 @@ def pytest_collection(session: pytest.Session) -> Generator[None, object, object
     """
     gc.disable()
     try:
-        bytecode.rewrite_share_of_tests(session.config)
+        bytecode.compile_share_of_worker(session.config)
         return (yield)
     finally:
         gc.freeze()

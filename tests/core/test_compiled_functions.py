@@ -262,6 +262,7 @@ def test_entry_of_the_event_queue_does_not_change_while_something_refers_to_it()
             empty = [each for each in empty if all(item is None for item in each)]
             kept.extend((entry, [*entry]) for entry in (*found, *empty))
 
+    gc.collect(0)  # the young objects of earlier tests would be searched at each step
     sim, kept = Simulation(), []
     sim.process(ticks(1.0))
     sim.process(ticks(0.7))
