@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import pickle
 from collections import Counter
 from typing import TYPE_CHECKING, Any
 
@@ -488,6 +489,16 @@ def test_agent_sessions_can_assign_tasks() -> None:
     assert started["protocol"].to_list() == ["assignment"] * 3
     assert sim.recording.counts["foundation.mabeam.coordination.completed"] == 3
     sim.check_invariants()
+
+
+@pytest.mark.parametrize(
+    "protocol",
+    [{"kind": "assignment", "task": "dig"}, {"kind": "majority_vote", "choices": ["yes", "no"]}],
+)
+def test_agents_of_a_scenario_can_be_sent_to_another_process(protocol) -> None:
+    sessions = {"protocol": protocol, "interval": 2, "timeout": 1}
+    agents = scenario(agents={"members": ["a", "b"], "sessions": sessions}).agents
+    assert pickle.loads(pickle.dumps(agents)) == agents
 
 
 def test_recording_contains_the_start_date_of_the_scenario(tmp_path: Path) -> None:
