@@ -7,6 +7,7 @@ import pytest
 from foundation_lab import Crash, ServiceDown, TimedOut, analytics, inject
 from foundation_lab.agents import PeerSession
 from foundation_lab.analytics.calls.session_causes import explain, session_named
+from foundation_lab.recording.sessions.table import sessions_of
 from tests.recording.sessions.teams import team
 
 
@@ -237,3 +238,14 @@ def test_a_later_end_belongs_to_its_session_although_the_id_is_used_again():
         "The session 'paxos-1' failed with outbid at 0 s, after 0 ms. It was ended again with "
         "the result 'y' at 5 s. No message was lost, and no agent was down."
     )
+
+
+def test_agents_of_a_session_are_those_it_names_or_else_those_it_wrote_to():
+    sim, _, (ada, *_) = team()
+    for agents in (["bela"], []):
+        session = PeerSession(ada, "lookup", agents=agents)
+        ada.send("chen", "ask", session=session)
+        session.progress(1, 3)
+        session.progress(2, 3)
+    rows = sessions_of(sim.recording).open.select("agents", "result").rows()
+    assert rows == [(["bela"], "reached 2 of 3"), (["chen"], "reached 2 of 3")]

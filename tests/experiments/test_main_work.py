@@ -4,8 +4,10 @@ import pytest
 
 from foundation_lab import Simulation, lab
 from foundation_lab.agents import AgentRegistry, Coordinator, MajorityVote, Network
+from foundation_lab.telemetry.events import fault, request
 from foundation_lab.telemetry.events.model import Call
 from tests.experiments.messaging import messages
+from tests.reporting.worlds import play
 
 
 def votes(seed, keep):
@@ -115,3 +117,15 @@ def test_rounding_is_no_change():
     assert rate.change(1.0, 1 + 0.9e-9) == latency.change(0.0, 1e-13) == 0
     assert 0 not in {rate.change(1.0, 1 + 1.5e-9), rate.change(0.0, 1e-13)}
     assert rate.change(10**12, 10**12 + 1) == 1
+
+
+def test_run_has_the_total_of_its_clients_and_merges_faults_within_one_window():
+    script = [
+        (1, request.Finished(name, how, None, 0.5)) for name, how in (("a", "ok"), ("b", "error"))
+    ]
+    for start, end in ((10, 11), (11.5, 12), (13.5, 14)):
+        script += [(start, fault.Injected("db", f"f{start}", "outage", {}))]
+        script += [(end, fault.Cleared("db", f"f{start}", "outage", float(end - start)))]
+    (outcome,) = lab.sweep(lambda seed: play(script, 60), seeds=1, workers=0).runs[0].finished
+    assert outcome.figures["success"] == 0.5
+    assert outcome.faults == [(10, 12, "outage"), (13.5, 14, "outage")]

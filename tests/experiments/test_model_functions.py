@@ -422,3 +422,11 @@ def test_large_argument_is_noted_by_its_type(value, text):
 
 def test_plain_model_stops_at_the_end():
     assert lab.run(lambda: environment(), until=0.5).horizon == (0, 0.5)  # noqa: PLW0108
+
+
+def test_row_of_a_function_that_only_runs_a_scenario_stands_for_that_scenario():
+    def row(model, **options):
+        return sweep_here(model, seeds=1, **options).recording(0).facts
+
+    assert row(lambda seed: lab.run("first_run", until=0.2, seed=seed)).function is None
+    assert row(finished).function.name == "finished"

@@ -89,3 +89,10 @@ def test_alerts_show_the_notes_on_their_rules_whether_or_not_one_fired(expressio
     text = text_of(backtest_series([], rules, until=60))
     assert f"{fired} of 2 rules fired" in text
     assert "other_typo" in text
+
+
+def test_table_in_a_report_says_nothing_of_frames():
+    frame, caption = pl.DataFrame({"wait": [1.0]}), "1 call. See run.calls."
+    assert "the frame itself holds" in cells.frame_cell(frame, {"wait": "seconds"})
+    in_report = cells.frame_cell(frame, {"wait": "seconds"}, caption=caption, is_in_report=True)
+    assert not re.search("frame|run.calls|rows ×", in_report)

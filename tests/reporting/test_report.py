@@ -23,6 +23,8 @@ from foundation_lab.reporting.units import duration_text, share_text
 from foundation_lab.reporting.views.view import in_script
 from foundation_lab.simulation.engine import Simulation
 from foundation_lab.telemetry import events as e
+from tests.analytics import kinds
+from tests.recording.sessions.teams import votes
 from tests.reporting.pages import ATTACK, Page
 from tests.reporting.worlds import Script, checkout_under_outage, play
 
@@ -85,6 +87,39 @@ def test_page_draws_latency_once_and_folds_what_only_a_programmer_needs(shop: Re
     assert len([each for each in page.select(".legend") if "p99" in each.text]) == 1
     appendix = page.select_one("details.appendix").extract()
     assert not appendix.has_attr("open")
+    assert [each["id"] for each in page.select("section[id]")] == [
+        "answer",
+        "overview",
+        "evidence",
+        "clients",
+        "periods",
+        "alerts",
+        "sessions",
+        "agents",
+        "playback",
+        "chart-coordination",
+        "chart-breakers",
+        "chart-pools",
+        "one-session",
+    ]
+    assert [each["id"] for each in appendix.select("section[id]")] == [
+        "chart-incidents",
+        "explore",
+        "durations",
+        "errors",
+        "faults",
+        "services",
+        "breakers",
+        "pools",
+        "backends",
+        "retries",
+        "limiters",
+        "notifiers",
+        "events",
+        "method",
+        "again",
+    ]
+    assert "2026-01-31" in page.text.partition("What went wrong")[0]
     for detail in (shop.digest, "Slowest requests", "request.finished"):
         assert detail in appendix.text
         assert detail not in page.select_one("main").text
@@ -326,6 +361,7 @@ def test_picture_is_named_after_the_work_and_has_its_rates_below_its_latency() -
         chart = overview(play([], until=40.0), REQUESTS, ended)
         assert (chart.title, list(chart.notes)) == ("Requests over time", ["in windows of 2 s"])
         assert chart.has_joint_tooltip
+        assert {(each.width, each.marker.size) for each in chart.marks[:-1]} <= {(2, 4)}
         assert all(each.y.from_zero for each in chart.panels)
         assert list(chart.marks[-1].width) == [2] * len(chart.marks[-1].places)
         marks = [(each.name, each.panel, each.unit) for each in chart.marks]
@@ -336,3 +372,25 @@ def test_picture_is_named_after_the_work_and_has_its_rates_below_its_latency() -
         [("p50", 0, "ms"), ("p99", 0, "ms"), ("ok", 1, "per second")],
     )
     assert picture("odd") == (["requests per second"], [("error", 0, "per second")])
+
+
+def test_page_of_agents_or_of_resources_opens_with_their_own_picture() -> None:
+    assert parts_of(votes(until=10)[0].recording)[1] == [
+        "answer",
+        "chart-coordination",
+        "evidence",
+        "sessions",
+        "agents",
+        "one-session",
+    ]
+    assert parts_of(kinds.simpy_model())[1] == [
+        "answer",
+        "resources-over-time",
+        "evidence",
+        "model_resources",
+    ]
+
+
+def test_table_of_several_clients_is_not_folded() -> None:
+    ends = [(1.0, e.request.Finished(f"client{n}", "ok", None, 0.1)) for n in range(2)]
+    assert "clients" in parts_of(play(ends, until=2.0))[1]

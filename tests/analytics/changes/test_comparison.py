@@ -5,7 +5,9 @@ import polars as pl
 import pytest
 
 from foundation_lab import analytics
+from foundation_lab.telemetry.events.request import Finished
 from tests.analytics import kinds
+from tests.reporting.worlds import play
 
 
 def requests(start, count=400):
@@ -36,3 +38,16 @@ def test_sides_that_follow_each_other_share_no_clock():
 def test_changes_of_a_simpy_model_are_in_its_own_unit():
     changes = analytics.what_changed(kinds.simpy_model(), kinds.simpy_model(), measures="latency")
     assert [(each.in_model_time, each.noun) for each in changes.overall] == [(True, "resource use")]
+
+
+def test_blocks_of_the_rate_of_two_runs_have_equal_lengths():
+    def run(count):
+        times = 1 + 100 * np.linspace(0, 1, count) ** 1.1
+        return play(
+            [(each, Finished("web", "ok", None, 0.1)) for each in times.tolist()], until=102
+        )
+
+    (change,) = analytics.what_changed(run(200), run(600), measures="traffic").findings
+    count = len(times(change, "after"))
+    assert times(change, "after") == pytest.approx(1 + 100 * (np.arange(count) + 0.5) / count)
+    assert (change.measure, change.blocks["others"].count()) == ("rate", 0)

@@ -133,3 +133,16 @@ def test_note_counts_the_rows_without_a_range_and_says_what_they_need():
         ),
     )
     assert baseline(frame.clear(), period="1d").is_empty()
+
+
+def test_values_below_one_vary_by_factors_and_a_group_may_lack_a_name():
+    frame = days([0.004, 0.008], [0.001, 0.005], [0.003, 0.007], [0.005, 0.009])
+    frame = frame.with_columns(host=pl.lit(None, pl.String))
+    first = baseline(frame, by="host", period="1d", coverage=0.6).row(0, named=True)
+    assert (first["low"], first["high"]) == pytest.approx((0.00075, 0.005))
+
+
+@pytest.mark.parametrize(("coverage", "windows"), [(0.5, 3), (0.8, 9), (0.95, 39)])
+def test_a_higher_coverage_needs_more_windows(coverage, windows):
+    (note,) = about_of(baseline(days([1], [2]), period="1d", coverage=coverage)).notes
+    assert f"needs {windows} such windows" in note

@@ -338,3 +338,13 @@ def test_confidence_of_a_plot_reaches_its_intervals():
 def test_flags_and_percentiles_of_own_lists_are_own_measures():
     results = sweep(lambda seed: {"won": seed > 0, "waits": [1.0, seed]}, seeds=2)
     assert all(each.is_measured for each in results.metrics("won", "waits", "waits.p50"))
+
+
+def test_page_compares_with_the_chosen_baseline():
+    assert costs(1, 2).view(baseline=1).opening.sentence.startswith("cost is 2 with n=2, and lower")
+
+
+def test_measured_list_with_the_name_of_a_client_is_explained():
+    with pytest.warns(UserWarning, match="The measured list 'web' has the name of a client"):
+        results = sweep(store, seeds=1, measure=lambda run: {"web": [7.0]})
+    assert results.summary("web")["estimate"][0] == 7

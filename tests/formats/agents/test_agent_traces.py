@@ -285,7 +285,11 @@ def as_csv(rows):
     cells = [
         {k: json.dumps(v) if isinstance(v, dict) else v for k, v in row.items()} for row in rows
     ]
-    return pl.DataFrame(cells).write_csv()
+    headings = dict.fromkeys(name for row in rows for name in row)
+    writer = csv.DictWriter(text := io.StringIO(), headings, lineterminator="\n")
+    writer.writeheader()
+    writer.writerows(cells)
+    return text.getvalue()
 
 
 def as_export(rows):
@@ -446,14 +450,6 @@ RUNS = [
     langsmith_run("c", "b", "ChatOpenAI", "llm", langgraph_node="plan", ls_model_name="small"),
     langsmith_run("d", "a", "search", "tool", "KeyError('x')\n\nTraceback (most recent call last)"),
 ]
-FLAT_RUNS = [run | {key: json.dumps(run[key]) for key in ("extra", "inputs")} for run in RUNS]
-
-
-def as_csv(rows):
-    writer = csv.DictWriter(text := io.StringIO(), rows[0], lineterminator="\n")
-    writer.writeheader()
-    writer.writerows(rows)
-    return text.getvalue()
 
 
 @pytest.mark.parametrize(
@@ -462,7 +458,7 @@ def as_csv(rows):
         "\n".join(map(json.dumps, RUNS)),
         json.dumps({"runs": RUNS, "cursors": {}}),
         json.dumps([RUNS[0] | {"child_runs": RUNS[1:]}], indent=1),
-        as_csv(FLAT_RUNS),
+        as_csv(RUNS),
     ],
     ids=["lines", "answer", "nested", "table"],
 )

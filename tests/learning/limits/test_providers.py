@@ -184,3 +184,9 @@ def test_model_says_which_slots_are_shared():
     assert "Calls to small, large waited for 2 slots that they share" in " ".join(model.remarks())
     assert repr(model).count("2 shared") == 2
     assert model.text.count("a number gives this model slots of its own") == 2
+
+
+def test_a_single_slot_is_found():
+    times = random_queue(1, 0.7, 200)
+    (slots,) = find_slots([request(start, end) for start, _, end in times], ["api"], can_count=True)
+    assert (slots.queueing.workers.number, slots.is_contended) == (1, False)

@@ -7,6 +7,9 @@ import pytest
 from foundation_lab import formats
 from foundation_lab.recording.calls import finished_requests
 from foundation_lab.recording.work.kinds import work_named
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.answer import answer
+from foundation_lab.reporting.views.evidence import Evidence
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*whole seconds")
 
@@ -80,3 +83,11 @@ def test_work_on_messages_is_no_request_unless_there_is_nothing_else(read, trace
     recording = read(*traces)
     assert recording.requests["kind"].to_list() == kinds
     assert finished_requests(recording, ["time"]).rows() == recording.requests.select("time").rows()
+
+
+def test_answer_has_the_messages_beside_the_requests(read):
+    recording = read([sent(1), handled(3, 4)])
+    assert (
+        "of 1 message succeeded, with p50 3 s"
+        in answer(Evidence(recording), summarise(recording)).sentence
+    )

@@ -1,6 +1,7 @@
 """Whether a run differs from its twin by more than drift, and until when."""
 
 import numpy as np
+import polars as pl
 import pytest
 
 from foundation_lab.recording.work.kinds import main_work
@@ -41,21 +42,17 @@ def test_work_that_ended_before_the_fault_does_not_count():
     assert excess(rows(USUAL), of=fault((2, 4), (10, END), is_open=True)).recovered == 10
 
 
-@pytest.mark.parametrize(
-    ("run", "is_harm", "recovered"),
-    [
-        (rows(USUAL, failed=range(10, 20)), True, 20),
-        (rows(USUAL, failed=range(10, 30)), True, 29.5),
-        (rows(waits(0.2, range(10, 30))), True, 29.5),
-        (rows(waits(-0.05, range(10, 30))), False, 29.5),
-        (rows(USUAL).filter(~rows(USUAL)["start"].is_between(10, 30)), True, 29.5),
-        (rows(USUAL, failed=range(10, 199)), True, 198.5),
-        (rows(USUAL, failed=range(10, 202)), True, None),
-    ],
-    ids=["fails", "fails on", "slower", "faster", "fewer", "nearly to the end", "to the end"],
-)
-def test_effect_lasts_while_the_excess_grows(run, is_harm, recovered):
-    assert excess(run) == (True, True, is_harm, recovered and pytest.approx(recovered))
+@pytest.mark.parametrize(("last", "recovered"), [(20, 20), (30, 29.5), (199, 198.5), (202, None)])
+def test_effect_lasts_while_the_excess_grows(last, recovered):
+    found = excess(rows(USUAL, failed=range(10, last)))
+    assert found == (True, True, True, pytest.approx(recovered))
+
+
+def test_longer_waits_and_less_work_are_harm_and_shorter_waits_are_not():
+    usual, longer = rows(USUAL), range(10, 30)
+    fewer = usual.filter(~usual["start"].is_between(10, 30))
+    found = [excess(each) for each in (rows(waits(0.2, longer)), fewer, rows(waits(-0.05, longer)))]
+    assert found == [(True, True, each, pytest.approx(29.5)) for each in (True, True, False)]
 
 
 def test_effect_that_ends_with_a_late_fault_has_recovered():
@@ -101,3 +98,9 @@ def test_effect_must_exceed_the_drift_of_runs_that_have_parted():
 
 def test_runs_that_end_alike_have_no_drift():
     assert excess(rows(waits(0.001, [12], noisy(1))), rows(noisy(1))).is_harm
+
+
+def test_work_without_a_duration_begins_at_its_end():
+    work = main_work(play([(2, e.request.Finished("web", "ok", None, 1.0))], until=3))
+    untimed = work.ended.with_columns(duration=pl.lit(None, pl.Float64))
+    assert rows_of(work, 3, untimed).select("start", "wait").rows() == [(2, 0)]

@@ -105,3 +105,7 @@ def test_waiting_requests_and_other_backends_add_no_busy_time():
     assert wasted_seconds(run, "db", 1) == 2
     summary = summarise(play([served(0, 4), abandoned(1, 2, "waiting")], until=10))
     assert summary.backends[0].mean_busy == 0.4
+
+
+def test_backend_that_served_nothing_was_busy_with_its_abandoned_work():
+    assert summarise(play([abandoned(0, 2)], until=10)).backends[0].busy_seconds == 2

@@ -86,6 +86,7 @@ OWN = logged("[%t] %Ta")
         ("defaults a\n option tcplog\ndefaults b from a\nfrontend edge # public", TCP),
         ('global\n setenv OWN "[%t] %Ta"\nfrontend edge\n log-format "${OWN}"', OWN),
         ('frontend edge\n log-format "${HAPROXY_TCP_LOG_FMT}  %ci"', f"{TCP} ::1"),
+        ('global\n setenv OWN "[%t] %Ta"\nfrontend edge\n log-format "$OWN"', OWN),
     ],
 )
 def test_section_has_the_format_that_haproxy_gives_it(read, tmp_path, configuration, line):
@@ -146,6 +147,7 @@ def test_common_duration_is_read_if_it_includes_the_response(read, points, secon
         ("%Ts %Tt %Ta", 1.51, 0.052),
         ("[%t] %Ts [%T] %Tt %Ta", 1.76, 0.052),
         ("[%trg] %Tq %TR %Tt", 1, 0.052),
+        ("[%t] [%tr] %Ti %Tt", 1.76, 0.062),
         ("[%t] %ST %Tt", 0.25, 1.562),
     ],
 )
