@@ -33,6 +33,9 @@ spreads the times of its messages evenly, and so never has a late one."""
 _FEWEST: Final = 10
 """Fewer messages show neither a backlog nor what is usual."""
 
+_FIRST_SHARE: Final = 0.1
+"""The first messages show what is usual, even if the backlog has grown ever since."""
+
 _EXPORT_DELAY: Final = 5.0
 """The seconds for which OpenTelemetry's SDKs hold spans back by default. The last spans of a
 consumer may be missing from the files for that reason alone."""
@@ -80,27 +83,27 @@ def with_backlogs(
     backlogs = [each for each in backlogs if asked is None or each.period.overlaps(asked)]
     if not backlogs:
         return found
-    # What no request felt at the time of a backlog is the same incident, seen from within.
+    # What no request noticed at the time of a backlog is the same incident, seen from within.
     is_apart = pl.all_horizontal(
         (pl.col("end") < each.period.start) | (pl.col("start") > each.period.end)
         for each in backlogs
     )
-    is_felt = (pl.col("harm") > 0) & (pl.col("confidence") == "high")
-    felt = found.incidents.filter(is_felt)
-    others = found.incidents.filter(~is_felt, is_apart)
+    is_harmful = (pl.col("harm") > 0) & (pl.col("confidence") == "high")
+    harmful = found.incidents.filter(is_harmful)
+    others = found.incidents.filter(~is_harmful, is_apart)
     weight = 1 / (recording.facts.sample_rate or 1)
     rows = [_as_incident(each, weight) for each in backlogs]
     consumers = [each.service for each in backlogs]
     for row in rows:  # the backlogs of one consumer are one finding
         row["finding"] = len(found.incidents) + consumers.index(str(row["service"]))
     unrelated = found.other_changes.filter(is_apart)
-    if felt.is_empty():
+    if harmful.is_empty():
         worst = backlogs[0]
         judged = investigate(recording, worst.period)
         found = _lead_with(worst, judged, recording)
         found = replace(found, other_changes=unrelated)
         rows[0]["service"] = found.service
-    incidents = pl.concat([felt, pl.DataFrame(rows, schema=INCIDENTS), others])
+    incidents = pl.concat([harmful, pl.DataFrame(rows, schema=INCIDENTS), others])
     return replace(found, incidents=incidents, periods=incidents.select(found.periods.columns))
 
 
@@ -194,9 +197,8 @@ def _find_unhandled(
     if min(len(handled), len(waiting)) < _FEWEST:
         return None
     period = Period(waiting["start"][0], recording.horizon[1])
-    # The first messages show what is usual, even if the backlog has grown ever since. Gaps between
-    # a consumer's spans are usual if it wakes on a timer, or if they are a sample.
-    at_first = _DURATION.head(max(len(handled) // 10, _FEWEST)).quantile(0.95)
+    at_first = _DURATION.head(max(int(_FIRST_SHARE * len(handled)), _FEWEST)).quantile(0.95)
+    # Gaps between a consumer's spans are usual if it wakes on a timer, or if they are a sample.
     usual = handled.select(pl.max_horizontal(at_first, pl.col("time").diff().max())).item()
     allowed = _LATE * usual + _EXPORT_DELAY
     if period.length <= allowed:

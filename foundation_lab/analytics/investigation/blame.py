@@ -18,6 +18,7 @@ from typing import Any, Final
 import polars as pl
 
 from foundation_lab.analytics.investigation.chance import (
+    STANDARD_ERRORS,
     least_score,
     score_of_means,
     score_of_shares,
@@ -49,6 +50,9 @@ _QUEUED: Final = 0.5
 
 _NEARLY_ALL: Final = 0.8
 """The share of the added transit time that must precede the server's span for an accept queue."""
+
+_MINOR_REASON: Final = 0.1
+"""A second reason with less than this share of the first one's cost would only distract from it."""
 
 _IS_DURING: Final = pl.col("is_during")
 _TIMES: Final = ("self_time", "backlog", "checkout", "outbound", "closing")
@@ -189,7 +193,8 @@ class _Suspect:
     def reason(self) -> str | None:
         """The one or two main changes in words."""
         main = sorted(self.reasons, reverse=True)[:2]
-        return ", and ".join(text for cost, text in main if cost > main[0][0] / 10) or None
+        texts = [text for cost, text in main if cost > _MINOR_REASON * main[0][0]]
+        return ", and ".join(texts) or None
 
     def is_worse(self, services: int) -> bool:
         """Return whether it changed beyond chance, other than by waits."""
@@ -335,7 +340,9 @@ def _by_time(row: dict[str, Any]) -> _Suspect:
         pooled = count * row[f"{name}_variance"] + before * row[f"{name}_variance_before"]
         return math.sqrt(pooled / (count * before))
 
-    factor, impact = (max(_added(row, name) - 2 * error(name), 0) for name in ("factor", "impact"))
+    factor, impact = (
+        max(_added(row, name) - STANDARD_ERRORS * error(name), 0) for name in ("factor", "impact")
+    )
     cost = math.sqrt(factor * impact)
     waiting = sum(_added(row, name) for name in ("transit", "backlog", "checkout"))
     working = _added(row, "self_time") - waiting

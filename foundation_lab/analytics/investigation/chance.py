@@ -12,6 +12,9 @@ from typing import Final
 _FALSE_ALARMS: Final = 0.01
 """The aim is 5 %, but successive calls are not independent, as the tests assume."""
 
+STANDARD_ERRORS: Final = 2
+"""Only the part of a rise beyond so many counts as a cost: the lower end of its 95 % interval."""
+
 
 def least_score(tests: int) -> float:
     """Return the score that the largest of several must exceed, by Bonferroni's correction.

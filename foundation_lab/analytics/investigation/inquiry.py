@@ -20,8 +20,11 @@ from foundation_lab.analytics.investigation.findings import LEAST_COST, Finding
 from foundation_lab.analytics.investigation.period import Period, Spans
 from foundation_lab.analytics.investigation.replicas import ReplicaSets
 from foundation_lab.analytics.investigation.search import signals
-from foundation_lab.analytics.investigation.search.anomalies import find_anomalies, is_usual_queue
-from foundation_lab.analytics.investigation.search.episodes import BASELINE
+from foundation_lab.analytics.investigation.search.anomalies import (
+    find_anomalies,
+    has_queue_outside,
+)
+from foundation_lab.analytics.investigation.search.episodes import BASELINE, Episode
 from foundation_lab.analytics.investigation.search.incidents import Change, find_changes, unit_of
 from foundation_lab.analytics.investigation.search.windows import Table
 from foundation_lab.analytics.investigation.shapes import list_steps
@@ -73,13 +76,12 @@ class Inquiry:
     @cached_property
     def changes(self) -> list[Change]:
         """The incidents, the most harmful first, among the other changes."""
-        anomalies = [] if self.requests.is_empty() else find_anomalies(self.requests)
-        changes = find_changes(self.table, anomalies, is_simulated=not self.recording.facts.files)
-        if self.table.step:  # successive samples are alike without any queue
-            return changes
-        queues = [each for each in changes if is_usual_queue(each, anomalies, self.requests)]
-        by_chance = [each for each in queues if not self.find_rise_of_traffic(each.period, 1)]
-        return [replace(each, kind="queue") if each in by_chance else each for each in changes]
+        has_calls, is_simulated = not self.requests.is_empty(), not self.recording.facts.files
+        anomalies = find_anomalies(self.requests, self.recording.calls) if has_calls else []
+        return [
+            replace(each, kind="queue") if self._is_usual_queue(each, anomalies) else each
+            for each in find_changes(self.table, anomalies, is_simulated=is_simulated)
+        ]
 
     @cached_property
     def clients(self) -> set[str]:
@@ -139,6 +141,22 @@ class Inquiry:
             table.add_calls(calls)
             table.add_steps(self._steps)
 
+    def _is_usual_queue(self, change: Change, anomalies: list[Episode]) -> bool:
+        """Return whether an incident is only a slowdown of calls that always queue."""
+        seen = {each.signal for each in change.episodes}
+        if change.kind != "incident" or not seen <= {signals.LATENCY, signals.OWN_TIME}:
+            return False
+        if self.table.step:  # successive samples are alike without any queue
+            return False
+        if any(change.period.overlaps(each.period) for each in anomalies):
+            return False
+        calls = self.requests
+        if signals.LATENCY not in seen:
+            own = self._calls.filter(service=change.lead.service, row=pl.col("visit"))
+            calls = own.with_columns(duration="self_time")
+        is_queue = has_queue_outside(change.period, calls)
+        return is_queue and not self.find_rise_of_traffic(change.period, 1)
+
     def _find_normal(self, period: Period, unusual: list[Change], margin: float) -> Spans:
         """Return the times around a period; without unusual ones, if enough requests remain."""
         around = Period(period.start - margin, period.end + margin)
@@ -167,7 +185,9 @@ class Inquiry:
             return None
         finding = self._rank(period)
         if finding.cost <= LEAST_COST:
-            return self._find_in_slice(period)
+            near = [each.lead for each in self.changes if each.period.overlaps(period)]
+            was_found = (signals.OWN_TIME, finding.service, "") in {each.key for each in near}
+            return self._find_in_slice(period) or (finding if was_found else None)
         return finding if finding.is_certain else self._find_in_slice(period) or finding
 
     def _find_in_slice(self, period: Period) -> Finding | None:

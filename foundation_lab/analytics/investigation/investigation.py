@@ -60,6 +60,13 @@ a mean is taken to be normally distributed."""
 _MOST_JUDGED: Final = 20
 """The number of incidents whose cause is looked for, which bounds the time that this takes."""
 
+_LARGE_PART: Final = 0.25
+"""The share of the main cause's rise and length from which a second cause is explained on its own
+if the user asks for its time. Smaller ones are mostly side effects of the first."""
+
+_LEAD_TIME: Final = 0.25
+"""The share of a period's length before it from which events are listed; causes come first."""
+
 _NAMED: Final = 3
 """The routes that fit into a sentence."""
 
@@ -95,9 +102,10 @@ def investigate(
     An incident is a sudden rise over the time just before it, or a silence that is far longer than
     the gaps around it. Each request is measured against its own route. Daily jobs, warm-ups, slight
     shifts, slow rises, changes of the mix and queues that grew by chance are listed apart. A
-    request counts where it began, and each period of `anomalies` is listed in one of the two ways.
-    To rule out a change, `investigate` needs at least 300 requests to one service. If you give a
-    period, it needs at least 30 requests inside the period and 30 outside instead.
+    request counts where it began. Each period that `anomalies` finds in the requests, or in the
+    calls of a service, is listed in one of the two ways. To rule out a change, `investigate` needs
+    at least 300 requests to one service. If you give a period, it needs at least 30 requests inside
+    the period and 30 outside instead.
 
     | observation | is charged to |
     |---|---|
@@ -248,7 +256,8 @@ def _find_nearest(changes: list[Change], around: Period, time: float) -> Change 
         return incident
     main, *others = incident.suspects
     apart = [each for each in others if not each.period.overlaps(main.period)]
-    large = [each for each in apart if each.rise > main.rise / 4 and each.length > main.length / 4]
+    least_rise, least_length = _LARGE_PART * main.rise, _LARGE_PART * main.length
+    large = [each for each in apart if each.rise > least_rise and each.length > least_length]
     part = min([main, *large], key=lambda each: each.period.distance_to(time))
     if part is main:
         return incident
@@ -352,7 +361,7 @@ def _recount(
     if not (during.total and usual.total):
         return {}
     symptom = describe_harm(during, usual, subject)
-    if not incident.harm and incident.lead.signal.source == "traces":
+    if not incident.harm:
         symptom = describe_inner_change(describe_symptom(incident, weight), during, usual)
     if symptom is None and incident.lead.signal is FAILURES and during.errors > usual.errors:
         symptom = describe_failures(during, usual, subject)
@@ -455,7 +464,7 @@ def _events(recording: Recording, requests: pl.DataFrame, period: Period | None)
     if period is None:
         return empty
     began = requests.filter(period.sides[0])["start"].to_numpy().min(initial=period.start)
-    earliest = began - (period.end - period.start) / 4
+    earliest = began - _LEAD_TIME * period.length
     parts = [
         recording.frame(name).select(
             "time",

@@ -14,6 +14,7 @@ from foundation_lab.analytics.display import Redirecting
 from foundation_lab.analytics.investigation.chance import score_of_shares
 from foundation_lab.analytics.investigation.clues import CLUES, Source
 from foundation_lab.analytics.investigation.period import ENOUGH_REQUESTS
+from foundation_lab.analytics.investigation.search.incidents import CLEARLY_SLOWER
 from foundation_lab.analytics.investigation.sources.metrics import ENOUGH_SAMPLES
 from foundation_lab.analytics.investigation.timeline import INCIDENTS, OTHER_CHANGES, SILENCES
 from foundation_lab.analytics.wording import duration_text, share_text
@@ -30,23 +31,29 @@ SERVICES: Final = {
 }
 """The columns of `Investigation.services`."""
 
+LEAST_BLAME: Final = 0.01
+"""A service with less of the blame is not worth a line, as the runner-up or among the clues."""
+
 NO_SLOWER_ON_AVERAGE: Final = "its calls were typically slower, but it took no longer on average"
 """The reason against a service whose slowest calls made up for the others."""
 
 _SHOWN: Final = 5
 """The events, and the further incidents, that the sentences list."""
 
-_MORE_ERRORS, _SLOWER = 0.01, 1.15
-"""The rise of the share of failures, and the factor of latency, from which they are stated. From
-these, the search counts failures and a service becomes a suspect."""
+_MORE_ERRORS: Final = 0.01
+"""The rise of the share of failures from which it is stated; the search counts it from here."""
 
-_NOTICED: Final = 1.5
-"""The factor of latency below which requests hardly noticed a change within the system."""
+_SLOWER: Final = 1.15
+"""The factor of latency from which it is stated; healthy systems drift by as much."""
+
+_NOTICEABLE: Final = 1.2
+"""By a common rule of thumb, people notice that a wait has changed from a fifth on."""
 
 _FEWEST_RECURRENCES: Final = 3
 """From so many incidents of one finding, a sentence lists their times instead of their figures."""
 
 _MOST_TIMES: Final = 12
+"""The times of a recurring incident that fit into a sentence."""
 
 _BEYOND_CHANCE: Final = 3.5
 """The score from which more errors are stated. It is high, because the search chose the period."""
@@ -138,7 +145,8 @@ class Investigation(Redirecting):
         other_changes: The changes that are no incidents, in the order of time: `start`, `end`,
             `text` and `kind`, which is ``recurring`` (at the same time each day), ``warm-up``,
             ``shift`` (for good, and slight or for the better), ``drift`` (without an edge), ``mix``
-            (of routes) or ``queue`` (one that grew by chance).
+            (of routes), ``queue`` (one that grew by chance) or ``slight`` (a service was less than
+            twice as slow, and the search saw no change in the requests).
         reach: If no incident was found, says how short one could have been and still be found.
         has_one_service: Whether the search saw too few services to choose a cause among them.
         other_work: If the recording's main work is not its requests, says how to examine that work.
@@ -187,7 +195,7 @@ class Investigation(Redirecting):
     def runner_up(self) -> str | None:
         """The second most probable cause; ``None`` unless it is worse and has 1 % of the blame."""
         is_worse = pl.col("reason").ne_missing(NO_SLOWER_ON_AVERAGE)
-        others = self.services[1:].filter(is_worse, pl.col("blame") >= 1 / 100)["service"]
+        others = self.services[1:].filter(is_worse, pl.col("blame") >= LEAST_BLAME)["service"]
         return others[0] if len(others) else None
 
     @property
@@ -317,16 +325,15 @@ class Investigation(Redirecting):
         if self.backlog is not None:
             return self.backlog
         now, usual = self.during, self.before
-        harm = describe_harm(now, usual)
-        if len(self.incidents) and (harm or self.incidents["harm"][0] or self.is_silence):
+        is_judged = now.total and usual.total
+        if len(self.incidents) and (is_judged or self.incidents["harm"][0] or self.is_silence):
             return str(self.incidents["symptom"][0])
-        if harm:
+        if harm := describe_harm(now, usual):
             return harm
         own = self.clues.filter(pl.col("strength") > 0, pl.col("text").ne_missing(self.traffic))
         sources = own["source"].replace(_CHANGED).unique(maintain_order=True)
         changed = f"{listed(sources.to_list() or ['some calls'])} changed"
-        is_judged = now.total and usual.total
-        return f"{changed}, but requests as a whole were no worse" if is_judged else changed
+        return describe_inner_change(changed, now, usual) if is_judged else changed
 
     def _causes(self) -> list[str]:
         reasons = dict(self.services.select("service", "reason").iter_rows())
@@ -407,23 +414,26 @@ def describe_harm(now: Requests, usual: Requests, requests: str = "requests") ->
     return ", and ".join(parts) or None
 
 
-def describe_inner_change(change: str, now: Requests, usual: Requests) -> str | None:
-    """Return a change within the system with its effect on requests, if it had one."""
+def describe_inner_change(change: str, now: Requests, usual: Requests) -> str:
+    """Return a change within the system with its effect on requests, or a large effect alone."""
     harm = describe_harm(now, usual)
-    if harm is None or not harm.startswith("requests were slower"):
+    if now.errors > usual.errors + _MORE_ERRORS:
+        is_certain = harm is not None and not harm.startswith("requests were slower")
+        return str(harm) if is_certain else f"{change}, and {describe_failures(now, usual)}"
+    if not (now.p50 and now.p99 and usual.p50 and usual.p99):
+        return harm or change
+    median = now.p50 / usual.p50
+    if harm and median >= CLEARLY_SLOWER:
         return harm
-    figures = harm.partition(": ")[2]
-    median, tail = (
-        bool(new and old and new >= _NOTICED * old)
-        for new, old in ((now.p50, usual.p50), (now.p99, usual.p99))
-    )
-    if median:
-        return harm
-    effect = "and a few requests were slower" if tail else "but requests hardly noticed"
-    return f"{change}, {effect}: {figures}"
+    figures = f"p50 {duration_text(now.p50)} instead of {duration_text(usual.p50)}"
+    if median >= _NOTICEABLE:
+        return f"{change}, and requests were {100 * (median - 1):.0f} % slower: {figures}"
+    if harm and now.p99 >= CLEARLY_SLOWER * usual.p99:
+        return f"{change}, and a few {harm}"
+    return f"{change}, but requests hardly noticed: {figures}"
 
 
-def describe_failures(now: Requests, usual: Requests, requests: str) -> str:
+def describe_failures(now: Requests, usual: Requests, requests: str = "requests") -> str:
     """Return how many of some requests failed, and how many usually do."""
     share, usual_share = share_text(now.errors), share_text(usual.errors)
     return f"{share} of the {requests} failed instead of {usual_share}"

@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.investigation.chance import STANDARD_ERRORS
 from foundation_lab.recording.traces.placed import IS_SPAN
 
 RARE: Final = 0.2
@@ -30,6 +31,15 @@ _MOST_STEPS: Final = 50
 
 _MISSING, _NEW = math.log(10), math.log(1.3)
 """The costs of changed visits, as `FAILURE`. New calls are often harmless, as after a release."""
+
+_ITSELF, _LAST_CALLEE, _NEXT_CALLEE = 1 / 2, 1 / 3, 1 / 6
+"""The shares of the cost of a visit that ended early. The trace does not show whether the service
+itself failed, its last callee gave a wrong answer, or the next one could not be reached; the last
+is least likely, because a failed attempt usually leaves a span."""
+
+_BEHIND_LAST: Final = 2 / 3
+"""The last callee may only have passed a wrong answer on, so its own callees get this share of its
+cost, too. It is below 1, so that they rank after it."""
 
 
 class ShapeChange(NamedTuple):
@@ -115,21 +125,13 @@ def certain_increase(hits: float, count: float, hits_before: float, count_before
     """Return the increase of a share less two standard errors of the pooled share, at least 0."""
     pooled = (hits + hits_before) / (count + count_before)
     error = math.sqrt(pooled * (1 - pooled) * (1 / count + 1 / count_before))
-    return max(hits / count - hits_before / count_before - 2 * error, 0.0)
+    return max(hits / count - hits_before / count_before - STANDARD_ERRORS * error, 0.0)
 
 
 def _missing(
     now: pl.DataFrame, usual: pl.DataFrame, inner: Mapping[str, set[str]]
 ) -> Iterator[ShapeChange]:
-    """Yield the suspects for the visits of an endpoint that ended early.
-
-    The trace does not show whether the service itself failed, the last service that it called gave
-    a wrong answer, or the next one could not be reached. The first gets half of the cost, the
-    second a third, and the last the rest, because a failed attempt usually leaves a span.
-
-    The last service may only have passed on a wrong answer, so the services that it calls are
-    further suspects. Together they get two thirds of its cost.
-    """
+    """Yield the suspects for the visits of an endpoint that ended early."""
     is_absent = pl.col("place").is_null()
     plan = (
         usual.group_by("step", "is_remote")
@@ -157,10 +159,10 @@ def _missing(
     )
     often = f"{counts[0]:,} of {counts[1]:,} calls"
     skipped = ends["skipped"].mode().sort()[0]
-    yield ShapeChange(service, cost / 2, f"it skipped its usual call of {skipped} in {often}")
+    yield ShapeChange(service, cost * _ITSELF, f"it skipped its usual call of {skipped} in {often}")
     for column, share, text in (
-        ("last", 1 / 3, "stopped early after calling it"),
-        ("next", 1 / 6, "did not call it"),
+        ("last", _LAST_CALLEE, "stopped early after calling it"),
+        ("next", _NEXT_CALLEE, "did not call it"),
     ):
         for other, count in ends[column].drop_nulls().value_counts().sort(column).iter_rows():
             reason = f"{service} {text} in {count:,} of {counts[1]:,} calls"
@@ -169,7 +171,7 @@ def _missing(
             behind = sorted(inner.get(other, set()) - {service}) if column == "last" else []
             for each in behind:
                 reason = f"{service} stopped early after calling {other}, which depends on it"
-                yield ShapeChange(each, part * 2 / 3 / len(behind), reason)
+                yield ShapeChange(each, part * _BEHIND_LAST / len(behind), reason)
 
 
 def _new(now: pl.DataFrame, usual: pl.DataFrame) -> Iterator[ShapeChange]:

@@ -7,11 +7,13 @@ self times would need their traces.
 from __future__ import annotations
 
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.floats import Numbers
+from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.search.incidents import Change, find_changes
 from foundation_lab.analytics.investigation.search.windows import Table
@@ -19,14 +21,10 @@ from foundation_lab.analytics.investigation.sources.logs import LOG, Logs
 from foundation_lab.analytics.investigation.sources.metrics import Metrics
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.excerpt import between, is_in_sample
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.strays import strays_of
 from foundation_lab.recording.traces.routes import without_ids
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.floats import Numbers
-    from foundation_lab.analytics.investigation.period import Period
-    from foundation_lab.recording.recording import Recording
 
 LARGE = 1_500_000
 """An investigation of more imported calls would need more than 1 GB."""

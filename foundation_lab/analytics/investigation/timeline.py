@@ -3,22 +3,21 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Final
 
 import polars as pl
 
 from foundation_lab.analytics.investigation.search import signals
+from foundation_lab.analytics.investigation.search.episodes import Episode
+from foundation_lab.analytics.investigation.search.incidents import Change
+from foundation_lab.analytics.investigation.search.windows import Table
+from foundation_lab.analytics.series.drift import Drift
 from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.recording.texts.secrets import without_secrets
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from foundation_lab.analytics.investigation.search.episodes import Episode
-    from foundation_lab.analytics.investigation.search.incidents import Change
-    from foundation_lab.analytics.investigation.search.windows import Table
     from foundation_lab.analytics.investigation.verdict import Verdict
-    from foundation_lab.analytics.series.drift import Drift
 
 INCIDENTS: Final[dict[str, Any]] = {
     "start": pl.Float64,
@@ -47,8 +46,9 @@ SILENCES: Final = (_NO_REQUEST, _NO_LINE)
 _NEARLY_ALL: Final = 0.75
 """Routes are named if they have this share of the harm, but not of the requests."""
 
-_FELT_AS: Final = {signals.OWN_TIME: signals.LATENCY, signals.OWN_FAILURES: signals.FAILURES}
-"""A short occasion of an incident shows most clearly within its service, a long one in requests."""
+_OUTSIDE: Final = {signals.OWN_TIME: signals.LATENCY, signals.OWN_FAILURES: signals.FAILURES}
+"""The signals that show the same from outside. A short occasion of an incident shows most clearly
+within its service, and a long one in the requests."""
 
 _MEANINGS: Final = {
     "recurring": "this recurs every day",
@@ -56,6 +56,7 @@ _MEANINGS: Final = {
     "drift": "this came and went gradually, as with the daily load",
     "mix": "the mix of requests changed",
     "queue": "a queue grew, which can happen by chance at this load",
+    "slight": "it was less than twice as slow, and the requests show no clear change",
 }
 
 
@@ -66,7 +67,7 @@ def describe_incident(
 
     Args:
         change: The incident.
-        verdict: The verdict on its period. Without one, its heaviest witness is the suspect.
+        verdict: The verdict on its period. Without one, its heaviest episode names the suspect.
         table: The series in which it was found.
         weight: The number of requests that each one stands for.
     """
@@ -75,7 +76,7 @@ def describe_incident(
     else:
         suspects = change.suspects if table.has_several_services else []
         service, is_clear = suspects[0].service if suspects else None, False
-    # What users felt, and a service that was worse at just that time, are two witnesses.
+    # Worse requests, and a service that was worse at just that time, confirm each other.
     is_confirmed = verdict is not None and verdict.is_confirmed
     is_sure = change.is_sure or (is_confirmed and change.harm > 0)
     row: dict[str, object] = {
@@ -100,7 +101,7 @@ def number_findings(incidents: list[Change], rows: list[dict[str, object]]) -> l
     numbers: dict[object, int] = {}
     keys = [
         (
-            _FELT_AS.get(each.lead.signal, each.lead.signal),
+            _OUTSIDE.get(each.lead.signal, each.lead.signal),
             bool(each.lead.waiting),
             frozenset(list_routes(each)),
             row.get("service"),

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections.abc import Mapping
+from typing import NamedTuple
 
 import polars as pl
 
@@ -15,20 +16,13 @@ from foundation_lab.analytics.investigation.clues import (
     scores,
     strongest_first,
 )
-from foundation_lab.analytics.investigation.result import SERVICES
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from foundation_lab.analytics.investigation.findings import Finding
-    from foundation_lab.analytics.investigation.period import Period
+from foundation_lab.analytics.investigation.findings import Finding
+from foundation_lab.analytics.investigation.period import Period
+from foundation_lab.analytics.investigation.result import LEAST_BLAME, SERVICES
 
 _MEASURED, _AMBIGUOUS = 6.0, 3.0
 """The strength that all the blame of the traces gives, if it rests on times or errors that are
 beyond chance, and otherwise. The second alone stays within that of a weak clue of other sources."""
-
-_LEAST_BLAME: Final = 0.01
-"""A service with less of the blame is not worth a line among the clues."""
 
 
 class Verdict(NamedTuple):
@@ -104,7 +98,7 @@ def _clues_of(finding: Finding | None) -> list[Clue]:
     if finding is None:
         return []
     clues = []
-    for row in finding.services.filter(pl.col("blame") >= _LEAST_BLAME).iter_rows(named=True):
+    for row in finding.services.filter(pl.col("blame") >= LEAST_BLAME).iter_rows(named=True):
         is_measured = row["is_certain"] and row["ambiguous"] < row["cost"] / 2
         strength = USUAL + row["blame"] * (_MEASURED if is_measured else _AMBIGUOUS)
         clues.append(Clue(row["service"], "traces", strength, f"{row['service']}: {row['reason']}"))

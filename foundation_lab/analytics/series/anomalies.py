@@ -52,8 +52,11 @@ def anomalies(
     period in which they were slower or failed more often than in the rest of the time. A period has
     at least five such calls, and lies at least twice as far above the usual level as any equally
     long stretch of the rest. So single slow calls, and queues that form by chance, do not count.
-    A call is compared with those of its own operation, and nested calls count once. A steady rise
-    to less than ten times counts as usual; see `trend`. A quarter of the calls must be healthy.
+    Fewer calls make a period only in a freeze: they took ten times as long as usual, and no other
+    call began meanwhile although 30 were due. A call is compared with those of its own operation,
+    and nested calls count once. A steady rise to less than ten times counts as usual; see `trend`.
+    A quarter of the calls must be healthy. The messages of consumers are not requests; to search
+    them, give `recording.work("messages")`.
 
     **Values.** For any other frame, or if an argument other than `by` and `time` is given, the
     result has the rows whose robust z-score against a trailing window reaches a threshold. If

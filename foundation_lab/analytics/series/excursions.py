@@ -28,7 +28,7 @@ from foundation_lab.analytics.series.segmentation import best_division, explaine
 FEWEST_VALUES: Final = 30
 """Fewer values do not show what is usual."""
 
-_FEWEST_AFFECTED: Final = 5
+FEWEST_AFFECTED: Final = 5
 """Fewer high values are single events, not a period."""
 
 _MOST_BLOCKS: Final = 2_000
@@ -89,6 +89,8 @@ def find_excursions(values: Numbers, scale: Scale) -> list[Excursion]:
     starts = np.arange(0, len(values) - size + 1, size)
     bounds = np.append(starts, len(values))
     blocks = np.add.reduceat(values, starts) / np.diff(bounds)
+    if np.ptp(blocks) <= scale.least_rise:
+        return []
     scale = scale._replace(least_noise=scale.least_noise / math.sqrt(size))
 
     candidates = _find_candidates(blocks, scale)
@@ -106,7 +108,7 @@ def find_excursions(values: Numbers, scale: Scale) -> list[Excursion]:
         begin, end = _find_edges(values, halfway, begin, end, reach=2 * size)
         affected = np.sum(values[begin:end] > halfway)
         score = _score(blocks[candidate], rest, scale)
-        if score and affected >= _FEWEST_AFFECTED:
+        if score and affected >= FEWEST_AFFECTED:
             found.append(Excursion(begin, end, score))
     return _join_across_streaks(values, sorted(found), scale.least_noise * math.sqrt(size))
 

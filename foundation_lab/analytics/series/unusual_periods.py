@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any, Final, NamedTuple, cast
 
 import numpy as np
 import polars as pl
+from numpy.lib.stride_tricks import sliding_window_view
 
 from foundation_lab.analytics.arguments import group_columns
+from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.frames import Frame, Timed, as_polars
 from foundation_lab.analytics.series.excursions import (
+    FEWEST_AFFECTED,
     FEWEST_VALUES,
     Scale,
     find_excursions,
     fit_drift,
 )
+from foundation_lab.analytics.series.gaps import find_gaps, waits_through
 from foundation_lab.analytics.subjects import lack_of_calls, note_on_other_work, unmixed
 from foundation_lab.analytics.wording import count_text, duration_text, share_text
 from foundation_lab.clock import Clock
@@ -31,6 +35,13 @@ _OF_DURATIONS: Final = Scale(least_rise=math.log(1.25), huge_rise=math.log(10), 
 
 _OF_FAILURES: Final = Scale(least_rise=0.01, huge_rise=0.5, least_noise=0.1)
 """For shares: the least noise is that of 1 % of failures, so that a few are no period."""
+
+_OF_STALLS: Final = _OF_DURATIONS._replace(least_rise=_OF_DURATIONS.huge_rise)
+"""For calls in the order of their ends, where the slower ones gather by chance, too."""
+
+_FREEZE_FACTOR: Final = 3
+"""By which factor a freeze exceeds all gaps around it. A log of whole seconds has gaps of a second
+everywhere, and may show a freeze of five seconds as one of less than four."""
 
 _SHORTEST: Final = 1e-6
 """The seconds that replace a duration of 0, which has no logarithm."""
@@ -69,12 +80,19 @@ IS_OK: Final = pl.col("outcome").cast(pl.String).eq_missing("ok")
 
 
 class _Period(NamedTuple):
-    """The calls from number `begin` to before `end`, and what is unusual about them."""
+    """The numbers of some calls in the order of their starts, and what is unusual about them."""
 
-    begin: int
-    end: int
+    calls: Numbers
     score: float
     findings: frozenset[str]
+
+    @property
+    def begin(self) -> int:
+        return int(self.calls[0])
+
+    @property
+    def end(self) -> int:
+        return int(self.calls[-1]) + 1
 
 
 def holds_calls(frame: object) -> bool:
@@ -131,9 +149,11 @@ def find_unusual_periods(frame: Frame, by: str | Sequence[str], time: str) -> Fr
     return result
 
 
-def periods_of_requests(requests: pl.DataFrame) -> pl.DataFrame:
-    """Return the same periods for the requests of a recording, without their calls and notes."""
-    by_start = _order_by_start(requests.with_row_index(_ROW), "time", has_dates=False)
+def periods_of_calls(calls: pl.DataFrame) -> pl.DataFrame:
+    """Return the same periods for one group of a recording's calls, without further columns."""
+    by_start = _order_by_start(
+        _drop_nested(calls, ()).with_row_index(_ROW), "time", has_dates=False
+    )
     periods, _ = _find_periods(by_start)
     rows = _describe_periods(by_start, periods)
     return pl.DataFrame(rows, schema=_COLUMNS | {_ROW: pl.UInt32}, orient="row").drop(_ROW)
@@ -177,7 +197,8 @@ def _find_periods(calls: pl.DataFrame) -> tuple[list[_Period], float]:
     is_ok = calls.select(IS_OK).to_series()
     failures = (~is_ok).cast(pl.Float64).to_numpy()
     periods = [
-        _Period(*each, frozenset({"failing"})) for each in find_excursions(failures, _OF_FAILURES)
+        _Period(np.arange(begin, end), score, frozenset({"failing"}))
+        for begin, end, score in find_excursions(failures, _OF_FAILURES)
     ]
     is_measured = is_ok & calls["duration"].cast(pl.Float64).is_finite().fill_null(value=False)
     numbers = np.flatnonzero(is_measured.to_numpy())
@@ -187,9 +208,55 @@ def _find_periods(calls: pl.DataFrame) -> tuple[list[_Period], float]:
     if change >= _OF_DURATIONS.huge_rise:  # an overload, which is not usual
         drift, change = np.zeros(len(drift)), 0.0
     for begin, end, score in find_excursions(slowness - drift, _OF_DURATIONS):
-        bounds = int(numbers[begin]), int(numbers[end - 1]) + 1
-        periods.append(_Period(*bounds, score, frozenset({"slow"})))
+        inside = np.arange(numbers[begin], numbers[end - 1] + 1)
+        periods.append(_Period(inside, score, frozenset({"slow"})))
+    for stall in (*_find_freezes(calls), *_find_releases(calls, numbers, slowness - drift)):
+        if not any(each.begin < stall.end and stall.begin < each.end for each in periods):
+            periods.append(stall)
     return _merge_overlaps(periods), change
+
+
+def _find_freezes(calls: pl.DataFrame) -> Iterator[_Period]:
+    """Yield the far slower calls during which no other began, although many were due.
+
+    If a system with few users freezes, each user has only one slow call.
+    """
+    if len(calls) < FEWEST_VALUES:
+        return
+    starts = calls["time"].sort().to_numpy()
+    for gap in find_gaps(starts, starts, np.ones(len(starts)), _FREEZE_FACTOR):
+        slowness = _relate_to_routes(calls)
+        has_waited = calls.select(waits_through(gap.start, gap.end, pl.col("time"), pl.col(_END)))
+        is_frozen = has_waited.to_series().to_numpy() & (slowness >= _OF_STALLS.least_rise)
+        if len(frozen := np.flatnonzero(is_frozen)):
+            others = slowness[np.isfinite(slowness) & ~is_frozen]
+            noise = max(float(others.std()), _OF_STALLS.least_noise)
+            score = float(slowness[frozen].mean()) * math.sqrt(len(frozen)) / noise
+            succeeded = calls[frozen].select(IS_OK).to_series()
+            yield _Period(frozen, score, frozenset("slow" if ok else "failing" for ok in succeeded))
+
+
+def _find_releases(calls: pl.DataFrame, numbers: Numbers, slowness: Numbers) -> Iterator[_Period]:
+    """Yield the far slower calls that ended together, as when a lock is released.
+
+    By their starts, they lie among calls of usual length. As with failures, less than 1 % of those
+    calls is no period: lasting connections also end together, at a restart.
+
+    Args:
+        calls: All calls of a group.
+        numbers: Those of them that succeeded.
+        slowness: The result of `_relate_to_routes` for these.
+    """
+    if len(slowness) < FEWEST_VALUES:
+        return
+    by_end = np.argsort(calls[_END].to_numpy()[numbers], kind="stable")
+    values = slowness[by_end]
+    if sliding_window_view(values, FEWEST_AFFECTED).mean(axis=1).max() < _OF_STALLS.least_rise:
+        return  # this saves the second search in most groups
+    for begin, end, score in find_excursions(values, _OF_STALLS):
+        period = _Period(np.sort(numbers[by_end[begin:end]]), score, frozenset({"slow"}))
+        if end - begin >= _OF_FAILURES.least_rise * (period.end - period.begin):
+            yield period
 
 
 def _relate_to_routes(calls: pl.DataFrame) -> np.ndarray:
@@ -208,13 +275,13 @@ def _relate_to_routes(calls: pl.DataFrame) -> np.ndarray:
 def _merge_overlaps(periods: list[_Period]) -> list[_Period]:
     """Return the periods in their order; those that touch become one."""
     merged: list[_Period] = []
-    for period in sorted(periods):
+    for period in sorted(periods, key=lambda each: each.begin):
         if not merged or period.begin > merged[-1].end:
             merged.append(period)
             continue
         last = merged[-1]
-        end, score = max(last.end, period.end), max(last.score, period.score)
-        merged[-1] = _Period(last.begin, end, score, last.findings | period.findings)
+        both, score = np.union1d(last.calls, period.calls), max(last.score, period.score)
+        merged[-1] = _Period(both, score, last.findings | period.findings)
     return merged
 
 
@@ -223,9 +290,11 @@ def _describe_periods(calls: pl.DataFrame, periods: list[_Period]) -> list[tuple
 
     That is its slowest call; if calls failed in the period, the slowest of these.
     """
+    if not periods:
+        return []
     is_usual = np.ones(len(calls), dtype=bool)
     for period in periods:
-        is_usual[period.begin : period.end] = False
+        is_usual[period.calls] = False
     seconds = pl.col("duration").cast(pl.Float64).fill_nan(None)
     figures = seconds.filter(IS_OK).median(), (~IS_OK).mean()
     usual = calls.select("duration", "outcome").filter(is_usual)
@@ -233,7 +302,7 @@ def _describe_periods(calls: pl.DataFrame, periods: list[_Period]) -> list[tuple
     spread = usual.select(NORMAL_MAD * (seconds.filter(IS_OK) - figures[0]).abs().median()).item()
     rows = []
     for number, period in enumerate(periods):
-        inside = calls[period.begin : period.end]
+        inside = calls[period.calls]
         duration, errors = inside.select(figures).row(0)
         when = inside["time"].min(), inside[_END].max()
         what = " and ".join(sorted(period.findings, reverse=True)), len(inside)

@@ -10,6 +10,7 @@ import pytest
 
 from foundation_lab import analytics, formats
 from foundation_lab.analytics import Investigation
+from foundation_lab.analytics.investigation.result import Requests, describe_inner_change
 
 START = pl.col("start")
 
@@ -110,11 +111,54 @@ def test_search_finds_the_slowdown_that_it_claims_to_find():
     assert analytics.investigate(ended(rows)).start == pytest.approx(300, abs=2)
 
 
-def test_slower_inner_call_that_requests_hardly_noticed_is_called_that():
+@pytest.mark.parametrize(
+    ("own_time", "effect"),
+    [
+        (10, "but requests hardly noticed: p50 10.2 s instead of 10 s"),
+        (1.5, "but requests hardly noticed: p50 1.7"),
+        (0.7, "and requests were 21 % slower: p50 904 ms instead of 749 ms"),
+    ],
+)
+def test_slower_inner_call_is_told_with_its_effect_on_requests(own_time, effect):
     rows = changed(traffic(1200, 3), START.is_between(600, 780), pl.col("duration") * 4)
-    found = analytics.investigate(with_database(rows, 0.7))
-    assert "db took longer, but requests hardly noticed: p50" in found.sentences[0]
+    found = analytics.investigate(with_database(rows, own_time))
+    assert f"db took longer, {effect}" in found.sentences[0]
     assert found.incidents["symptom"][0] in found.sentences[0]
+    assert found.service == "db"
+
+
+@pytest.mark.parametrize(
+    ("now", "sentence"),
+    [
+        (Requests(100, 0, 1.1, 2), "db changed, but requests hardly noticed: p50 1.1 s instead"),
+        (Requests(100, 0, 1, 4), "db changed, and a few requests were slower: p99 4 s instead"),
+        (Requests(100, 0, 1.5, 2), "requests were slower: p50 1.5 s instead"),
+        (Requests(100, 0.03, 1, 2), "db changed, and 3 % of the requests failed instead of 0 %"),
+        (Requests(100, 0.5, 1, 2), "50 % of the requests failed instead of 0 %"),
+    ],
+)
+def test_sentence_is_as_strong_as_the_effect(now, sentence):
+    assert describe_inner_change("db changed", now, Requests(100, 0, 1, 2)).startswith(sentence)
+
+
+def test_inner_call_that_is_less_than_twice_as_slow_is_listed_apart():
+    rows = changed(traffic(600, 3), START.is_between(300, 400), pl.col("duration") * 1.7)
+    found = analytics.investigate(with_database(rows, 3))
+    assert found.incidents.is_empty()
+    assert found.other_changes["kind"].to_list() == ["slight"]
+    assert "db took longer" in found.sentences[1]
+
+
+def test_queue_that_grows_by_chance_behind_a_service_is_no_incident():
+    rows = traffic(900, 5)
+    work = np.random.default_rng(5).lognormal(np.log(0.165), 0.3, len(rows))
+    done = np.cumsum(work)
+    ends = done + np.maximum.accumulate(rows["start"].to_numpy() - (done - work))
+    found = analytics.investigate(
+        with_database(rows.with_columns(duration=pl.Series(ends) - START), 0.01)
+    )
+    assert found.incidents.is_empty()
+    assert "db took longer; a queue grew" in "".join(found.other_changes["text"])
 
 
 def test_headline_and_table_name_the_same_routes():

@@ -55,7 +55,7 @@ def test_cause_confirms_a_slight_incident_only_if_users_felt_it(signal, evidence
     assert timeline.describe_incident(slight, verdict, TABLE, 1)["evidence"] == evidence
 
 
-def test_without_a_verdict_the_heaviest_witness_among_several_services_is_suspected():
+def test_without_a_verdict_the_heaviest_episode_among_several_services_is_suspected():
     made = change(episode(), episode(OWN_TIME, service="db"), episode(OWN_TIME))
     row = timeline.describe_incident(made, None, TABLE, 1)
     assert (row["service"], row["cause_confidence"]) == ("db", "low")

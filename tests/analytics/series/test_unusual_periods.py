@@ -111,6 +111,39 @@ def test_freeze_begins_with_the_first_call_that_waited(chance):
     assert periods(calls(durations)) == [near(800, 1000, "slow", within=0.1)]
 
 
+def after_pause(chance, users, seconds):
+    """Return calls of 20 ms; none begins for a minute after some that take so many seconds."""
+    durations = chance.lognormal(3, 0.3, 2000)
+    durations[800 : 800 + users] = 1000 * seconds
+    return calls(durations).filter(~pl.col("start").is_between(800 + users, 860))
+
+
+@pytest.mark.parametrize("users", [1, 3])
+def test_freeze_of_few_users_is_a_period(chance, users):
+    (found,) = anomalies(after_pause(chance, users, 60)).to_dicts()
+    assert (found["time"], found["end"]) == (800, 859 + users)
+    assert (found["finding"], found["count"], found["duration"]) == ("slow", users, 60)
+
+
+@pytest.mark.parametrize("seconds", [0.02, 900], ids=["silence", "lasting connection"])
+def test_pause_that_no_call_waited_for_is_no_freeze(chance, seconds):
+    assert periods(after_pause(chance, 1, seconds)) == []
+
+
+def test_freeze_is_found_in_a_log_of_whole_seconds(chance):
+    ends = np.delete(np.arange(3000) / 10, slice(1500, 1547))
+    durations = np.where(ends == 154.7, 4.8, chance.lognormal(-3.5, 0.3, len(ends)))
+    log = calls(1000 * durations).with_columns(time=ends // 1, start=ends // 1 - durations)
+    assert periods(log) == [near(150, 154, "slow", within=1)]
+
+
+@pytest.mark.parametrize(("every", "expected"), [(20, [(100, 1100, 8)]), (120, [])])
+def test_slow_calls_that_end_together_are_a_period_unless_they_are_rare(chance, every, expected):
+    is_held = np.isin(ROWS, 100 + every * np.arange(8))
+    found = anomalies(calls(np.where(is_held, 1000 * (1100 - ROWS), chance.lognormal(3, 1, 2000))))
+    assert found["time", "end", "count"].rows() == expected
+
+
 def test_healthy_service_has_no_period_beside_the_faulty_one(shop):
     assert set(anomalies(shop, by="service")["service"]) == {"users", "api", "db"}
 

@@ -84,15 +84,7 @@ def test_figures_of_a_route_stand_once(evidence, ending, clue):
 
 @pytest.mark.parametrize(
     ("until", "start"),
-    [
-        (30, "Nothing unusual: 100 %"),
-        (1, "Too few requests"),
-        pytest.param(
-            10,
-            "Nothing unusual: 100 %",
-            marks=pytest.mark.xfail(strict=True, reason="chance in the first 2 s counts as slow"),
-        ),
-    ],
+    [(30, "Nothing unusual: 100 %"), (10, "Nothing unusual: 100 %"), (1, "Too few requests")],
 )
 def test_healthy_run_has_an_answer_too(until, start):
     assert sentence(imported(lab.run("first_run", until=until))).startswith(start)

@@ -100,7 +100,6 @@ def test_short_burst_is_in_the_answer():
     assert re.match(r"From (29|30)\d s to .*, requests were slower", found.sentence)
 
 
-@pytest.mark.xfail(strict=True, reason="by their starts, they lie among requests of usual length")
 def test_slow_requests_that_end_together_are_in_the_answer():
     is_in_burst = pl.int_range(pl.len()).is_between(2000, 2007)
     duration = pl.when(is_in_burst).then(1.5).otherwise("duration")

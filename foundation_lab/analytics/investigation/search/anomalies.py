@@ -1,53 +1,57 @@
 """What the search takes from `anomalies`, which compares a period with the whole rest of the time.
 
-The table of windows compares each rise with the time just before it, and discounts what a series
-does often. So it would drop a slowdown that recurs, and announce a queue that grew by chance.
+The table of windows compares each rise with the time just before it, discounts what a series does
+often, and ignores a service that is too fast to matter. So it would drop a slowdown that recurs or
+that requests hardly notice, and announce a queue that grew by chance.
 """
 
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final
+from collections.abc import Iterator
+from typing import Final
 
 import polars as pl
 
+from foundation_lab.analytics.investigation.period import Period
+from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.search.episodes import Episode
-from foundation_lab.analytics.investigation.search.signals import FAILURES, LATENCY, OWN_TIME
-from foundation_lab.analytics.series.unusual_periods import IS_OK, periods_of_requests
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.investigation.search.incidents import Change
+from foundation_lab.analytics.series.unusual_periods import IS_OK, periods_of_calls
+from foundation_lab.recording.calls import incoming_among
 
 _QUEUEING: Final = 0.5
-"""The rank correlation of successive durations from which requests queue at usual times. It was at
+"""The rank correlation of successive durations from which calls queue at usual times. It was at
 least 0.56 in queues at loads of 70 % and 90 %, and at most 0.44 in 58 access logs and traces."""
 
 
-def find_anomalies(requests: pl.DataFrame) -> list[Episode]:
-    """Return an episode for each unusual period of the requests."""
-    episodes = []
-    for row in periods_of_requests(requests).iter_rows(named=True):
-        if "failing" in row["finding"]:
-            signal, level, usual = FAILURES, row["error_ratio"], row["usual_error_ratio"]
-            rise = signal.floor
-        else:
-            factor = row["duration"] / row["baseline"] if row["baseline"] else 1.0
-            signal, level, usual = LATENCY, math.log(max(factor, LATENCY.factor)), 0.0
-            rise = level
-        figures = row["time"], row["end"], row["count"], level, usual, rise, row["score"]
-        is_at_start = row["time"] <= requests["start"].min()
-        episodes.append(Episode(signal, None, "", *figures, is_at_start=is_at_start))
-    return episodes
+def find_anomalies(requests: pl.DataFrame, calls: pl.DataFrame) -> list[Episode]:
+    """Return the unusual periods of the requests, and then those of the other calls by service.
+
+    The largest rise within the system comes first, since its callers show it in a weaker form.
+    """
+    inner = incoming_among(calls).join(requests, on="sequence", how="anti", maintain_order="left")
+    parts = inner.drop_nulls("service").partition_by("service", maintain_order=True)
+    within = [each for own in parts for each in _as_episodes(own, own["service"][0])]
+    return [*_as_episodes(requests, None), *sorted(within, key=lambda each: -each.rise)]
 
 
-def is_usual_queue(change: Change, anomalies: list[Episode], requests: pl.DataFrame) -> bool:
-    """Return whether an incident is a slowdown of requests that always queue, and no anomaly."""
-    seen = {each.signal for each in change.episodes}
-    if change.kind != "incident" or seen - {OWN_TIME} != {LATENCY}:
-        return False
-    if any(change.period.overlaps(each.period) for each in anomalies):
-        return False
-    others = requests.select("start", "time", "duration", "outcome")
-    others = others.filter(IS_OK, ~change.period.sides[0]).sort("start", maintain_order=True)
-    ranks = pl.col("duration").rank()
+def has_queue_outside(period: Period, calls: pl.DataFrame) -> bool:
+    """Return whether calls wait in a queue at other times than a period."""
+    others = calls.select("start", "time", "duration", "outcome").filter(IS_OK, ~period.sides[0])
+    ranks = pl.col("duration").sort_by("start", maintain_order=True).rank()
     return bool((others.select(pl.corr(ranks, ranks.shift())).item() or 0.0) >= _QUEUEING)
+
+
+def _as_episodes(calls: pl.DataFrame, service: str | None) -> Iterator[Episode]:
+    for row in periods_of_calls(calls).iter_rows(named=True):
+        if "failing" in row["finding"]:
+            signal = signals.FAILURES if service is None else signals.OWN_FAILURES
+            level, usual, rise = row["error_ratio"], row["usual_error_ratio"], signal.floor
+        else:
+            signal = signals.LATENCY if service is None else signals.OWN_TIME
+            factor = row["duration"] / row["baseline"] if row["baseline"] else 1.0
+            level = rise = math.log(max(factor, signals.LATENCY.factor))
+            usual = 0.0
+        figures = row["time"], row["end"], row["count"], level, usual, rise, row["score"]
+        is_at_start = row["time"] <= calls["start"].min()
+        yield Episode(signal, service, "", *figures, is_at_start=is_at_start)

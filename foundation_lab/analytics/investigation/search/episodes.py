@@ -10,10 +10,12 @@ overlap, those remain that explain most.
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections.abc import Iterator
+from typing import Final, NamedTuple
 
 import numpy as np
 
+from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.investigation.chance import score_of_shares
 from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.search.signals import (
@@ -24,11 +26,7 @@ from foundation_lab.analytics.investigation.search.signals import (
     Signal,
 )
 from foundation_lab.analytics.investigation.shapes import RARE
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.analytics.floats import Numbers
+from foundation_lab.analytics.series.gaps import Gap, find_gaps
 
 LEAST_SCORE: Final = 5.0
 """The standard deviations by which an episode must stand out. A table has about a million blocks,
@@ -50,13 +48,16 @@ _FEWEST_BEFORE: Final = 4
 LASTING: Final = 3_600.0
 """What lasts for more seconds is a state of the system, which can have incidents of its own."""
 
+FAR_LONGER: Final = 5
+"""An episode that is so many times as long as another is its background, not the same event."""
+
 FEWEST_BLOCKS: Final = 10
 """A series with fewer blocks does not show its noise."""
 
-_PATIENCE: Final = 2.5
+_LONGEST_PAUSE: Final = 2.5
 """An episode is over when the series has been as usual for more than two blocks."""
 
-_FAR: Final = math.log(5)
+_HIGHEST_EDGE: Final = math.log(5)
 """Above this rise, the edges of an episode are sought as if it were this high, so that they include
 the time in which a queue builds up."""
 
@@ -68,16 +69,13 @@ _EDGE, _SUDDEN = 0.1, 0.75
 A step has all of it and a sine none, but bounds are put where the noise jumps: with a half, 2 of 9
 daily rhythms in sparse logs had an edge."""
 
+_HOLD: Final = 3
+"""A step must hold for so many times the length of its edge, or else it is a spike."""
+
 _QUARTILE: Final = 1.15
 """Three quarters of a normal distribution lie within so many standard deviations."""
 
 _TINY: Final = 1e-9
-
-_NEARBY_GAPS: Final = 100
-"""The least number of gaps on each side with which a gap is compared."""
-
-_FEWEST_MISSING: Final = 30
-"""The requests that a gap must lack. Among a billion Poisson arrivals, no gap lacks so many."""
 
 
 class Episode(NamedTuple):
@@ -136,7 +134,8 @@ class Episode(NamedTuple):
 def find_episodes(series: Series) -> list[Episode]:
     """Return the episodes of a series in the order of time; a long one may contain short ones."""
     if series.signal in GAPS:
-        return list(_find_gaps(series))
+        gaps = find_gaps(series.first, series.last, series.counts, series.signal.factor)
+        return [_as_episode(series, each) for each in gaps]
     if len(series.counts) < FEWEST_BLOCKS:
         return []
     forwards = _Windows(series, is_forwards=True)
@@ -177,9 +176,9 @@ class _Span(NamedTuple):
     gain: float
     has_edge: bool
 
-    def stands_on(self, other: _Span) -> bool:
+    def is_nested_in(self, other: _Span) -> bool:
         """Return whether this is a further rise from the level of a much longer span."""
-        is_short = self.stop - self.first < (other.stop - other.first) / 5
+        is_short = self.stop - self.first < (other.stop - other.first) / FAR_LONGER
         return is_short and self.usual > (other.level + other.usual) / 2
 
     def mirror(self, windows: int) -> _Span:
@@ -205,10 +204,10 @@ class _Blocks:
 
     def find_end(self, first: int) -> int:
         """Return the block after a rise that begins here, by a cumulative sum (Page, 1954)."""
-        half = min(self.rises[first], self.rises[first + 1], 2 * _FAR) / 2
+        half = min(self.rises[first], self.rises[first + 1], 2 * _HIGHEST_EDGE) / 2
         above_half = self.levels[first:] - self.usual[first] - half
         sums = np.cumsum(above_half.clip(-half, half))
-        is_over = np.maximum.accumulate(sums) - sums > _PATIENCE * half
+        is_over = np.maximum.accumulate(sums) - sums > _LONGEST_PAUSE * half
         over = is_over.argmax() if is_over.any() else len(sums)
         return first + int(sums[:over].argmax()) + 1
 
@@ -220,7 +219,9 @@ class _Blocks:
         recovered = stop + BASELINE // 2 if moves_median else stop
         elsewhere = np.concatenate([self.rises[1:first], self.rises[recovered:]])
         noise = max(_spread(elsewhere), float(np.median(self.jitter[first:stop])))
-        error = noise / math.sqrt(min(stop - first, _INDEPENDENT))
+        # The noise includes the error of a full baseline, but an early rise has a shorter one.
+        of_baseline = max(1 / first - 1 / BASELINE, 0)
+        error = noise * math.sqrt(1 / min(stop - first, _INDEPENDENT) + of_baseline)
         return rise, rise / max(error, _TINY)
 
 
@@ -262,7 +263,7 @@ class _Windows:
             if score >= LEAST_SCORE:
                 searched = stop
                 middle = self._restore(
-                    blocks.usual[first] + min(rise, blocks.rises[first + 1], _FAR) / 2
+                    blocks.usual[first] + min(rise, blocks.rises[first + 1], _HIGHEST_EDGE) / 2
                 )
                 inside = self._find_edges(slice((first - 1) * width, (stop + 1) * width), middle)
                 if span := self._measure(inside, width, score):
@@ -283,7 +284,7 @@ class _Windows:
         rise = sign * self._edge(place, step)
         # An edge adds four means with the factors 1/2, 3/2, 3/2 and 1/2, whose squares make 5.
         error = self.deviation * math.sqrt(5 / (counts[place + step] - counts[place]))
-        before, after = self.means[:place][-3 * step :], self.means[place:][: 3 * step]
+        before, after = self.means[:place][-_HOLD * step :], self.means[place:][: _HOLD * step]
         lasts = sign * (np.median(after) - np.median(before)) >= rise / 2
         if not lasts or rise < max(self.signal.floor, LEAST_SCORE * error):
             return span
@@ -293,7 +294,7 @@ class _Windows:
 
     def _find_edges(self, near: slice, middle: Numbers) -> slice:
         """Return the range of windows that exceeds a level by the largest sum."""
-        excess = (self.means[near] - middle).clip(-_FAR, _FAR) * self.counts[near]
+        excess = (self.means[near] - middle).clip(-_HIGHEST_EDGE, _HIGHEST_EDGE) * self.counts[near]
         sums = np.concatenate([[0], np.cumsum(excess)])
         stop = int((sums - np.minimum.accumulate(sums))[1:].argmax()) + 1
         first = int(sums[:stop].argmin())
@@ -386,7 +387,7 @@ def _spread(values: Numbers) -> float:
 def _keep_better(new: _Span, kept: list[_Span]) -> list[_Span]:
     """Return the spans with a new one in place of those that it overlaps, if it explains more."""
     rivals = [each for each in kept if each.first < new.stop and new.first < each.stop]
-    rivals = [each for each in rivals if not each.stands_on(new)]
+    rivals = [each for each in rivals if not each.is_nested_in(new)]
     if new.gain <= sum(each.gain for each in rivals):
         return kept
     score = max([new.score, *(each.score for each in rivals)])
@@ -399,7 +400,7 @@ def _find_within(series: Series, state: _Span, kept: list[_Span]) -> Iterator[Ep
     whole = _make_episode(series, state)
     known = [_make_episode(series, each).period for each in kept if each != state]
     for each in find_episodes(part):
-        if each.length < whole.length / 5 and not any(map(each.period.overlaps, known)):
+        if each.length < whole.length / FAR_LONGER and not any(map(each.period.overlaps, known)):
             yield each._replace(
                 is_at_start=each.is_at_start and whole.is_at_start,
                 is_at_end=each.is_at_end and whole.is_at_end,
@@ -425,32 +426,7 @@ def _make_episode(series: Series, span: _Span) -> Episode:
     )
 
 
-def _find_gaps(series: Series) -> Iterator[Episode]:
-    """Yield the gaps that are far longer than all others around them."""
-    starts, ends = series.last[:-1], series.first[1:]
-    gaps = ends - starts
-    if len(gaps) < FEWEST_BLOCKS:
-        return
-    is_long = gaps > series.signal.factor * np.median(gaps)
-    for first, stop in _runs(is_long):
-        start, end = float(starts[first]), float(ends[stop - 1])
-        length = end - start
-        # A gap is nearby if any part of it is, as the weekend before the night to Tuesday.
-        begin = max(min(int(ends.searchsorted(start - 2 * length)), first - _NEARBY_GAPS), 0)
-        finish = max(int(starts.searchsorted(end + 2 * length)), stop + _NEARBY_GAPS)
-        nearby = np.concatenate([gaps[begin:first], gaps[stop:finish]])
-        is_at_edge = min(first, len(gaps) - stop) < _FEWEST_BEFORE
-        if is_at_edge or length < series.signal.factor * nearby.max():
-            continue
-        rate = series.counts[begin : first + 1].sum() / (start - series.first[begin])
-        missing = float(rate * length)
-        if missing >= _FEWEST_MISSING:
-            rise = math.log(length / nearby.max())
-            score = LEAST_SCORE * rise / series.signal.floor
-            yield Episode(*series[:3], start, end, missing, 1.0, 0.0, rise, score)
-
-
-def _runs(marks: Numbers) -> list[tuple[int, int]]:
-    """Return the first index and the one after the last of each run of true values."""
-    edges = np.flatnonzero(np.diff(marks, prepend=False, append=False)).tolist()
-    return list(zip(edges[::2], edges[1::2], strict=True))
+def _as_episode(series: Series, gap: Gap) -> Episode:
+    rise = math.log(gap.factor)
+    score = LEAST_SCORE * rise / series.signal.floor
+    return Episode(*series[:3], gap.start, gap.end, gap.missing, 1.0, 0.0, rise, score)

@@ -7,22 +7,19 @@ longer until the search finds it.
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final
+from collections.abc import Callable
+from typing import Final
 
+from foundation_lab.analytics.floats import Numbers
 from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.search.episodes import FEWEST_BLOCKS, find_episodes
-from foundation_lab.analytics.investigation.search.incidents import Jury
+from foundation_lab.analytics.investigation.search.incidents import Detector
+from foundation_lab.analytics.investigation.search.signals import Series
+from foundation_lab.analytics.investigation.search.windows import Table
 from foundation_lab.analytics.wording import length_text
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from foundation_lab.analytics.floats import Numbers
-    from foundation_lab.analytics.investigation.search.signals import Series
-    from foundation_lab.analytics.investigation.search.windows import Table
-
-    _Fault = Callable[[Numbers, Numbers], Numbers]
-    """Returns the totals of windows during a fault, given their counts and their totals."""
+_Fault = Callable[[Numbers, Numbers], Numbers]
+"""Returns the totals of windows during a fault, given their counts and their totals."""
 
 
 def _multiply(factor: float) -> _Fault:
@@ -73,7 +70,7 @@ def _find_shortest(table: Table, series: Series, fault: _Fault) -> float | None:
         totals = series.totals.copy()
         totals[inside] = fault(series.counts[inside], totals[inside])
         episodes = find_episodes(series._replace(totals=totals))
-        changes = Jury(table, episodes, is_simulated=False).find_changes()
+        changes = Detector(table, episodes).find_changes()
         start, end = series.first[first], series.first[first + windows]
         incidents = [each for each in changes if each.kind == "incident"]
         if any(each.start < end and start <= each.end for each in incidents):

@@ -6,11 +6,10 @@ The thresholds of the search were chosen on labelled files; see "Incidents" in d
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
-if TYPE_CHECKING:
-    from foundation_lab.analytics.floats import Numbers
-    from foundation_lab.analytics.investigation.clues import Source
+from foundation_lab.analytics.floats import Numbers
+from foundation_lab.analytics.investigation.clues import Source
 
 
 class Signal(NamedTuple):
@@ -46,7 +45,8 @@ LATENCY: Final = Signal("latency", "traces", 1.25)
 """The duration of successful requests, each relative to the median of its route."""
 
 SILENCE: Final = Signal("silence", "traces", 5)
-"""The gaps between the starts of requests, each relative to the longest gap around it."""
+"""The gaps between the starts of requests, each relative to the longest gap around it. The weekend
+of an office is less than five times as long as its nights."""
 
 MIX: Final = Signal("mix", "traces", 5, least_share=0.1)
 """The share of one route in the requests. A rise is no incident, but explains other figures."""

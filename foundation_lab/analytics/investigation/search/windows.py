@@ -9,21 +9,19 @@ so their ends would show a gap and a single slow window.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import cached_property
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.search.signals import Series, Signal
 from foundation_lab.analytics.investigation.shapes import ENDPOINT
 from foundation_lab.analytics.investigation.traces import IS_WAIT
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from foundation_lab.analytics.investigation.period import Period
+from foundation_lab.analytics.series.gaps import waits_through
 
 WINDOWS = 4320
 """Twenty seconds each for a day, so that an outage of a minute fills two of them."""
@@ -42,6 +40,12 @@ fast to matter cannot stand out."""
 
 _TICK: Final = 0.001
 """The seconds that are added to each duration, since logs round them to milliseconds."""
+
+_TICK_OF_SPANS: Final = 1e-6
+"""The same for self times, since spans have microseconds."""
+
+_JITTER: Final = 0.1
+"""The share of their step by which the times of regular samples vary; arrivals vary far more."""
 
 _UNFINISHED: Final = 4
 """Nine in ten calls end within so many medians, even if their logarithms have the deviation 1."""
@@ -93,13 +97,9 @@ class Table:
         return count
 
     def find_waiting(self, gap: Period) -> pl.DataFrame:
-        """Return `start`, `time` and `duration` of the requests that waited through most of a gap.
-
-        One that began long before it or ended long after it is a lasting connection instead.
-        """
-        began_before = pl.col("start").is_between(gap.start - gap.length, gap.start)
-        ended_with_it = _TIME.is_between(gap.start + gap.length / 2, gap.end + gap.length)
-        return self._requests.filter(began_before, ended_with_it).collect(engine="streaming")
+        """Return `start`, `time` and `duration` of the requests that waited through a gap."""
+        has_waited = waits_through(gap.start, gap.end, pl.col("start"), _TIME)
+        return self._requests.filter(has_waited).collect(engine="streaming")
 
     def add_requests(self, requests: pl.LazyFrame, sample: pl.DataFrame) -> None:
         """Add failures and latency by service and by route, the mix of routes, and arrivals.
@@ -136,7 +136,7 @@ class Table:
         parts = calls.group_by("service", "callee", "request").agg(
             pl.max("time", "failed"), pl.sum("self_time"), pl.first("operation")
         )
-        padded = pl.col("self_time") + _NEGLIGIBLE * typical + _TICK / 1000
+        padded = pl.col("self_time") + _NEGLIGIBLE * typical + _TICK_OF_SPANS
         own = pl.when(~pl.col("failed")).then(padded.log())
         is_transit = pl.col("callee").is_not_null()
         rows = parts.select(
@@ -248,7 +248,7 @@ def _sum_by_service(by_route: pl.DataFrame) -> pl.DataFrame:
 def _step_of(series: Series) -> float:
     """Return the usual time between the samples of a series, or 0 if its observations are not."""
     low, middle, high = np.quantile(np.diff(series.first), (0.25, 0.5, 0.75))
-    is_regular = high - low <= middle / 10 and series.counts.max() == 1
+    is_regular = high - low <= _JITTER * middle and series.counts.max() == 1
     return float(middle) if is_regular or series.signal.source == "metrics" else 0.0
 
 

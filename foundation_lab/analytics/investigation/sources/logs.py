@@ -7,7 +7,7 @@ by seconds if the records name no request, so that a burst of lines counts once.
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import polars as pl
 
@@ -21,14 +21,12 @@ from foundation_lab.analytics.investigation.clues import (
     below,
     without_pod,
 )
+from foundation_lab.analytics.investigation.period import Period
+from foundation_lab.analytics.investigation.search.windows import Table
+from foundation_lab.clock import Clock
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.levels import severity
 from foundation_lab.recording.texts.templates import templates_of
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.investigation.period import Period
-    from foundation_lab.analytics.investigation.search.windows import Table
-    from foundation_lab.clock import Clock
-    from foundation_lab.recording.recording import Recording
 
 LOG: Final = "log.record"
 

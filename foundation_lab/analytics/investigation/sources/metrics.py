@@ -7,7 +7,7 @@ import math
 import re
 from collections import Counter
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 import polars as pl
 
@@ -19,7 +19,9 @@ from foundation_lab.analytics.investigation.clues import (
     below,
     without_pod,
 )
+from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.search import signals
+from foundation_lab.analytics.investigation.search.windows import Table
 from foundation_lab.analytics.investigation.sources.owners import (
     is_host,
     owner_labels,
@@ -27,15 +29,10 @@ from foundation_lab.analytics.investigation.sources.owners import (
     shared_labels,
 )
 from foundation_lab.analytics.series.counters import SERIES, levels
-from foundation_lab.recording.schema import SAMPLE
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.schema import SAMPLE, Facts
 from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.texts.shown import HIDDEN, is_shown_of_metric
-
-if TYPE_CHECKING:
-    from foundation_lab.analytics.investigation.period import Period
-    from foundation_lab.analytics.investigation.search.windows import Table
-    from foundation_lab.recording.recording import Recording
-    from foundation_lab.recording.schema import Facts
 
 
 class _Kind(NamedTuple):

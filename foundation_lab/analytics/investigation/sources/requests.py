@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Mapping
 from functools import cache, cached_property
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 import numpy as np
 import polars as pl
@@ -12,13 +13,9 @@ import polars as pl
 from foundation_lab.analytics.changes.comparison import what_changed
 from foundation_lab.analytics.changes.private import without_values
 from foundation_lab.analytics.investigation.clues import HINT, USUAL, Clue, below
+from foundation_lab.analytics.investigation.period import Period
+from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.shown import is_shown
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-
-    from foundation_lab.analytics.investigation.period import Period
-    from foundation_lab.recording.recording import Recording
 
 _PARTS: Final = 10
 """The number of parts in which the rate is measured, in a period and in as long a time before."""

@@ -8,7 +8,7 @@ import math
 import numpy as np
 import pytest
 
-from foundation_lab.analytics.investigation.search.incidents import Change, Jury, unit_of
+from foundation_lab.analytics.investigation.search.incidents import Change, Detector, unit_of
 from foundation_lab.analytics.investigation.search.signals import (
     ERROR_METRIC,
     FAILURES,
@@ -30,8 +30,8 @@ HOUR, DAY = 3_600, 86_400
 
 
 def judge(*episodes, of=(), seconds=36_000, is_simulated=False):
-    jury = Jury(table(*of, seconds=seconds), list(episodes), is_simulated=is_simulated)
-    return jury.find_changes()
+    detector = Detector(table(*of, seconds=seconds), list(episodes), is_simulated=is_simulated)
+    return detector.find_changes()
 
 
 def weights(*episodes, **options):
@@ -51,8 +51,8 @@ def kinds(*episodes, **options):
     [
         (episode(length=120), [2 * 2]),
         (episode(length=600), [2 * 3]),
-        (episode(factor=1.5**0.8), [0.8**2 * 3]),
-        (episode(factor=1.5**0.55), []),
+        (episode(factor=1.5**0.8), [0.8 * 3]),
+        (episode(factor=1.5**0.3), []),
         (episode(observations=6), [2 * 6 / 4]),
         (episode(name="/pay", observations=19), []),
         (episode(name="/pay", observations=20), [6]),
@@ -103,16 +103,17 @@ def metric(signal, service="web", **fields):
     [
         ([metric(ERROR_METRIC), metric(ERROR_METRIC, "db")], 12),
         ([metric(ERROR_METRIC), metric(ERROR_METRIC, name="p99")], 6),
-        ([metric(OUTSIDE_METRIC), metric(OUTSIDE_METRIC, "db")], 6),
+        ([metric(OUTSIDE_METRIC, None), metric(OUTSIDE_METRIC, None, name="p99")], 6),
         ([metric(ERROR_METRIC), metric(RESOURCE_METRIC, start=6_060, length=60)], 6 + 2 * 2 / 3),
         ([metric(ERROR_METRIC), episode(SHAPE, factor=20)], 6),
         ([metric(ERROR_METRIC), episode(SHAPE, factor=20**3)], 9),
+        ([episode(SHAPE, factor=20), episode(SHAPE, factor=400, service="db")], 6),
         ([episode(OWN_TIME), episode(OWN_TIME, service="db")], 6),
         ([episode(OWN_TIME), episode(OWN_TIME, service="db", name="web")], 12),
         ([episode(), episode(OWN_TIME)], 6),
     ],
 )
-def test_only_independent_witnesses_add_up(episodes, expected):
+def test_only_independent_series_add_up(episodes, expected):
     assert weights(*episodes) == [expected]
 
 
@@ -123,7 +124,7 @@ def test_busy_service_counts_only_if_its_own_latency_rose_too():
     assert weights(metric(RESOURCE_METRIC), metric(LATENCY_METRIC), of=timed) == [12]
 
 
-def test_metrics_of_one_kind_and_service_share_their_habits_but_routes_do_not():
+def test_metrics_of_one_kind_and_service_discount_each_other_but_routes_do_not():
     later = {"start": 12_000, "name": "other"}
     assert weights(metric(ERROR_METRIC), metric(ERROR_METRIC, **later)) == [6 * (1 - 4 / 597)] * 2
     assert weights(episode(), episode(**later)) == [6, 6]
@@ -142,8 +143,8 @@ def test_samples_last_for_a_step_and_a_unit_has_two_of_them():
     [
         (episode(start=6_600), [(6_000, 6_600), (6_600, 6_780)]),
         (episode(start=6_540), [(6_000, 6_720)]),
-        (episode(start=6_540, factor=1.5**0.6), [(6_000, 6_720)]),
-        (episode(start=6_540, factor=1.5**0.55), [(6_000, 6_600)]),
+        (episode(start=6_540, factor=1.5**0.35), [(6_000, 6_720)]),
+        (episode(start=6_540, factor=1.5**0.3), [(6_000, 6_600)]),
         (episode(start=5_880), [(5_880, 6_600)]),
         (episode(start=6_540, name="/pay"), [(6_000, 6_600)]),
         (episode(OWN_TIME, 6_480), [(6_000, 6_600), (6_480, 6_660)]),
@@ -168,16 +169,11 @@ def test_only_the_first_suspect_shows_an_earlier_start():
     assert periods(episode(FAILURES, length=600), first, second) == [(6_000, 6_600)]
 
 
-def test_bad_start_takes_in_only_what_shares_much_of_its_time():
-    start = episode(FAILURES, 0, 600, is_at_start=True)
-    assert periods(start, episode(start=540)) == [(0, 600), (540, 720)]
-
-
-def test_felt_episode_leads_and_other_calls_come_last():
+def test_episode_that_users_notice_leads_and_other_calls_come_last():
     shape, own = episode(SHAPE, factor=20**5), episode(OWN_TIME)
-    heavier, felt = episode(OWN_TIME, factor=9, service="db"), episode(factor=1.5)
-    (found,) = judge(shape, own, felt, heavier, metric(ERROR_METRIC, None, length=120))
-    assert (found.lead, found.suspects) == (felt, [heavier, own, shape])
+    heavier, noticed = episode(OWN_TIME, factor=9, service="db"), episode(factor=1.5)
+    (found,) = judge(shape, own, noticed, heavier, metric(ERROR_METRIC, None, length=120))
+    assert (found.lead, found.suspects) == (noticed, [heavier, own, shape])
 
 
 def test_incidents_come_first_and_the_most_harmful_of_them():
@@ -206,7 +202,7 @@ def test_change_is_sure_from_one_and_a_half_times_chance():
 
 
 def test_only_passing_troubles_are_disturbances():
-    every = ["incident", "recurring", "warm-up", "shift", "drift", "mix", "queue"]
+    every = ["incident", "recurring", "warm-up", "shift", "drift", "mix", "queue", "slight"]
     assert [kind for kind in every if Change(0, 1, (), kind=kind).is_disturbance] == every[:3]
 
 

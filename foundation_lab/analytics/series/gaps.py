@@ -1,0 +1,77 @@
+"""Gaps: times without arrivals that are far longer than all others around them.
+
+A gap is a silence if nothing was under way, and a freeze if calls waited through it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+import numpy as np
+import polars as pl
+
+from foundation_lab.analytics.floats import Numbers
+
+_NEARBY: Final = 100
+"""The least number of gaps on each side with which a gap is compared."""
+
+_FEWEST_GAPS: Final = 10
+"""Fewer gaps do not show how long they usually are."""
+
+_FEWEST_BESIDE: Final = 4
+"""With fewer gaps on one side, the arrivals there are strays, not traffic that was interrupted."""
+
+_FEWEST_MISSING: Final = 30
+"""The arrivals that a gap must lack. Among a billion Poisson arrivals, no gap lacks so many."""
+
+
+class Gap(NamedTuple):
+    """A gap, the arrivals that it lacks, and its length as a multiple of the longest nearby."""
+
+    start: float
+    end: float
+    missing: float
+    factor: float
+
+
+def find_gaps(first: Numbers, last: Numbers, counts: Numbers, factor: float) -> Iterator[Gap]:
+    """Yield the gaps between windows, given the first and last arrival of each and their number.
+
+    A gap must be `factor` times as long as all around it. Long gaps in a row are one, since single
+    calls may get through.
+    """
+    starts, ends = last[:-1], first[1:]
+    gaps = ends - starts
+    if len(gaps) < _FEWEST_GAPS:
+        return
+    is_long = gaps > factor * np.median(gaps)
+    runs = np.flatnonzero(np.diff(is_long, prepend=False, append=False)).reshape(-1, 2)
+    runs = runs[np.minimum(runs[:, 0], len(gaps) - runs[:, 1]) >= _FEWEST_BESIDE]
+    # Most runs already fail against the gaps before them, which is quick to see.
+    longest_before = pl.Series(gaps).rolling_max(_NEARBY, min_samples=1).to_numpy()[runs[:, 0] - 1]
+    lengths = ends[runs[:, 1] - 1] - starts[runs[:, 0]]
+    for place, stop in runs[lengths >= factor * longest_before].tolist():
+        start, end = float(starts[place]), float(ends[stop - 1])
+        length = end - start
+        # A gap is nearby if any part of it is, as the weekend before the night to Tuesday.
+        begin = max(min(int(ends.searchsorted(start - 2 * length)), place - _NEARBY), 0)
+        finish = max(int(starts.searchsorted(end + 2 * length)), stop + _NEARBY)
+        longest = float(np.concatenate([gaps[begin:place], gaps[stop:finish]]).max())
+        elapsed = start - first[begin]
+        if length < factor * longest or not (longest and elapsed):
+            continue
+        missing = float(counts[begin : place + 1].sum() / elapsed * length)
+        if missing >= _FEWEST_MISSING:
+            yield Gap(start, end, missing, length / longest)
+
+
+def waits_through(start: float, end: float, began: pl.Expr, ended: pl.Expr) -> pl.Expr:
+    """Return whether a call waited through most of the gap from `start` to `end`.
+
+    One that began long before it or ended long after it is a lasting connection instead. It may
+    seem to begin within the gap, since logs round their times.
+    """
+    length = end - start
+    began_with_it = began.is_between(start - length, start + length / 4)
+    return began_with_it & ended.is_between(start + length / 2, end + length)
