@@ -78,7 +78,9 @@ def figure_of(chart: Chart) -> Figure:
     figure = Figure()
     figure.set_subplots(rows=len(chart.panels), cols=1)
     figure.add_traces(traces)
-    figure.update_layout(layout)
+    grid = figure.layout.to_plotly_json()
+    axes = {name: axis | layout.get(name, {}) for name, axis in grid.items() if "axis" in name}
+    figure.layout = layout | axes  # `update_layout` gives the same, but takes twice as long
     figure._chart = chart
     return figure
 
