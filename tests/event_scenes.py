@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import sys
 from contextlib import suppress
 from functools import partial
@@ -359,8 +360,10 @@ def plain_scene(wrapper: type[Any], sim: Simulation) -> None:
     arguments = plain_arguments(wrapper, after=2, otherwise=advice, seconds=1)
     call_while_down(sim, wrapper(sim, "down", **arguments))
     one = wrapper(sim, "one", **arguments)
+    # Some events need calls that meet, such as those of a service that joins calls with one key.
+    same_key = {"key": "a"} if "key" in inspect.signature(one.call).parameters else {}
     for function in (lambda: 1, fail, cancel, *[lambda: sim.sleep(2)] * 6):
-        client(sim, partial(one.call, function))
+        client(sim, partial(one.call, function, **same_key))
 
 
 def events_of(service: type[Service]) -> set[type[Event]]:
