@@ -493,7 +493,10 @@ def test_agent_sessions_can_assign_tasks() -> None:
 
 @pytest.mark.parametrize(
     "protocol",
-    [{"kind": "assignment", "task": "dig"}, {"kind": "majority_vote", "choices": ["yes", "no"]}],
+    [
+        {"kind": "assignment", "task": "dig"},
+        {"kind": "majority_vote", "question": "go?", "choices": ["yes", "no"]},
+    ],
 )
 def test_agents_of_a_scenario_can_be_sent_to_another_process(protocol) -> None:
     sessions = {"protocol": protocol, "interval": 2, "timeout": 1}
