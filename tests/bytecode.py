@@ -58,7 +58,7 @@ def compile_share_of_worker(config: pytest.Config) -> None:
     for path in sorted(root.glob("tests/**/test_*.py"))[share]:
         _rewrite_assertions(".".join(path.relative_to(root).with_suffix("").parts))
     for name in LARGE_LIBRARIES[share]:
-        with suppress(ImportError):  # the collection reports it
+        with suppress(Exception):  # the collection reports it
             importlib.import_module(name)
 
 
