@@ -6,6 +6,7 @@ import pytest
 from foundation_lab.learning.cautions import collect_cautions, find_likely_users
 from foundation_lab.learning.limits.providers import Provider
 from foundation_lab.learning.limits.search import Quality
+from foundation_lab.learning.limits.workers import Workers
 from foundation_lab.learning.system import System
 from tests.learning.by_hand import request, traces
 
@@ -83,3 +84,12 @@ def test_unknown_slots_are_named_with_the_key_that_sets_them(models, limit, scop
     assert unknown == {"when": "busier", **scope}
     assert (low["once"], low["below"]) == (limit, 4)
     assert not any("how many workers" in each["text"] for each in collect_cautions(found, models))
+
+
+@pytest.mark.parametrize(("number", "treatment"), [(None, "times as fixed"), (2, "with a queue")])
+def test_caution_on_contention_says_how_the_model_treats_it(number, treatment):
+    found = system([request(0, 10, "small.chat")], providers=[Provider("acme", ["small"], 1, 0)])
+    (slots,) = found.slots["acme"]
+    queueing = slots.queueing._replace(workers=Workers(number, 1, "estimated"))
+    found.slots["acme"] = [slots._replace(queueing=queueing, is_contended=True)]
+    assert treatment in collect_cautions(found, [])[0]["text"]

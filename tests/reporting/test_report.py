@@ -14,6 +14,7 @@ import polars as pl
 import pytest
 from bs4 import BeautifulSoup
 
+from foundation_lab import formats
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting import summarise, write_report
@@ -394,3 +395,15 @@ def test_page_of_agents_or_of_resources_opens_with_their_own_picture() -> None:
 def test_table_of_several_clients_is_not_folded() -> None:
     ends = [(1.0, e.request.Finished(f"client{n}", "ok", None, 0.1)) for n in range(2)]
     assert "clients" in parts_of(play(ends, until=2.0))[1]
+
+
+def test_page_of_an_import_shows_its_requests_with_filters_and_the_first_rows_of_a_table() -> None:
+    rows = {
+        "time": np.arange(65) + 0.5,
+        "duration": 0.1,
+        "path": [f"/{each}" for each in "ghijklmnopqrs"] * 5,
+    }
+    page = BeautifulSoup(render(formats.read_calls(pl.DataFrame(rows), unit="s")), "html.parser")
+    page.select_one("details.appendix").extract()
+    assert "/s" in str(page.select_one("#explore"))
+    assert page.select_one("#routes details summary").text == "1 more"

@@ -259,7 +259,9 @@ def test_a_long_run_is_explained_without_computing_all_its_calls(monkeypatch):
     assert sentence.startswith("During the outage of db from 09:00:40 to 09:01:00 UTC")
     assert re.search(r"\d\d retries by '\w+' added to the load", sentence)
     assert known.examples[0].spent == slowest
-    assert "come from one request in 3." in render(long, evidence=known)
+    page = render(long, evidence=known)
+    assert "come from one request in 3." in page
+    assert "Estimated from one request in 3." in page
     assert long._calls is None
 
 

@@ -77,7 +77,9 @@ def test_route_is_named_if_it_has_most_failures_and_fails_far_more_often(routes,
         for n in range(total)
     ]
     calls = pl.DataFrame(rows).with_columns(time=pl.int_range(pl.len()) + 1.5, duration=0.1)
-    assert failing_route(Evidence(formats.read_calls(calls, unit="s"))) == expected
+    known = Evidence(formats.read_calls(calls, unit="s"))
+    assert failing_route(known) == expected
+    assert overall(known, REQUESTS, known.requests).partition("; ")[2] == (expected or "")
 
 
 def test_slowest_request_of_a_period_was_under_way_in_it():

@@ -10,6 +10,7 @@ from foundation_lab import (
     Backend,
     Simulation,
     Workload,
+    formats,
     poisson,
 )
 from foundation_lab.analytics.series.drift import Drift
@@ -53,3 +54,19 @@ def test_sessions_are_compared_with_their_lost_messages(do_losses_delay):
     ending = r"correlated with lost messages \(0\.9\d\)" if do_losses_delay else "not clearly .*"
     assert re.fullmatch(rf"The duration of sessions is {ending}\.", found.sentence)
     assert found.is_found == do_losses_delay
+
+
+def test_only_the_busiest_services_are_compared_and_opposite_courses_are_named():
+    dice, times = np.random.default_rng(1), np.arange(300) + 0.5
+    wave = dice.random(60).repeat(5)
+    courses = {"a": wave, "b": 1 - wave} | {name: dice.random(300) for name in "cdefghi"}
+    calls = [
+        pl.DataFrame({"time": times, "duration": 0.1 + each / 10, "service": name})
+        for name, each in courses.items()
+    ]
+    evidence = Evidence(formats.read_calls(pl.concat(calls), unit="s"))
+    evidence.passing_periods = []
+    trend, found = patterns(evidence)
+    assert trend.sentence.startswith("Latency has no ")
+    assert found.is_found
+    assert re.search(r"among the 8 busiest of 9: [ab] against [ab] \(-1\.00\)\.$", found.sentence)

@@ -202,3 +202,11 @@ def test_reference_link_finds_its_definition_anywhere_and_prefers_that_of_its_te
     second = "[1]: https://b.test/1\n[two]: https://b.test/2\n\n## More\nSee [one][1]."
     links = [each["href"] for each in shown([first, second]).select("a")]
     assert links == ["https://a.test/1", "https://b.test/2", "https://b.test/1"]
+
+
+def test_results_and_frames_have_more_rows_than_in_a_notebook_and_no_note_on_frames():
+    calls = pl.DataFrame({"service": [f"s{n}" for n in range(60)], "duration": 0.1})
+    for table in (calls, analytics.percentiles(calls, by="service")):
+        page = shown([table])
+        assert len(cells(page)) == 61
+        assert "rows × columns" not in page.text

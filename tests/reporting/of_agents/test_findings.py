@@ -232,3 +232,7 @@ def test_an_overdue_session_is_explained_although_a_slow_protocol_has_an_older_o
 def test_the_last_state_of_an_agent_counts():
     paused = (3, e.agent.StateChange("ada", "busy", "paused", "test"))
     assert "stayed paused" in stalls(play([*inbox([1, 2]), paused], until=100))[0]
+
+
+def test_a_mailbox_stalls_too_although_it_has_no_state():
+    assert "stopped taking messages" in stalls(play(inbox([1, 2])[1:], until=100))[0]
