@@ -153,6 +153,20 @@ def test_rare_route_that_became_slower_is_found_with_its_service(tmp_path, perio
     assert found.affected[0].startswith("only route = GET /orders/{id}: latency ×2.")
 
 
+@pytest.mark.parametrize(("of_orders", "is_clue"), [(0.4, False), (0.95, True)])
+def test_route_is_a_clue_only_if_it_fails_more_often_than_the_others(tmp_path, of_orders, is_clue):
+    def serve(system, now, is_late):
+        name = "orders" if system.trace % 3 == 0 else "home"
+        share = ({"orders": of_orders, "home": 0.4} if is_late else {"orders": 0, "home": 0.1})[
+            name
+        ]
+        failed = system.draw.random() < share
+        system.span("web", SERVER, now, now + system.about(0.02), name=name, failed=failed)
+
+    found = investigate(System(tmp_path, serve, lambda _: 30).recording, **PERIOD)
+    assert any("route = orders: failures" in text for text in found.affected) == is_clue
+
+
 def test_chart_of_a_slower_route_does_not_blame_the_only_service(tmp_path):
     def serve(system, now, is_late):
         name = "orders" if system.trace % 8 == 0 else "home"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import cache, cached_property
 from typing import Final, NamedTuple
 
@@ -12,6 +12,8 @@ import polars as pl
 
 from foundation_lab.analytics.changes.comparison import what_changed
 from foundation_lab.analytics.changes.private import without_values
+from foundation_lab.analytics.changes.result import Change
+from foundation_lab.analytics.changes.search import LEAST_RATIO
 from foundation_lab.analytics.investigation.clues import HINT, USUAL, Clue, below
 from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.recording.recording import Recording
@@ -98,7 +100,7 @@ class Slices:
         private = [name for name in during.columns if not is_shown(name, self._recording.facts)]
         found = []
         for change in changes:
-            if change.conditions.keys() - _CLIENT_COLUMNS:
+            if change.conditions.keys() - _CLIENT_COLUMNS and _stands_out(change, changes):
                 text = f"{only}{without_values(change, private)}".removesuffix(".")
                 clue = Clue(None, "traces", below(HINT, USUAL + math.log2(change.ratio)), text)
                 found.append(Slice(clue, _matching(change.conditions, during, before)))
@@ -109,6 +111,17 @@ class Slices:
         # A user's own service may have outcomes that `what_changed` does not know.
         outcome = pl.when(outcome="ok").then("outcome").otherwise(pl.lit("error"))
         return self._recording.with_attributes(self._requests).with_columns(outcome=outcome)
+
+
+def _stands_out(change: Change, changes: Sequence[Change]) -> bool:
+    """Return whether a slice fared clearly worse than the other requests.
+
+    If all requests fail alike, the slice that happened to fail least before has the largest ratio.
+    """
+    if change.measure != "errors":
+        return True
+    of_others = (each.after for each in changes if each.measure == "errors" and not each.conditions)
+    return change.after > LEAST_RATIO["errors"] * max(of_others, default=0)
 
 
 def _matching(
