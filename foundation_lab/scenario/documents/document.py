@@ -19,7 +19,7 @@ import pathlib
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import Any, TypeVar, cast
 
 from pydantic import BaseModel, ValidationError
@@ -117,7 +117,7 @@ def read_yaml(source: str | os.PathLike[str], *, name: str | None = None) -> Doc
             the first that prevents further parsing are reported together.
     """
     text, name = _named_text(source, name)
-    return _document(parsed(text, name), name)
+    return _document(_root_of(text, name), name)
 
 
 def read_documents(source: str | os.PathLike[str], *, name: str | None = None) -> list[Document]:
@@ -125,6 +125,11 @@ def read_documents(source: str | os.PathLike[str], *, name: str | None = None) -
     text, name = _named_text(source, name)
     roots = [root for root in parsed_documents(text, name) if root.content is not None]
     return [_document(root, name) for root in roots] or [_document(None, name)]
+
+
+@lru_cache(maxsize=4)  # parsing takes longer than a short run, and a scenario is often run again
+def _root_of(text: str, name: str) -> Node | None:
+    return parsed(text, name)
 
 
 def _named_text(source: str | os.PathLike[str], name: str | None) -> tuple[str, str]:

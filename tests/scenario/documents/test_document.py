@@ -151,3 +151,11 @@ def test_modified_file_either_loads_or_raises_invalid_file(
     for start, length, piece in edits:
         text = text[:start] + piece + text[start + length :]
     assert isinstance(attempt(lambda: load(write(text), Plan)), Plan | InvalidFile)
+
+
+def test_changes_of_a_document_do_not_reach_the_next_one_with_the_same_text() -> None:
+    text = "services: {db: {slots: [1]}}"
+    first = read_yaml(text)
+    first.data["services"]["db"]["slots"].append(2)
+    first.overridden("services.db.slots[0]=3").overridden("services.api={}")
+    assert read_yaml(text).data == {"services": {"db": {"slots": [1]}}}
