@@ -25,6 +25,14 @@ from timing import Times
 BAR = 0.5
 """The share of the import's own time that may be added."""
 
+REASON = (
+    "The import makes a few passes over the calls, and the report makes several times as many. In "
+    "a profile of the log, the search for incidents takes a third of the whole time, the lists of "
+    "single requests a fifth, and the summary a twelfth. No step within them takes more than a "
+    "tenth, so the target could be met only by reporting on a sample, which would miss short "
+    "incidents. `--no-report` saves this time."
+)
+
 HOUR, DAY = 3_600, 86_400
 MIDNIGHT = 1_772_409_600
 
@@ -91,6 +99,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             spread=cpu.spread("--report", "--no-report"),
             beside="without",
             at_least=1 / (1 + BAR),
+            reason=REASON,
         )
         rows.append(row)
     return rows

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from machine import machine
-from row import VERDICTS, Row, as_lines, as_markdown
+from row import VERDICTS, Row, as_lines, as_markdown, missed_targets
 
 HERE = Path(__file__).parent
 PROGRAMS = (
@@ -72,11 +72,14 @@ def main() -> None:
         title += f" ({time.perf_counter() - began:.0f} s)"
         print("\n".join([title, *(f"  {line}" for line in as_lines(rows))]), flush=True)
         with_bar[f"[{name}]({name}.py)"] = [row for row in rows if row.has_bar]
-    met = _summary([row for rows in with_bar.values() for row in rows])
+    targets = [row for rows in with_bar.values() for row in rows]
+    met = _summary(targets)
     print(met)
     output = given.output or (None if given.programs else HERE / "results.md")
     if output is not None:
         lines = ["# Benchmarks", "", HEAD, machine(), "", met, "", *as_markdown(with_bar), ""]
+        if missed := missed_targets(targets):
+            lines += ["## Why targets are missed", "", *missed, ""]
         output.write_text("\n".join(lines), encoding="utf-8")
         print(output)
     if failed:

@@ -20,6 +20,7 @@ class Row:
         at_least: The bar for the ratio theirs / ours: how many times less it takes here.
         at_most: The bar for the value here.
         note: What else is to be known.
+        reason: Why the bar is out of reach, according to a profile; shown only if it is missed.
     """
 
     what: str
@@ -31,6 +32,7 @@ class Row:
     at_least: float | None = None
     at_most: float | None = None
     note: str = ""
+    reason: str = ""
 
     @property
     def ratio(self) -> float | None:
@@ -110,6 +112,15 @@ def as_lines(rows: list[Row]) -> list[str]:
         "  ".join(cell.ljust(width) for cell, width in zip(cells, widths, strict=True)).rstrip()
         for cells in table
     ]
+
+
+def missed_targets(rows: list[Row]) -> list[str]:
+    """Return a Markdown list of the rows that miss their bar, with one item for each reason."""
+    names: dict[str, list[str]] = {}
+    for row in rows:
+        if row.verdict == "not met":
+            names.setdefault(row.reason or "The reason is not known.", []).append(row.what)
+    return [f"- **{'; '.join(each)}.** {reason}" for reason, each in names.items()]
 
 
 def as_markdown(groups: dict[str, list[Row]]) -> list[str]:

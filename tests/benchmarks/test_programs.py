@@ -80,3 +80,18 @@ def test_models_with_different_numbers_of_events_end_the_program() -> None:
     done = run("-c", "from timing import same; same('wait', [1.0], [1.0, 2.5])")
     assert done.returncode == 1
     assert done.stderr.strip() == "the models part: 1 times wait here and 2 there"
+
+
+def test_missed_targets_are_listed_with_their_reasons() -> None:
+    program = """
+from row import Row, missed_targets
+
+slow = {"unit": "s", "ours": 2, "theirs": 1, "at_least": 1}
+rows = [Row(what=name, **slow, reason="It sorts.") for name in ("logs", "spans")]
+rows += [Row(what="sums", **slow), Row(what="met", **slow | {"ours": 1}, reason="It waits.")]
+print(*missed_targets(rows), sep="\\n")
+"""
+    assert run("-c", program).stdout.splitlines() == [
+        "- **logs; spans.** It sorts.",
+        "- **sums.** The reason is not known.",
+    ]
