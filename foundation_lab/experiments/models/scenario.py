@@ -26,7 +26,12 @@ from foundation_lab.scenario.model import Scenario
 from foundation_lab.scenario.run import run_scenario
 from foundation_lab.scenario.sections.learned import LearnedSpec
 from foundation_lab.scenario.shipped import scenario_file
-from foundation_lab.scenario.what_if.changes import as_asked, before_what_ifs, remembering
+from foundation_lab.scenario.what_if.changes import (
+    as_asked,
+    before_what_ifs,
+    remembering,
+    with_what_ifs,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -116,6 +121,7 @@ class ScenarioSource:
                 "recording; call lab.aggregate, or set keep='events'"
             )
         refuse_excessive_load(scenario)
+        scenario = with_what_ifs(scenario)  # one that was built in Python still has that section
         for caution in cautions_of_one_run(scenario):
             warn(caution)
         options["notifiers"] = options.get("notifiers") or self.notifiers
