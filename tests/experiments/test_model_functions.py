@@ -430,3 +430,35 @@ def test_row_of_a_function_that_only_runs_a_scenario_stands_for_that_scenario():
 
     assert row(lambda seed: lab.run("first_run", until=0.2, seed=seed)).function is None
     assert row(finished).function.name == "finished"
+
+
+def test_failed_run_of_a_function_is_repeated_only_as_far_as_it_came():
+    faults = [lambda: 1 / 0]
+
+    def model(seed=1):
+        sim = library(seed)
+        sim.call_in(1, faults.pop() if faults else lambda: None)
+        return sim
+
+    with pytest.raises(SimulationFailed) as failed:
+        lab.run(model, until=3)
+    assert model_of(failed.value.recording).repeat().horizon == pytest.approx((0, 1))
+
+
+def test_baseline_of_a_function_is_its_first_setting():
+    results = sweep_here(lambda seed, a=2, b=2: a + b, {"a": [1, 2], "b": [1, 2]}, seeds=1)
+    assert [each.is_unchanged for each in results.runs] == [False] * 4
+
+
+def test_typo_among_further_keywords_is_matched_with_the_nearest_parameter():
+    def model(note):
+        return lambda seed=1, connections=1, connection=1, **_: note()
+
+    with pytest.warns(UserWarning, match="did you mean 'connections'"):
+        seen(model, overrides={"connectionss": 2})
+
+
+def test_two_seeds_that_give_the_same_run_are_enough_for_a_warning():
+    with pytest.warns(SameRuns, match="If the model sets a seed of its own"):
+        sweep_here(lambda seed: 0.5, seeds=2)
+    assert len(sweep_here(lambda seed: 0.5, seeds=1)) == 1

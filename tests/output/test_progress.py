@@ -14,6 +14,7 @@ from foundation_lab.output.progress import Progress
 from foundation_lab.reporting.views.live import LiveFigure
 from foundation_lab.scenario.build import build
 from foundation_lab.scenario.load import load_scenario
+from tests.scenario.small import small
 
 
 @pytest.fixture(autouse=True)
@@ -101,3 +102,12 @@ def test_live_figures_are_those_of_the_recording():
     assert p99.values == pytest.approx([np.quantile(each, 0.99) for each in seconds])
     assert backlog.values[-1] == len(sim.recording.open_requests())
     assert sim.recorder.readers == []
+
+
+@pytest.mark.parametrize("has_alerts", [False, True], ids=["function", "alerts"])
+def test_function_and_scenario_with_alerts_show_their_progress_too(notebook, at_once, has_alerts):
+    model = small("alerts=[{alert: Up, expr: vector(1)}]") if has_alerts else lambda: build(small())
+    times = []
+    lab.run(model, until=40, live=True, progress=times.append)
+    assert 0 < times[-1] <= 40
+    assert notebook[-1].startswith('<div class="fl-view">')

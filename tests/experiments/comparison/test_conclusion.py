@@ -208,3 +208,7 @@ def test_a_turn_must_be_clear_among_all_pairs_of_settings(drop, turns):
     noise = [-1.17, 0, 0, 1.17]
     results = costs([0] * 4, [100] * 4, [100 - drop + each for each in noise])
     assert ("then falls" in text(results)) == turns
+
+
+def test_change_far_below_one_has_its_direction():
+    assert text(costs(0.1, 0.2, 0.4)).startswith("cost rises from 0.1 at n=1 to 0.4 at n=3")

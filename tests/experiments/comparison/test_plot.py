@@ -348,3 +348,30 @@ def test_measured_list_with_the_name_of_a_client_is_explained():
     with pytest.warns(UserWarning, match="The measured list 'web' has the name of a client"):
         results = sweep(store, seeds=1, measure=lambda run: {"web": [7.0]})
     assert results.summary("web")["estimate"][0] == 7
+
+
+def test_metric_with_the_same_value_in_two_runs_is_noted_with_that_value():
+    chart = chart_of(over_n(served(0.5, mean=0.1), served(0.5, mean=0.2)))
+    assert list(chart.notes)[-2:] == ["success rate always 50 %", "p99 latency always 500 ms"]
+
+
+def test_small_single_runs_count_for_the_room_on_a_logarithmic_axis():
+    def is_drawn(outlier):
+        return len(chart_of(costs([outlier] + [5, 15] * 10), log_y=True).marks) == 2
+
+    assert [is_drawn(each) for each in (9, 0.5, 0)] == [True, False, True]
+
+
+def test_interval_with_no_place_on_a_logarithmic_axis_ends_at_zero():
+    chart = chart_of(costs([-2, -2], [0, 0]), log_y=True)
+    assert chart.marks[-1].y_intervals.low == [0, 0]
+
+
+def test_line_keeps_every_setting_however_many_there_are():
+    assert len(chart_of(costs(*range(2_100))).marks[0].x) == 2_100
+
+
+@pytest.mark.parametrize(("rounding", "is_change"), [(0.9e-9, False), (1.5e-9, True)])
+def test_only_a_relative_difference_of_rounding_is_no_change(rounding, is_change):
+    (metric,) = costs(1.0).metrics("cost")
+    assert (metric.change(1000.0, 1000 * (1 + rounding)) > 0) == is_change

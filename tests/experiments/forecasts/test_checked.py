@@ -11,6 +11,7 @@ from foundation_lab.errors import InvalidRecording
 from foundation_lab.experiments.forecasts.checked import Checked, Period
 from tests.cli.running import command_line, refused
 from tests.experiments.failing import with_failing_runs
+from tests.scenario.small import small
 
 
 @cache
@@ -153,3 +154,12 @@ def test_the_command_prints_the_table_and_fails_for_a_wrong_forecast(model, tmp_
     assert json.loads(wrong.stdout)["verdict"].startswith("The forecast is too good")
     by_hand = command_line("check", "first_run", "peak", folder=tmp_path)
     assert "was not learned from traces" in refused(by_hand)
+
+
+@pytest.mark.parametrize(("lacking", "share"), [(250, ["33 %"]), (5, [])])
+def test_share_of_the_requests_that_were_not_simulated_is_rounded(lacking, share):
+    figures = {"p50": 0.02, "p95": 0.02, "success": 1}
+    period, unknown = {"web": Period(5, 500, figures)}, {"admin": Period(1, lacking, figures)}
+    results = lab.sweep(small("learned={format: 1}"), until=0.1, seeds=1, workers=0)
+    cautions = Checked(results, period, period, unknown, users=3).cautions
+    assert [each.partition(" of the")[0] for each in cautions] == [f"Caution: {x}" for x in share]

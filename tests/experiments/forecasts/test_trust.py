@@ -37,3 +37,9 @@ def test_first_services_that_are_far_busier_than_in_the_traces_are_named():
         return text.partition(": ")[2]
 
     assert (named("abcd"), named("abcde")) == ("a, b, c, d", "a, b, c, d and others")
+
+
+def test_load_is_open_unless_the_basis_says_otherwise_and_an_absent_service_is_not_busy():
+    basis = Basis({}, {"idle": 0.01}, ())
+    (trust,) = trust_of([(basis, [Outcome(load=Load({"a": 0.9}, {}))])])
+    assert [each.partition(". ")[0] for each in trust.cautions] == ["Over 80 % busy: a"]

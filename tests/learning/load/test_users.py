@@ -197,3 +197,21 @@ def test_a_crowd_at_one_moment_is_not_explained_by_users():
         return estimate_users(rows([*loop(2, 600), *[(100, 100.001)] * size]))
 
     assert (with_crowd(2), with_crowd(5)) == (3, None)
+
+
+def test_a_change_in_the_first_part_of_a_recording_counts_too():
+    starts = SECOND * np.repeat([0.5, 2.5, 4.5, 6.5, 8.5], [200, 100, 100, 100, 100])
+    assert find_changing_rate(starts, 10) == (50, 100)
+
+
+def test_paced_requests_to_the_busiest_target_are_no_users_among_other_requests():
+    paced = rows([(n, n + 0.9) for n in range(200)], "a.get")
+    # Others come while nothing is in progress, so that all gaps together are irregular.
+    others = rows([(n + 0.95, n + 0.951) for n in range(200) if n % 4], "b.get")
+    assert estimate_users(pl.concat([paced, others])) is None
+    assert estimate_users(pl.concat([paced, others]).with_columns(target=pl.lit("a.get"))) == 1
+
+
+def test_a_long_ramp_hides_the_users():
+    ramp = [(second - 660, second - 650) for second in range(0, 660, 11)]
+    assert estimate_users(rows([*ramp, *loop(10, 300)])) is None

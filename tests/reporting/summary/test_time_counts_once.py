@@ -4,7 +4,9 @@ import pytest
 from msgspec.structs import replace
 
 from foundation_lab import Backend, Server, Simulation, Timeout, Workload, constant, poisson
+from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.reporting import summarise
+from foundation_lab.reporting.summary.requests import work_total
 from foundation_lab.reporting.summary.services.abandoned import wasted_seconds
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import play
@@ -109,3 +111,26 @@ def test_waiting_requests_and_other_backends_add_no_busy_time():
 
 def test_backend_that_served_nothing_was_busy_with_its_abandoned_work():
     assert summarise(play([abandoned(0, 2)], until=10)).backends[0].busy_seconds == 2
+
+
+def test_call_within_another_of_its_route_adds_no_time_even_if_it_is_very_short():
+    sim = Simulation()
+    sim.run(until=1e-8)
+    with sim.telemetry.context(correlation_id="a"):
+        sim.telemetry.emit(e.request.Finished("web", "ok", None, 1e-8))
+    api = Server(sim, "api", workers=9)
+
+    @api.endpoint
+    def get(_request):
+        yield 1e-8
+
+    with sim.telemetry.context(correlation_id="b"):
+        for _ in range(3):
+            sim.process(api.request("get"))
+    sim.run(until=1)
+    assert [each.time_share for each in summarise(sim.recording).routes] == [0.5]
+
+
+def test_work_of_which_none_has_begun_has_a_total_of_nothing():
+    total = work_total(work_named(play([], until=1), "messages"))
+    assert (total.name, total.started, total.finished, total.in_flight) == ("all", 0, 0, 0)

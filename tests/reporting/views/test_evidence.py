@@ -1,0 +1,70 @@
+"""The work and the times that a report rests on."""
+
+import polars as pl
+import pytest
+
+from foundation_lab import Simulation, formats
+from foundation_lab.recording.work.kinds import REQUESTS
+from foundation_lab.reporting import summarise
+from foundation_lab.reporting.answer import answer, reasons
+from foundation_lab.reporting.report import render
+from foundation_lab.reporting.views import evidence
+from foundation_lab.reporting.views.evidence import Evidence
+from foundation_lab.telemetry import events as e
+from tests.analytics import kinds
+from tests.reporting.worlds import play
+
+
+@pytest.mark.parametrize(
+    ("periods", "usual"),
+    [
+        ([], [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]),
+        ([(2, 7)], [0, 1, 8, 9]),
+        ([(6, 8), (1, 2), (0.5, 3.5)], [0, 4, 5, 9]),
+    ],
+)
+def test_usual_times_lie_outside_all_periods_and_their_edges(periods, usual):
+    known = Evidence(play([], until=10))
+    known.passing_periods = periods
+    work = pl.DataFrame({"time": range(10), "outcome": "ok", "duration": 0.1})
+    assert known.at_usual_times(work)["time"].to_list() == usual
+
+
+def test_work_is_what_has_ended_and_has_a_unit_of_time():
+    kind, rows = Evidence(play([(1, e.request.Finished("web", "ok", None, 0.5))], until=2)).work
+    assert (kind, rows.select("time", "duration").rows()) == (REQUESTS, [(1, 0.5)])
+    assert Evidence(play([(1, e.request.Started("web"))], until=2)).work is None
+    assert Evidence(play([], until=2)).work is None
+    assert Evidence(kinds.simpy_model()).work is None
+
+
+def test_calls_without_a_client_are_the_requests():
+    known = Evidence(play([(1, e.backend.Served("db", "ok", 0.0, 0.5, 0.5))], until=2))
+    assert known.requests.select("service", "duration").rows() == [("db", 0.5)]
+
+
+def test_simulation_has_no_passing_periods_without_a_fault_and_is_not_searched():
+    known = Evidence(play([(1, e.request.Finished("web", "ok", None, 0.5))], until=2))
+    assert (known.is_searched, known.passing_periods) == (False, [])
+    calls = pl.DataFrame({"time": [1.0, 2.0], "duration": 0.1})
+    assert Evidence(formats.read_calls(calls, unit="s")).is_searched
+
+
+@pytest.mark.parametrize(("least", "weight"), [(20, 1), (10, 2)])
+def test_report_names_even_the_mildest_sample(monkeypatch, least, weight):
+    sim = Simulation()
+    for number in range(20):
+        sim.run(until=number + 1)
+        with sim.telemetry.context(correlation_id=str(number)):
+            sim.telemetry.emit(e.request.Finished("web", "ok", None, 0.5))
+    for name, value in {"MOST_EVENTS": 0, "SAMPLED_EVENTS": 1, "LEAST_SAMPLE": least}.items():
+        monkeypatch.setattr(evidence, name, value)
+    known = Evidence(sim.recording)
+    assert known.weight == weight
+    assert ("Sample" in dict(reasons(known, summarise(sim.recording)))) == (weight == 2)
+    assert ("Estimated from one request in 2." in render(sim.recording)) == (weight == 2)
+
+
+def test_fault_in_a_run_without_work_is_no_trouble():
+    run = play([(1, e.fault.Injected("db", "f1", "outage", {}))], until=2)
+    assert not answer(Evidence(run), summarise(run)).is_trouble
