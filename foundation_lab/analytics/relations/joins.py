@@ -13,7 +13,7 @@ from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.session_causes import events_behind, explain, session_named
 from foundation_lab.analytics.display import About, described
 from foundation_lab.analytics.frames import Frame, Timed, as_polars, events_of, require_recording
-from foundation_lab.analytics.subjects import lack_of_calls
+from foundation_lab.analytics.subjects import in_model_time, lack_of_calls
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.errors import warn
 from foundation_lab.recording.calls import IMPORTED
@@ -155,7 +155,7 @@ def journeys(events: Frame) -> Frame:
     rows = count_text(len(found), "correlation id")
     about = About("journeys", "Time from the first to the last event", rows, column="span")
     about = replace(
-        about, is_seconds=True, seconds=["span"], in_model_time=timed.about.in_model_time
+        about, is_seconds=True, seconds=["span"], in_model_time=in_model_time(events, timed.rows)
     )
     return described(timed.converted(found, "start", "end"), about)
 

@@ -1,0 +1,86 @@
+"""The unit of time in a SimPy model is unknown, so no analysis of one speaks of seconds."""
+
+from functools import cache
+
+import pytest
+import simpy
+
+from foundation_lab import analytics, lab
+from foundation_lab.analytics.display import about_of
+from tests.analytics import kinds
+
+
+@cache
+def desk(first=2, later=6, gap=10):
+    """Nobody waits. The first 20 visits take `first` units of time, and 20 more take `later`."""
+    with lab.record() as runs:
+        env = simpy.Environment()
+        clerks = simpy.Resource(env, 9)
+
+        def visit(number):
+            yield env.timeout(gap * number)
+            with clerks.request() as turn:
+                yield turn
+                yield env.timeout(first if number < 20 else later)
+
+        for number in range(40):
+            env.process(visit(number))
+        env.run()
+    return runs[0]
+
+
+def caption(result):
+    return about_of(result).caption
+
+
+@pytest.mark.parametrize(
+    ("analyse", "words"),
+    [
+        (lambda run: analytics.tumbling(run, 120), "windows of 120 units"),
+        (lambda run: analytics.tumbling(run, 1), "windows of 1 unit."),
+        (lambda run: analytics.tumbling(run, 380), "The rows end 16 units into the last window"),
+        (lambda run: analytics.moving_average(run, window=60), "over 60 units"),
+        (lambda run: analytics.ewma(run, half_life=2), "half-life 2 units"),
+        (analytics.change_points, "At time 206, the mean rose from 2 to 6."),
+        (lambda run: analytics.quantile_difference(run, run, q=0.5), "Change of p50"),
+        (lambda run: analytics.causes(run, 20), "Events that led to event 20"),
+        (analytics.journeys, "Time from the first to the last event"),
+    ],
+)
+def test_caption_has_times_in_the_unit_of_the_model(analyse, words):
+    result = analyse(desk())
+    assert words in caption(result)
+    assert caption(result).endswith("Times are in the model's own unit.")
+    assert (about_of(result).is_seconds, list(about_of(result).seconds)) == (False, [])
+
+
+def test_slope_is_that_per_unit_of_model_time():
+    period = about_of(analytics.trend(desk())).period
+    assert tuple(period) == ("unit of model time", 1)
+
+
+def test_littles_law_has_the_rate_and_the_stay_in_the_unit_of_the_model():
+    law = analytics.littles_law(desk(), horizon=(0, 400))
+    assert (
+        "On average, 0.4 were in the system: 0.1 arrived per unit of model time, and each stayed "
+        "for 4 units." in law._repr_html_()
+    )
+    after_the_end = analytics.littles_law(desk(), horizon=(500, 600))
+    assert tuple(after_the_end) == (0, 0, 0, 0)
+    assert "stayed for 0 units" in after_the_end._repr_html_()
+
+
+def test_changes_have_durations_and_rates_in_the_unit_of_the_model():
+    (slower,) = analytics.what_changed(desk(2, 2), desk(6, 6), measures="latency").findings
+    assert "median 6 units instead of 2 units in 40 resource uses" in slower.summary
+    changes = analytics.what_changed(desk(2, 2), desk(2, 2, gap=1), measures="traffic")
+    assert changes.findings[0].summary.endswith(" per unit of model time")
+    assert "per unit of model time" in changes._repr_html_()
+    assert "per second" not in changes._repr_html_()
+
+
+def test_times_of_a_simulation_are_seconds():
+    journeys = about_of(analytics.journeys(kinds.nested()))
+    assert (journeys.is_seconds, list(journeys.seconds)) == (True, ["span"])
+    assert "own unit" not in journeys.caption
+    assert "windows of 2 min" in caption(analytics.tumbling(kinds.nested().requests, 120))
