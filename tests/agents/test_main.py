@@ -44,3 +44,8 @@ def test_a_simulated_failure_in_main_crashes_the_agent():
     sim, _, (ada, *_) = team(main=main)
     sim.run(until=2)
     assert ada.state == "failed"
+
+
+def test_main_that_is_no_function_is_refused():
+    with pytest.raises(TypeError, match=r"main=.*give a function of the agent"):
+        team(main=3)

@@ -249,3 +249,109 @@ def test_agents_of_a_session_are_those_it_names_or_else_those_it_wrote_to():
         session.progress(2, 3)
     rows = sessions_of(sim.recording).open.select("agents", "result").rows()
     assert rows == [(["bela"], "reached 2 of 3"), (["chen"], "reached 2 of 3")]
+
+
+@pytest.mark.parametrize("is_mailbox", [False, True])
+def test_every_way_to_send_carries_the_session(is_mailbox):
+    seen = []
+    sim, registry, (ada, *_) = team(behaviour=lambda _, message: seen.append(message.session))
+    leader = registry.network.mailbox("box") if is_mailbox else ada
+    session = PeerSession(leader, "poll")
+    leader.send("bela", session=session)
+    others = len(leader.broadcast(session=session))
+
+    async def ask():
+        asking = leader.request("bela", timeout=1, tries=2, session=session)
+        with pytest.raises(TimedOut, match="within 1 s in 2 tries"):
+            await (asking if is_mailbox else sim.do(asking))
+
+    sim.run_async(ask())
+    assert seen == [session] * (1 + others + 2)
+    assert sim.recording.open_sessions["messages"].to_list() == [len(seen)]
+
+
+def test_each_copy_of_a_message_is_sent_and_settled_once():
+    class Counting(PeerSession):
+        under_way = 0
+
+        def _note_sent(self, message):
+            self.under_way += 1
+
+        def _note_settled(self, message):
+            self.under_way -= 1
+
+    sim, registry, (ada, _, chen, *_) = team(latency=1, behaviour=lambda *_: None)
+    registry.network.duplication = 1
+    session = Counting(ada, "poll")
+    for name in ("bela", "chen"):
+        ada.send(name, session=session)
+    chen.kill()
+    assert (session.under_way, registry.network.duplicated) == (4, 2)
+    sim.run()
+    assert session.under_way == 0
+
+
+def test_mailbox_refuses_a_type_before_the_body_also_in_a_broadcast():
+    _, registry, _ = team()
+    with pytest.raises(TypeError, match="type='ping', body=1"):
+        registry.network.mailbox("box").broadcast("ping", 1)
+
+
+def test_explanation_of_a_session_takes_nothing_from_the_others():
+    def answer(agent, message):
+        if message.type == "ask":
+            agent.reply(message)
+
+    sim, _, (ada, *_) = team(behaviour=answer)
+    asked, unasked = (PeerSession(ada, "poll", agents=["bela"]) for _ in range(2))
+    handover = PeerSession(ada, "handover", agents=["bela"])
+    ada.send("bela", "ask", session=asked)
+    ada.send("bela", "take", session=handover)
+    ada.send("bela", "arrives outside of any session")
+    sim.run(until=2)
+    assert "still open at the end, after 2 s; 1 of 1 agents had answered." in explained(
+        sim, "poll-1"
+    )
+    for session in (unasked, handover):
+        session.fail("gave_up")
+    for result in ("x", "y"):
+        asked.complete(result)
+    asked.fail("late")
+    assert explained(sim, "poll-1").endswith(
+        "Its result was 'x', but it was ended again with the result 'y' at 2 s, with the error "
+        "'late' at 2 s. No message was lost, and no agent was down."
+    )
+    assert explained(sim, "poll-2").endswith(
+        "after 2 s; 0 of 1 agents had answered. No message was lost, and no agent was down."
+    )
+    assert explained(sim, "handover-1").endswith(
+        "after 2 s. No message was lost, and no agent was down."
+    )
+
+
+def test_message_under_way_is_not_late_for_a_session_that_is_open():
+    sim, _, (ada, *_) = team(latency=9)
+    ada.send("bela", "ask", session=PeerSession(ada, "poll"))
+    sim.run(until=1)
+    assert explained(sim, "poll-1").endswith(
+        "after 1 s. No message was lost, and no agent was down."
+    )
+
+
+def test_later_end_belongs_to_its_session_and_not_to_one_that_began_with_it():
+    sim, _, (ada, *_) = team()
+    sim.run(until=0.1)
+    sessions = [PeerSession(ada, "paxos") for _ in range(3)]
+    for session in sessions:
+        session.complete("x")
+    sim.run(until=1)  # the age is rounded, so the start that it gives is a little too early
+    sessions[1].complete("y")
+    found = ["ended again" in explained(sim, each.session_id) for each in sessions]
+    assert found == [False, True, False]
+
+
+def test_recording_without_sessions_has_the_columns_of_open_ones():
+    sim, _, (ada, *_) = team()
+    without = sim.recording.open_sessions
+    PeerSession(ada, "poll")
+    assert without.equals(sim.recording.open_sessions.clear())

@@ -284,3 +284,50 @@ def test_rates_of_other_work_say_what_counts_as_a_failure():
         "the rows end 199 s into the last window, so its rate is too low",
         "durations are those of the successful model calls",
     )
+
+
+@pytest.mark.filterwarnings("ignore:these are .* nested calls")
+@pytest.mark.parametrize(
+    "analyse",
+    [
+        analytics.trend,
+        analytics.change_points,
+        lambda run, column: analytics.effect_size(run, run, column),
+        lambda run, column: analytics.quantile_difference(run, run, column, q=0.5),
+    ],
+    ids=["trend", "change_points", "effect_size", "quantile_difference"],
+)
+def test_column_that_messages_lack_is_taken_from_the_calls_of_a_broker(analyse):
+    broker = kinds.broker()
+    assert str(analyse(broker, "parent")) == str(analyse(broker.calls, "parent"))
+
+
+def test_empty_results_of_trees_say_why_in_their_captions():
+    with pytest.warns(UserWarning, match="only publish"):
+        path = about_of(analytics.critical_path(kinds.broker()))
+    assert "The requests only publish messages" in path.caption
+    assert list(path.seconds) == ["duration"]
+    with pytest.warns(UserWarning, match="no calls of services"):
+        calls = about_of(analytics.incoming(kinds.agents()))
+    assert "This recording has sessions of agents, but no calls" in calls.caption
+    assert about_of(analytics.incoming(kinds.nested())).notes == ()
+
+
+def test_groups_by_agent_of_messages_are_refused_with_sender_and_receiver():
+    with pytest.raises(ValueError, match="give 'from' for the sender of a message, or 'to'"):
+        analytics.percentiles(
+            kinds.agents().frame("mabeam.coordination.message_handled"), by="agent"
+        )
+    with pytest.raises(ValueError, match="not a column of the frame; did you mean 'parent'"):
+        analytics.percentiles(pl.DataFrame({"duration": [1], "parent": 0}), by="agent")
+
+
+def test_ids_of_sessions_are_no_labels_of_a_change():
+    before = kinds.own_protocol().sessions.with_columns(session_id=pl.lit("a"))
+    slow = before.with_columns(pl.col("duration") * 9, session_id=pl.lit("b"))
+    after = pl.concat([before, slow])
+    found = analytics.what_changed(
+        pl.concat([before, before.with_columns(session_id=pl.lit("b"))]), after
+    )
+    assert found.findings
+    assert not any("session_id" in each.conditions for each in found.findings)

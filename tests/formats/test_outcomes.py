@@ -5,7 +5,7 @@ import json
 import pytest
 
 from foundation_lab.formats import read
-from foundation_lab.formats.outcomes import of_span
+from foundation_lab.formats.outcomes import add_exception, of_span
 
 
 @pytest.mark.parametrize(
@@ -47,3 +47,20 @@ def test_message_of_the_exception_counts_beside_that_of_the_status(tmp_path, sta
     path = tmp_path / "traces.json"
     path.write_text(json.dumps({"resourceSpans": [{"scopeSpans": [{"spans": [span]}]}]}), "utf-8")
     assert read(path).calls["outcome", "error"].rows() == [("timeout", "*url.Error")]
+
+
+@pytest.mark.parametrize(
+    ("own", "exception", "expected"),
+    [
+        ({}, {"exception.message": "timed out"}, ("error", "no price")),
+        ({}, {"exception.type": "Bad"}, ("error", "Bad")),
+        ({"error.type": "Own"}, {"exception.message": "timed out"}, ("timeout", "Own")),
+        ({"error.type": "Own"}, {"exception.type": "Bad"}, ("error", "Own")),
+    ],
+)
+def test_error_is_named_by_the_span_or_else_its_exception_or_else_its_status(
+    own, exception, expected
+):
+    attributes = dict(own)
+    message = add_exception(attributes, "no price", exception)
+    assert of_span(attributes, message, failed=True) == expected

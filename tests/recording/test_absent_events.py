@@ -70,3 +70,14 @@ def test_pattern_gives_the_events_of_all_its_names_in_order(run):
     assert run.frame("circuit_breaker.*")["to"].drop_nulls().to_list() == ["open"]
     with pytest.raises(UnknownName, match="did you mean 'amount'"):
         run.frame("shop.*", ["amuont"])
+
+
+def test_frames_of_an_absent_event_and_an_absent_pattern_have_the_columns_of_the_bus(run):
+    stamps = run.frame("shop.closing").columns
+    assert run.frame("swim.suspected").columns == stamps
+    assert run.frame("swim.*").columns == ["event", *stamps]
+
+
+def test_unknown_column_of_an_event_that_occurred_is_refused(run):
+    with pytest.raises(UnknownName, match="did you mean 'amount'"):
+        run.frame("shop.refunded", ["time", "amuont"])

@@ -20,7 +20,7 @@ from foundation_lab import (
 )
 from foundation_lab.errors import BackendError
 from foundation_lab.services import Hedge, async_operation
-from foundation_lab.telemetry.events.request import Finished
+from foundation_lab.telemetry.events.request import Finished, Started
 
 
 def rows(calls, *columns):
@@ -178,8 +178,31 @@ def also_without_a_start(sim, call):
     sim.telemetry.emit(Finished("app", "ok", None, 0.0))
 
 
+def with_ends_that_others_emit(sim, _call):
+    """The requests end in the opposite order, and each end comes from a process of its own."""
+
+    def emit(at, order, event):
+        yield at
+        with sim.telemetry.context(correlation_id=order):
+            sim.telemetry.emit(event, cause=starts.get(order))
+            starts.setdefault(order, sim.telemetry.sequence - 1)
+
+    starts = {}
+    for order, start, end in (("a", 1, 6), ("b", 2, 4)):
+        sim.process(emit(start, order, Started(order)))
+        sim.process(emit(end, order, Finished(order, "ok", None, end - start)))
+
+
 @pytest.mark.parametrize(
-    "send", [by_workload, by_users, within_a_call, twice_with_one_id, also_without_a_start]
+    "send",
+    [
+        by_workload,
+        by_users,
+        within_a_call,
+        twice_with_one_id,
+        also_without_a_start,
+        with_ends_that_others_emit,
+    ],
 )
 def test_requests_are_the_rows_of_the_clients_in_calls(send, tmp_path):
     sim = Simulation(seed=1)
@@ -191,13 +214,22 @@ def test_requests_are_the_rows_of_the_clients_in_calls(send, tmp_path):
         assert_frame_equal(run.requests, run.calls.filter(kind="client"), check_exact=True)
 
 
-@pytest.mark.parametrize("send", [by_workload, by_users])
-def test_requests_of_workloads_do_not_need_the_other_calls(send, monkeypatch):
+def after_an_event(sim, call):
+    sim.telemetry.emit("shop.opened")
+    asked(sim, call)
+
+
+@pytest.mark.parametrize(
+    "send", [by_workload, by_users, after_an_event, with_ends_that_others_emit]
+)
+def test_requests_of_workloads_do_not_need_the_other_calls(send, monkeypatch, tmp_path):
     sim = Simulation(seed=1)
     send(sim, Backend(sim, "db", service_time=0.1).request)
-    sim.run(until=2)
+    sim.run(until=7)
+    loaded = Recording.load(sim.recording.save(tmp_path / "run"))
     monkeypatch.delattr(Recording, "calls")
-    assert sim.recording.requests.height == sim.recording.frame(Finished).height
+    for run in (sim.recording, loaded):
+        assert run.requests.height == run.frame(Finished).height
 
 
 def test_constant_columns_of_requests_are_not_marked_as_sorted():

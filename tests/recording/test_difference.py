@@ -141,3 +141,41 @@ def test_note_tells_rounding_from_a_larger_difference(durations, words) -> None:
     recorded, fresh = run(0.3, 2e9), run(*durations)
     note = note_on(recorded, fresh, first_difference(recorded, fresh))
     assert note is None if words is None else words in note
+
+
+def of_revision(revision: int, *emitted: Any) -> Recording:
+    sim = Simulation()
+    for event in emitted:
+        sim.telemetry.emit(event)
+    return Recording.of(sim.recorder, Facts(exact_parents=True, revision=revision))
+
+
+@pytest.mark.parametrize(
+    "stated",
+    [
+        events.coordination.PeerStarted("s", "auction", "ada", ()),
+        events.coordination.PeerProgressed("s", 1, 2),
+        events.coordination.PeerCompleted("s", "sold", 1),
+        events.coordination.PeerFailed("s", "no_bids", 1),
+        events.coordination.PeerEndedAgain("s", "sold", None, 1),
+        events.agent.MessageIgnored("ada", "bid"),
+    ],
+    ids=lambda event: type(event).__name__,
+)
+def test_statements_of_agents_are_a_difference_only_since_revision_4(stated: Any) -> None:
+    assert first_difference(of_revision(3), of_revision(4, stated)) is None
+    assert first_difference(of_revision(4), of_revision(5, stated)) is not None
+
+
+def test_sessions_of_messages_are_compared_only_since_revision_4() -> None:
+    def sent(session_id: str) -> Any:
+        return events.coordination.MessageSent(session_id, "net-1", "ada", "bela", "bid", 0, None)
+
+    def started(session_id: str) -> Any:
+        return events.coordination.Started(session_id, "vote", ())
+
+    assert first_difference(of_revision(3, sent("")), of_revision(4, sent("s"))) is None
+    for revision, event in ((4, sent), (3, started)):
+        found = first_difference(of_revision(revision, event("")), of_revision(5, event("s")))
+        assert found is not None
+        assert found.fields == ("session_id",)

@@ -15,8 +15,10 @@ from foundation_lab import (
     Simulation,
     Slots,
     Ticket,
+    TimedOut,
     request,
 )
+from foundation_lab.simulation.queues.disciplines import ticket_for
 
 
 class Answering(RetryBudget):
@@ -101,10 +103,11 @@ def test_size_scales_the_service_time_and_reaches_the_discipline(kind, abandoned
 
 
 @pytest.mark.parametrize("size", [-1, float("nan"), "large"])
-def test_impossible_size_is_refused(size):
+@pytest.mark.parametrize("kind", [Backend, ProcessorSharing])
+def test_impossible_size_is_refused(kind, size):
     sim = Simulation()
     with pytest.raises(ValueError, match=r"size=.*give a finite number from 0"):
-        sim.run(sim.process(Backend(sim, "db", service_time=1).request(size=size)))
+        sim.run(sim.process(kind(sim, "db", service_time=1).request(size=size)))
 
 
 def test_slots_take_a_ticket_when_acquired():
@@ -119,3 +122,47 @@ def test_slots_take_a_ticket_when_acquired():
 
     sim.run(sim.all_of([sim.process(job(size)) for size in (2, 3, 1)]))
     assert order == [2, 1, 3]
+
+
+def test_ticket_without_a_size_is_that_of_a_request_of_the_usual_size():
+    assert Ticket().size == ticket_for(0, None).size == ticket_for(0, 5).size == 1
+
+
+class Noting(Answering):
+    def withdraw(self, now, stream, *, timed_out):
+        self.timed_out = timed_out
+        return self.answer
+
+    def succeeded(self, now, paid):
+        self.paid = paid
+
+
+@pytest.mark.parametrize("policy", [Retry, Hedge])
+@pytest.mark.parametrize(
+    ("error", "answer", "paid"), [(TimedOut("late"), True, 1), (ConnectionError(), 2.5, 2.5)]
+)
+def test_budget_learns_why_an_attempt_failed_and_what_the_next_one_paid(
+    policy, error, answer, paid
+):
+    sim, budget, errors = Simulation(), Noting(answer), [error]
+
+    def ask():
+        yield 1
+        if errors:
+            raise errors.pop()
+
+    options = {"delay": 5} if policy is Hedge else {}
+    sim.run(sim.process(policy(sim, "db", max_attempts=2, budget=budget, **options).call(ask)))
+    assert (budget.timed_out, budget.paid) == (isinstance(error, TimedOut), paid)
+
+
+@pytest.mark.parametrize("policy", [Retry, Hedge])
+def test_budget_may_refuse_the_first_attempt(policy):
+    sim, budget = Simulation(), Answering(None)
+    budget.admit = lambda *_: False
+    service = policy(sim, "db", budget=budget, **({"delay": 5} if policy is Hedge else {}))
+    assert (
+        sim.run(sim.process(request(sim, "web", lambda: service.call(pytest.fail)))) == "rejected"
+    )
+    (event,) = sim.recording.frame(policy.BudgetExhausted).rows(named=True)
+    assert event["attempt" if "attempt" in event else "attempts"] == 0

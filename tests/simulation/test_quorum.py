@@ -93,3 +93,15 @@ def test_calls_belong_to_the_request_and_are_cancelled_at_its_deadline():
 def test_wrong_arguments_are_refused_at_once(arguments, message):
     with pytest.raises((TypeError, ValueError), match=message):
         Simulation().quorum(*arguments)
+
+
+def test_calls_carry_the_name_of_their_caller_and_continue_by_default():
+    sim, names = Simulation(), []
+
+    def call(seconds):
+        yield seconds
+        names.append(sim.active_process.name)
+
+    sim.process(sim.quorum(1, [call(1), call(2)]), name="reader")
+    sim.run()
+    assert names == ["reader", "reader"]

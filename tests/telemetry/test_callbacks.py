@@ -5,6 +5,7 @@
 import asyncio
 import warnings
 
+import numpy as np
 import pytest
 
 from foundation_lab import Counter, Service, Simulation, telemetry
@@ -135,3 +136,26 @@ def test_both_forms_of_emit_take_the_same_arguments(form):
     paid = sim.recording.frame("shop.paid", ["tip", "sum", "table", "cause"])
     assert paid.rows() == [(1.0, 9.5, 7, 0)]
     assert sim.recording.frame("shop.opened")["metadata"].to_list() == ["none"]
+
+
+def test_warning_names_the_innermost_line_of_the_user_or_else_the_handler():
+    def total():
+        raise KeyError("amount")
+
+    bus = Simulation().telemetry
+    bus.attach("total", "shop.order", lambda _: total())
+    bus.attach("builtin", "shop.order", float)
+    with pytest.warns(RuntimeWarning, match="is detached") as caught:
+        bus.emit("shop.order")
+    assert [(each.filename, each.lineno) for each in caught] == [
+        (__file__, total.__code__.co_firstlineno + 1),
+        ("builtin", 0),
+    ]
+
+
+def test_fields_of_emit_are_measurements_only_if_they_are_numbers():
+    bus, seen = Simulation().telemetry, []
+    bus.attach("note", "shop.order", seen.append)
+    bus.emit("shop.order", sum=np.float32(2.5), is_paid=True, measurements="none")
+    assert seen[0].event.measurements == {"sum": 2.5}
+    assert seen[0].event.metadata == {"is_paid": True, "measurements": "none"}

@@ -94,6 +94,12 @@ def test_event_is_immutable() -> None:
         event.amount = 1.0  # type: ignore[misc]
 
 
+def test_no_event_of_the_package_can_be_changed_by_a_handler() -> None:
+    classes: Any = [catalogue.get(name) for name in catalogue if name.startswith("foundation.")]
+    assert len(classes) > 50
+    assert [each for each in classes if not each.__struct_config__.frozen] == []
+
+
 def test_defining_a_class_registers_it() -> None:
     assert catalogue["testshop.order.placed"] is OrderPlaced
     assert "testshop.order.placed" in catalogue

@@ -43,6 +43,8 @@ def test_users_own_family_is_not_taken_for_ours():
         ("job.retry", "job.retried", True),
         ("job.add", "job.adds", False),
         ("job.pay", "job.pays", True),
+        ("job.go", "job.going", False),
+        ("job.stop", "job.stop", False),
         ("job.closing", "job.closed", False),
         ("jobs.stop", "job.stopped", False),
         ("job.stop", "job.stopped.now", False),

@@ -568,3 +568,57 @@ def test_spans_of_different_agents_are_never_one_call(read):
 def test_request_stays_beside_a_call_unless_it_can_be_one_of_its_attempts(read, requests, left):
     recording = read(served(agent("clerk", 0, 9, answer(1, 5)), *requests))
     assert recording.calls.filter(kind="client")["duration"].to_list() == left
+
+
+def test_attempts_count_in_the_order_in_which_they_began(read):
+    call = chat(0, 9, (10, 2), post(7, 9, 200), post(2, 3, 500), post(0, 1, 429))
+    calls = read(agent("clerk", 0, 9, call)).frame("model.call")
+    assert calls["attempt", "outcome"].rows() == [(1, "rejected"), (2, "error"), (3, "ok")]
+
+
+def test_call_outside_of_any_agent_belongs_to_the_agent_that_it_names(read):
+    call = span("chat", 1, 2, {OPERATION: "chat", "gen_ai.agent.name": "clerk"})
+    recording = read(served(call, chat(3, 4, (1, 1))))
+    assert usage(recording, "calls") == [("clerk", 1), ("desk", 1)]
+    assert "1 s</td>" in analytics.model_usage(recording)._repr_html_()
+
+
+def test_server_stays_one_if_a_client_of_its_own_process_calls_it(read):
+    called = span("GET", 1, 4, None, span("GET /own", 2, 3, None, kind="SERVER"), kind="CLIENT")
+    marked = span("queue.put", 5, 6, None, kind="SERVER")
+    calls = read(served(agent("clerk", 0, 9, called, marked))).calls
+    assert set(calls.filter(kind="server")["operation"]) >= {"POST /ask", "GET /own"}
+    assert calls.filter(operation="queue.put")["kind"].to_list() == ["internal"]
+
+
+def test_each_request_goes_to_the_call_that_it_fits_most_closely(read):
+    agents = agent("long", 0, 9, answer(1, 9)), agent("short", 0, 9, answer(2, 6))
+    refused, inner, outer = request(2.1, 2.2, 429), request(3, 6), request(2.3, 8.9)
+    recording = read(served(*agents, outer, inner, refused))
+    assert usage(recording, "calls", "failed") == [("long", 1, 0), ("short", 2, 1)]
+
+
+def test_failed_call_takes_its_failed_request(read):
+    recording = read(served(agent("clerk", 0, 9, llm(1, 5, failed=True)), request(2, 5, 500)))
+    assert recording.calls.filter(kind="client").is_empty()
+
+
+def test_runs_of_langsmith_without_the_id_of_their_trace_get_that_of_their_root(tmp_path):
+    calls = langsmith(tmp_path, *RUNS, langsmith_run("e", None, "other", "chain")).calls
+    assert sorted(calls["correlation_id"].value_counts()["count"]) == [1, 4]
+
+
+@pytest.mark.parametrize(
+    ("metadata", "caller"),
+    [([None, {"langgraph_node": "plan"}, None], "plan"), ([1, 2, 3], "desk")],
+    ids=["objects", "numbers"],
+)
+def test_metadata_of_phoenix_names_nodes_if_it_has_objects(tmp_path, metadata, caller):
+    pl.DataFrame({
+        "name": ["graph", "plan", "ChatOpenAI"], "span_kind": ["SERVER", "chain", "llm"],
+        "context.trace_id": "t", "context.span_id": ["a", "b", "c"], "parent_id": [None, "a", "b"],
+        "start_time": 1.7e9, "end_time": 1.7e9 + 1.5, "attributes.metadata": metadata,
+    }).write_parquet(path := tmp_path / "desk.parquet")  # fmt: skip
+    recording = formats.read(path)
+    assert usage(recording, "calls") == [(caller, 1)]
+    assert recording.requests["kind"].to_list() == ["server"]

@@ -61,8 +61,49 @@ def test_each_link_of_a_batch_is_a_message(tmp_path, write):
     path = tmp_path / "traces.jsonl"
     lines = [json.dumps(line) for span in SPANS for line in write(*span)]
     path.write_text("\n".join(lines), encoding="utf-8")
-    messages = formats.read(path).work("messages").sort("start")
+    recording = formats.read(path)
+    assert recording.calls["kind"].to_list() == ["server" if write is xray else "producer"] * 2 + [
+        "consumer"
+    ]
+    messages = recording.work("messages").sort("start")
     assert messages.select("service", "wait", "duration").rows() == [
         ("loader", 8, 9),
         ("loader", 6, 7),
     ]
+
+
+def read_link(tmp_path, sender, receiver, service):
+    """Read a span of the API that ends at 1 s, and one that links to it from 9 to 10 s."""
+    traces = [jaeger("0" * 15 + "a", "api", 0, 1)[0], jaeger("c" * 16, service, 9, 10)[0]]
+    first, second = (each["data"][0]["spans"][0] for each in traces)
+    first["tags"][0]["value"], second["tags"][0]["value"] = sender, receiver
+    second["references"] = [
+        {"refType": "FOLLOWS_FROM", "traceID": first["traceID"], "spanID": "A"}
+    ]  # as some tools write it
+    path = tmp_path / "traces.jsonl"
+    path.write_text("\n".join(map(json.dumps, traces)), encoding="utf-8")
+    return formats.read(path)
+
+
+@pytest.mark.parametrize(
+    ("sender", "receiver", "service", "is_message"),
+    [
+        ("consumer", "consumer", "loader", True),
+        ("consumer", "consumer", "api", False),
+        ("server", "consumer", "api", True),
+        ("server", "internal", "loader", True),
+        ("server", "internal", "api", False),
+        ("producer", "internal", "api", True),
+        ("producer", "server", "loader", True),
+        ("producer", "server", "api", False),
+        ("client", "server", "loader", False),
+        ("producer", "producer", "loader", False),
+    ],
+)
+def test_link_is_a_message_or_only_a_cause_by_the_kinds_of_its_spans(
+    tmp_path, sender, receiver, service, is_message
+):
+    recording = read_link(tmp_path, sender, receiver, service)
+    rows = recording.frame("request.finished")
+    assert rows["cause"].to_list() == [None, rows["sequence"][0]]
+    assert recording.work("messages")["duration"].to_list() == [9] * is_message

@@ -95,3 +95,16 @@ def test_file_without_a_whole_resource_is_refused_with_the_cause(read):
 @pytest.mark.parametrize("content", [b"\n\n\ntime,ms\n1,2\n", b"\n2026 started\n", b"\0\0\0\0\n"])
 def test_text_that_begins_with_a_line_end_is_not_protobuf(content):
     assert not is_protobuf(content)
+
+
+@pytest.mark.parametrize(("event", "outcome"), [("exception", "timeout"), ("retrying", "error")])
+def test_message_of_an_exception_decides_the_outcome_but_not_that_of_another_event(
+    read, event, outcome
+):
+    attributes = text("exception.type", "*url.Error") + text("exception.message", "i/o timeout")
+    span = {"traceId": TRACE, "spanId": PARENT, "status": {"code": 2}}
+    span |= {"startTimeUnixNano": NOON, "endTimeUnixNano": NOON + MS}
+    span |= {"events": [{"name": event, "attributes": attributes}]}
+    data = message(TracesData, "Spans", "spans", [span], "shop")
+    for content in (data.SerializeToString(), MessageToJson(data).encode()):
+        assert read(content).calls["outcome"].to_list() == [outcome]

@@ -147,3 +147,16 @@ def test_empty_recording_has_a_digest() -> None:
     empty = Simulation(seed=SEED).recording
     assert empty.digest == Simulation(seed=SEED + 1, row_limit=3).recording.digest
     assert len(empty.digest) == 64
+
+
+@pytest.mark.parametrize("ids", [[None, "a" * 32], ["a" * 32, "own", None, "b" * 32], ["own"]])
+def test_random_own_and_absent_ids_are_kept_and_have_one_digest(ids: list[str | None]) -> None:
+    def recording(row_limit: int | None) -> Any:
+        sim = Simulation(seed=SEED, row_limit=row_limit)
+        for each in ids:
+            with sim.telemetry.context(correlation_id=each):
+                sim.telemetry.emit(events.retry.Backoff("a", 1, 0.5, "constant"))
+        return sim.recording
+
+    assert recording(None).events["correlation_id"].to_list() == ids
+    assert recording(None).digest == recording(1).digest

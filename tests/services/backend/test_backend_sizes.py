@@ -4,7 +4,7 @@ from math import inf
 
 import pytest
 
-from foundation_lab import Backend, Simulation
+from foundation_lab import Backend, ProcessorSharing, Simulation
 from foundation_lab.simulation.queues.disciplines import Fifo
 
 
@@ -18,9 +18,10 @@ class Watching(Fifo):
 
 
 @pytest.mark.parametrize("abandoned", ["dropped", "served"])
-def test_options_of_a_request_reach_the_queue_and_the_work(abandoned):
+@pytest.mark.parametrize("kind", [Backend, ProcessorSharing])
+def test_options_of_a_request_reach_the_queue_and_the_work(kind, abandoned):
     sim = Simulation()
-    db = Backend(sim, "db", service_time=1, discipline=Watching(), abandoned=abandoned)
+    db = kind(sim, "db", service_time=1, concurrency=1, discipline=Watching(), abandoned=abandoned)
     for options in ({}, {"size": 0}, {"priority": 2, "deadline": 9, "size": 3}, {}):
         sim.process(db.request(**options))
     sim.run()

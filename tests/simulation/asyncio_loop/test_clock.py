@@ -5,6 +5,7 @@ import subprocess
 import sys
 import threading
 import time
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -270,3 +271,67 @@ def test_sleep_of_no_length_does_nothing_and_a_negative_one_is_refused():
     sim = Simulation()
     sim.run_async(main())
     assert sim.now == 0.5
+
+
+def test_sleeps_in_a_thread_add_up_and_are_no_busy_wait(monkeypatch):
+    monkeypatch.setattr(clock, "READS_AT_ONCE", 2)
+
+    def work():
+        readings = []
+        for _ in range(3):
+            time.sleep(1)
+            readings.append((time.monotonic(), time.monotonic())[1])
+        return [each - readings[0] for each in readings]
+
+    assert Simulation().run_async(asyncio.to_thread(work)) == [0, 1, 2]
+
+
+def test_clock_may_be_read_up_to_the_limit_in_each_callback(monkeypatch):
+    monkeypatch.setattr(clock, "READS_AT_ONCE", 2)
+
+    async def main():
+        first = time.monotonic(), time.monotonic()
+        await asyncio.sleep(0)
+        return len({*first, time.monotonic(), time.monotonic()})
+
+    assert Simulation().run_async(main()) == 1
+
+
+@pytest.mark.parametrize("ticks", [1024, 1025])
+def test_deadline_from_an_uptime_of_whole_seconds_warns_too(monkeypatch, ticks):
+    monkeypatch.setitem(clock.CLOCKS, "monotonic_ns", lambda: ticks * 10**9 // 512)
+
+    async def main():
+        asyncio.get_running_loop().call_at(time.monotonic() + 0.001, print).cancel()
+
+    with pytest.warns(RuntimeWarning, match=r"Use loop.time\(\)"):
+        Simulation().run_async(main())
+
+
+def test_later_deadline_of_the_loop_is_not_taken_for_one_of_the_uptime(monkeypatch):
+    monkeypatch.setitem(clock.CLOCKS, "monotonic_ns", lambda: 1)
+
+    async def main():
+        asyncio.get_running_loop().call_at(time.monotonic() + 1.0004, print).cancel()
+
+    with warnings.catch_warnings(action="error"):
+        Simulation().run_async(main())
+
+
+def test_coroutines_in_virtual_time_see_the_clock_of_the_block():
+    sim = Simulation()
+
+    async def now():
+        await asyncio.sleep(1)
+        return time.time()
+
+    with virtual_time(sim, start=86_400):
+        assert sim.run_async(now()) == 86_401
+
+
+def test_innermost_of_nested_simulations_shows_its_clock():
+    async def outer():
+        began = time.monotonic()
+        return Simulation().run_async(elapsed_in_an_hour()), time.monotonic() - began
+
+    assert Simulation().run_async(outer()) == (HOUR, 0)

@@ -176,3 +176,47 @@ def test_the_more_complete_duration_of_envoy_counts_wherever_it_stands(read, bet
         text = f"%START_TIME% %RESPONSE_CODE% {' '.join(names)}"
         recording = read(f"2026-03-02T12:00:00.000Z 200 {values}", format=text)
         assert recording.calls["duration"].to_list() == [0.007]
+
+
+@pytest.mark.parametrize(("sample", "start"), [("accept_date", 1.51), ("request_date", 0)])
+@pytest.mark.filterwarnings("ignore:.*whole seconds")
+def test_date_in_a_layout_of_its_own_is_corrected_if_it_is_that_of_the_connection(
+    read, sample, start
+):
+    text = f"%[{sample},utime(%Y-%m-%dT%H:%M:%S)] %Tt %Ta"
+    assert timing(read("2026-03-02T12:00:00 1562 52", format=text)) == (start, 0.052)
+
+
+def test_call_does_not_begin_after_the_end_that_the_line_states(read):
+    text = "[%t] %[date,utime(%Y-%m-%dT%H:%M:%S)] %Th %Ti %ci:%cp"
+    line = f"[{VALUES['t']}] 2026-03-02T12:00:01 10 1500 ::1:5"
+    assert timing(read(line, format=text)) == (1, 0)
+
+
+def test_short_flags_of_envoy_count_before_the_long_ones(read):
+    text = "%START_TIME% %RESPONSE_CODE% %RESPONSE_FLAGS_LONG% %RESPONSE_FLAGS% %DURATION%"
+    recording = read("2026-03-02T12:00:00.000Z 200 - UT 5", format=text)
+    assert recording.calls["outcome"].to_list() == ["timeout"]
+
+
+def test_only_a_format_of_the_user_gets_advice_on_its_timers(read):
+    line = (
+        "::1:5 [02/Mar/2026:12:00:00.250] edge web/one 2/0/1/40/52 200 116 - - ---- 1/1/0/0/0 0/0 "
+        '"GET / HTTP/1.1"'
+    )
+    recording = read(line)
+    assert timing(recording) == (0.25, 0.052)
+    assert "kept-alive" not in recording.describe()
+
+
+@pytest.mark.parametrize(
+    ("configuration", "section"),
+    [
+        ("defaults a\n option tcplog\ndefaults from a\n mode tcp", "defaults"),
+        ("backend web\n option tcplog # and no other\nbackend other", "web"),
+        ("frontend a\n option httplog\nfrontend b\n option tcplog\nfrontend c", "b"),
+    ],
+)
+def test_format_is_found_under_the_name_of_its_section(read, tmp_path, configuration, section):
+    (path := tmp_path / "haproxy.cfg").write_text(configuration, encoding="utf-8")
+    assert timing(read(TCP, format=f"{path}:{section}")) == (0.25, 0.052)
