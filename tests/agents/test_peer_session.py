@@ -355,3 +355,10 @@ def test_recording_without_sessions_has_the_columns_of_open_ones():
     without = sim.recording.open_sessions
     PeerSession(ada, "poll")
     assert without.equals(sim.recording.open_sessions.clear())
+
+
+def test_session_without_progress_stays_beside_one_with_progress():
+    sim, _, (ada, *_) = team()
+    PeerSession(ada, "lookup")
+    PeerSession(ada, "lookup").progress(1, 2)
+    assert sim.recording.open_sessions["result"].to_list() == [None, "reached 1 of 2"]

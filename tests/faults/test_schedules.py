@@ -201,3 +201,11 @@ def test_schedule_in_the_past_is_refused(when: When) -> None:
         SchedulingError, match="outage of 'db' would begin at 1 s, but it is 9 s already; give a"
     ):
         inject(sim, Backend(sim, "db", service_time=1), Outage(), when=when)
+
+
+def test_faults_and_schedules_take_only_keywords_and_cannot_be_changed() -> None:
+    with pytest.raises(TypeError, match="positional"):
+        Outage("db")
+    for value in (Outage(start=1), Window(start=1, duration=2)):
+        with pytest.raises(AttributeError, match="immutable"):
+            value.start = 2

@@ -9,6 +9,8 @@ from foundation_lab import (
     CircuitBreaker,
     ClosedLoop,
     ConnectionManager,
+    Consumer,
+    Queue,
     Recording,
     Retry,
     Simulation,
@@ -239,3 +241,12 @@ def test_constant_columns_of_requests_are_not_marked_as_sorted():
     sim.run(until=2)
     requests = sim.recording.requests
     assert not any(requests[name].flags["SORTED_ASC"] for name in ("kind", "operation", "client"))
+
+
+def test_simulated_consumers_without_clients_handle_the_requests():
+    sim = Simulation(seed=1)
+    jobs = Queue(sim, "jobs")
+    Consumer(sim, "worker", jobs, lambda message: sim.sleep(2))
+    sim.process(jobs.publish("photo"))
+    sim.run(until=5)
+    assert rows(sim.recording.requests, "service", "duration") == [("worker", 2)]

@@ -121,6 +121,11 @@ def test_each_suspicion_is_a_failed_heartbeat_check():
     sim.run(until=20)
     failed = sim.recording.sessions.filter(error="suspected")
     assert failed["time"].to_list() == sim.recording.frame(Suspected)["time"].to_list() != []
+    silent = sim.recording.frame(Suspected)["peer"].to_list()
+    named = sessions_of(sim.recording).ended.filter(error="suspected")["agents"]
+    assert named.to_list() == [[peer] for peer in silent]
+    started = sim.recording.frame("mabeam.coordination.peer_started")
+    assert set(started["agents"].list.len()) == {1}
 
 
 def test_a_ballot_can_wait_for_a_language_model():
@@ -285,3 +290,20 @@ def test_answers_to_repeated_pre_votes_belong_to_the_term():
     assert sessions_of(sim.recording).ended.select("detail", "messages").rows() == [
         ("the best candidate had 2 of the 3 pre-votes it needed", 5)
     ]
+
+
+def test_a_rumour_is_complete_when_the_last_agent_learns_it_even_if_that_one_came_later():
+    gossip, sim = Gossip(), Simulation(seed=1)
+    registry = AgentRegistry(sim, network=Network(sim, latency=0.25))
+    gossip.tell(registry.register("ada", behaviour=gossip.handle), "rain")
+    registry.register("bela", behaviour=gossip.handle)
+    sim.run()
+    assert sim.recording.sessions.select("result", "time").rows() == [("all informed", 1.25)]
+
+
+def test_by_default_a_rumour_goes_to_one_neighbour_each_second_for_ten_rounds():
+    sim, _, (ada, *_) = team(loss=1)
+    Gossip().tell(ada, "rain")
+    sim.run()
+    assert sim.recording.frame(Network.MessageSent)["time"].to_list() == list(range(1, 11))
+    assert sim.recording.sessions.select("error", "time").rows() == [("died_out", 10)]

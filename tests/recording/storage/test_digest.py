@@ -50,7 +50,7 @@ def test_digest_is_independent_of_the_hash_seed() -> None:
 
 def test_digest_of_the_recorder_is_that_of_its_frames() -> None:
     sim = busy()
-    for name, size in (("größe", 1.5), (None, math.nan), ("", None), ("x", -0.0)):
+    for name, size in (("größe", 1.5), (None, math.nan), ("", None), ("x\0", -0.0)):
         sim.telemetry.emit("shop.item.seen", name=name, size=size, count=2, is_new=True)
     for recording in (sim.recording, Simulation(seed=SEED).recording):
         assert recording.digest == recording._digest_of(recording._stored())

@@ -18,6 +18,7 @@ from foundation_lab import (
     lab,
     poisson,
 )
+from foundation_lab.agents import PeerSession
 from foundation_lab.errors import UnknownName
 from foundation_lab.recording.work.kinds import (
     kind_of_rows,
@@ -29,6 +30,7 @@ from foundation_lab.recording.work.kinds import (
 from foundation_lab.recording.work.rows import CORE
 from foundation_lab.telemetry import events as e
 from tests.analytics import kinds
+from tests.recording.sessions.teams import team
 from tests.reporting.worlds import play
 
 NAMES = {
@@ -343,3 +345,13 @@ def test_our_kinds_state_outcomes_and_a_failed_request_does_not_show_that_reques
     ]
     work = main_work(play(script, until=3))
     assert (work.kind.name, work.has_outcomes) == ("messages", True)
+
+
+def test_sessions_are_work_of_their_own_kind_and_no_requests():
+    sim, _, (ada, *_) = team()
+    PeerSession(ada, "lookup").complete()
+    PeerSession(ada, "lookup")
+    sessions = work_named(sim.recording, "sessions")
+    assert sessions.ended["session_id"].to_list() == ["lookup-1"]
+    assert sessions.unfinished["session_id"].to_list() == ["lookup-2"]
+    assert sim.recording.work("requests").is_empty()

@@ -110,6 +110,8 @@ def test_objects_that_only_begin_as_the_format_does_are_doubted(read):
     text = '{"time":"%t", "message":"%b", "total":"%Tt"}'
     with pytest.warns(formats.DoesNotFit, match="then the format has .*total"):
         read(logged('{"time":"%t", "message":"web", "spent":"%Tt"}'), format=text)
+    with pytest.warns(formats.DoesNotFit, match="read without the format"):
+        read(logged('{"time":"%t", "level":"info", "message":"web"}'), format=text)
     other = read('{"time":"2026-03-02T12:00:00Z", "message":"started"}', format=text)
     assert not other.facts.doubts
 
