@@ -10,6 +10,7 @@ from foundation_lab.experiments.unfinished import Backlog, cautions_of, overdue_
 from foundation_lab.recording.work.kinds import MESSAGES, SESSIONS
 from foundation_lab.reporting.summary.measures import Latency
 from foundation_lab.reporting.summary.requests import client_of
+from foundation_lab.telemetry.events.coordination import PeerEndedAgain
 from tests.experiments.messaging import messages
 
 FOREVER = 1e6
@@ -124,7 +125,7 @@ def test_limit_on_requests_that_only_publish_points_to_the_messages(keep):
     def notes(metric):
         return str(gate(messages, keep, {"at_most": {metric: 20}}, has_client=True))
 
-    assert "only publish, so see the messages in jobs.p99" in notes("p99")
+    assert "The requests only publish, so see the messages in jobs.p99" in notes("p99")
     assert "only publish" not in notes("jobs.p99")
 
 
@@ -271,3 +272,9 @@ def test_messages_are_not_counted_again_as_jobs():
 def test_setting_is_named_if_there_is_another():
     runs = {"fast": [of_sessions(10, 0, 0)], "slow": [of_sessions(10, 10, 0)]}
     assert "100 % (slow) never ended" in cautions_of(runs)[0]
+
+
+def test_caution_names_a_variant_only_if_there_is_another():
+    twice = [Outcome(events={PeerEndedAgain.event_name: 1})]
+    assert "in 1 of 1 runs;" in cautions_of({"fast": twice})[0]
+    assert "in 1 of 1 runs (fast);" in cautions_of({"fast": twice, "baseline": [Outcome()]})[0]

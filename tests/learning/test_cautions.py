@@ -3,7 +3,11 @@
 import numpy as np
 import pytest
 
-from foundation_lab.learning.cautions import collect_cautions, find_likely_users
+from foundation_lab.learning.cautions import (
+    collect_cautions,
+    find_likely_users,
+    summarise_observations,
+)
 from foundation_lab.learning.limits.providers import Provider
 from foundation_lab.learning.limits.search import Quality
 from foundation_lab.learning.limits.workers import Workers
@@ -93,3 +97,21 @@ def test_caution_on_contention_says_how_the_model_treats_it(number, treatment):
     queueing = slots.queueing._replace(workers=Workers(number, 1, "estimated"))
     found.slots["acme"] = [slots._replace(queueing=queueing, is_contended=True)]
     assert treatment in collect_cautions(found, [])[0]["text"]
+
+
+def test_users_send_the_requests_but_a_message_keeps_its_own_arrivals():
+    def learned(*targets):
+        calls = [request(100 * n, 100 * n + 10, each) for n, each in enumerate(targets)]
+        return system([*calls, request(500, 510, "worker.job", is_detached=True)], users=2)
+
+    one, two = learned("api.get"), learned("api.get", "api.put")
+    assert one.workloads == {"worker_job": "worker.job"}
+    assert list(summarise_observations(one)["workloads"]) == ["users", "worker_job"]
+    assert [each.load(None)["users"]["call"] for each in (one, two)] == [
+        ["api.get"],
+        ["visits.visit"],
+    ]
+    assert ["visits" in each.exact("model.parquet")["services"] for each in (one, two)] == [
+        False,
+        True,
+    ]

@@ -407,3 +407,15 @@ def test_page_of_an_import_shows_its_requests_with_filters_and_the_first_rows_of
     page.select_one("details.appendix").extract()
     assert "/s" in str(page.select_one("#explore"))
     assert page.select_one("#routes details summary").text == "1 more"
+
+
+def test_key_figures_say_why_they_have_no_latency_and_count_what_has_not_ended() -> None:
+    failed = (1.0, e.request.Finished("web", "error", None, 0.1))
+    cards, _, _ = parts_of(play([*[(0.0, e.request.Started("web"))] * 3, failed], until=2.0))
+    assert [each[2] for each in cards] == [
+        "0.5 per second; 2 more had not ended",
+        "1 failed",
+        *["no request succeeded"] * 2,
+    ]
+    untimed = formats.read_calls(pl.DataFrame({"time": [1.0, 2.0], "status": 200}), duration="none")
+    assert parts_of(untimed)[0][-1][2] == "no durations recorded"

@@ -28,7 +28,7 @@ _COLUMNS: Final = {
 }
 
 
-@dataclass(frozen=True, repr=False, eq=False)
+@dataclass(frozen=True, eq=False)
 class Impact(Redirecting):
     """Result of `lab.impact`; it prints as its `sentences`, and `lab.plot` draws it."""
 

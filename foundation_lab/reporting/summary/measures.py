@@ -55,7 +55,7 @@ class Latency(msgspec.Struct, frozen=True):
     @classmethod
     def of(cls, durations: pl.Series) -> Latency:
         """Return what `latencies` gives for one group, without the cost of a query."""
-        values = durations.to_numpy().astype(np.float64, copy=False)
+        values = durations.to_numpy().astype(np.float64)
         values = values[~np.isnan(values)]
         if not len(values):
             return cls()

@@ -401,3 +401,14 @@ def test_webhook_in_the_format_of_alertmanager(server: Server) -> None:
         }
     ]
     assert hook.body(FIRING)["commonAnnotations"] == {"summary": "It is open"}
+
+
+@pytest.mark.parametrize(("response", "reason"), [("no_text\n", ": no_text"), ("Bad: /hook", "")])
+def test_refusal_by_another_server_has_only_a_code(
+    server: Server, response: str, reason: str
+) -> None:
+    server.next = [(400, {}, response)]
+    hook = WebhookNotifier(server.url)
+    hook.notify(FIRING)
+    hook.flush()
+    assert [posted.error for posted in hook.results] == [f"HTTP status 400{reason}"]

@@ -212,3 +212,7 @@ def test_a_turn_must_be_clear_among_all_pairs_of_settings(drop, turns):
 
 def test_change_far_below_one_has_its_direction():
     assert text(costs(0.1, 0.2, 0.4)).startswith("cost rises from 0.1 at n=1 to 0.4 at n=3")
+
+
+def test_curve_with_like_ends_names_the_setting_that_is_farthest_from_the_first():
+    assert text(costs(10, 12.5, 12.1, 11.5)) == "cost is 10 at n=1, but 12.5 at n=2."

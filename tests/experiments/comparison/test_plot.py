@@ -375,3 +375,11 @@ def test_line_keeps_every_setting_however_many_there_are():
 def test_only_a_relative_difference_of_rounding_is_no_change(rounding, is_change):
     (metric,) = costs(1.0).metrics("cost")
     assert (metric.change(1000.0, 1000 * (1 + rounding)) > 0) == is_change
+
+
+def test_grid_is_compared_with_the_setting_that_the_scenario_has_anyway():
+    results = costs(1, 2, 4)
+    assert "sliders" in results.view().data
+    assert results.view().body == results.view(baseline=0).body
+    results.runs[2].is_unchanged = True
+    assert results.view().body == results.view(baseline=2).body != results.view(baseline=0).body

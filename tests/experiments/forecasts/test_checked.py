@@ -154,6 +154,8 @@ def test_the_command_prints_the_table_and_fails_for_a_wrong_forecast(model, tmp_
     assert json.loads(wrong.stdout)["verdict"].startswith("The forecast is too good")
     by_hand = command_line("check", "first_run", "peak", folder=tmp_path)
     assert "was not learned from traces" in refused(by_hand)
+    with_users = command_line(*arguments, "--users", "3", folder=tmp_path)
+    assert "was learned without users" in refused(with_users)
 
 
 @pytest.mark.parametrize(("lacking", "share"), [(250, ["33 %"]), (5, [])])

@@ -43,3 +43,12 @@ def test_load_is_open_unless_the_basis_says_otherwise_and_an_absent_service_is_n
     basis = Basis({}, {"idle": 0.01}, ())
     (trust,) = trust_of([(basis, [Outcome(load=Load({"a": 0.9}, {}))])])
     assert [each.partition(". ")[0] for each in trust.cautions] == ["Over 80 % busy: a"]
+
+
+@pytest.mark.parametrize(
+    ("has_users", "words"), [(True, "further users only wait"), (False, "requests keep arriving")]
+)
+def test_saturation_is_explained_for_the_kind_of_load(has_users, words):
+    basis = Basis({}, {}, (), has_users=has_users)
+    (trust,) = trust_of([(basis, [Outcome(load=Load({"a": 1.0}, {}))])])
+    assert words in trust.cautions[0]

@@ -387,3 +387,19 @@ def test_trouble_of_components_is_listed():
         "1 alert fired",
         "2 notifications did not arrive",
     ]
+
+
+def test_faults_without_a_twin_are_ranked_by_failures_and_then_by_latency():
+    delays = [
+        ("db", Latency(delay=delay), Window(start=5 * place, duration=2))
+        for place, delay in enumerate((0.1, 0.2, 0.3, 0.4), 1)
+    ]
+    sim = shop(*delays, ("db", Outage(), Window(start=25, duration=2)))()
+    sim.run(until=30)
+    further = dict(reasons(Evidence(sim.recording), summarise(sim.recording)))["Other faults"]
+    assert re.findall(r"from (\d+) s to", further) == ["5"]
+
+
+def test_page_describes_the_repeat_among_the_methods_and_not_among_the_findings():
+    above, _, method = render(lab.run(shop(OUTAGE), until=35)).partition('id="method"')
+    assert ["<dt>Basis</dt>" in each for each in (above, method)] == [False, True]

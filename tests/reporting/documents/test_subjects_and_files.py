@@ -235,6 +235,7 @@ def test_sweep_of_two_parameters_opens_with_its_plot(tmp_path):
     page = BeautifulSoup(text, "html.parser")
     assert (page.h1.text, page.section["id"]) == ("value by a and b", "view")
     assert "b=3" in page.select_one(".fl > .figure:first-child svg").text
+    assert not results.view().body.startswith('<div class="figure"')
 
 
 def test_values_of_a_table_reach_the_workbook_unchanged(sweep, tmp_path):

@@ -84,3 +84,8 @@ def test_failures_share_the_height_and_the_shade_of_unusual_periods():
 @pytest.mark.parametrize(("rows", "width"), [(0, 5), (499, 5), (500, 2), (10**6, 1)])
 def test_window_holds_ten_rows_on_average_within_limits(rows, width):
     assert window_for(rows, 100) == width
+
+
+def test_work_of_a_simpy_model_is_drawn_without_an_analysis():
+    chart = plot(kinds.simpy_model().work())
+    assert chart.panels[-1].x.title == MODEL_TIME

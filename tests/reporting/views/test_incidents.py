@@ -8,7 +8,9 @@ from foundation_lab import analytics, formats
 from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.reporting import views
 from foundation_lab.reporting.report import render
+from foundation_lab.reporting.views import services
 from tests.analytics.investigation.days import DAY, HOUR, slower, traffic, troubled_day
+from tests.reporting.drawn import share
 from tests.reporting.views.reading import parsed
 from tests.reporting.worlds import imported_incident, incident
 
@@ -36,6 +38,8 @@ def test_report_lists_the_incidents_after_the_answer_and_a_warm_up_apart(day, tm
     assert worst[4:] == ["GET /<b>", "unknown"]
     assert len(incidents.select("tr[data-period]")) == 3
     assert "warm-up" in others.text
+    assert [each.text for each in others.select("th")] == ["start", "length", "what changed"]
+    assert not page.select("#timeline u")  # the picture above it has the bands
 
 
 def test_bands_stand_at_the_times_of_the_incidents(day):
@@ -69,3 +73,23 @@ def test_row_has_the_figures_of_the_requests_in_its_period(day):
             assert f"p50 {duration_text(good.median())} instead" in row["symptom"]
         if "failed" in row["symptom"]:
             assert row["symptom"].startswith(share_text(1 - len(good) / len(own)))
+
+
+def test_report_of_an_import_leads_the_reader_to_its_incident(monkeypatch):
+    asked, playback_of = [], services.playback_of
+
+    def noting(*arguments, **options):
+        asked.append(options)
+        return playback_of(*arguments, **options)
+
+    monkeypatch.setattr(services, "playback_of", noting)
+    page = BeautifulSoup(render(imported_incident()), "html.parser")
+    outage = pytest.approx((40, 60), abs=4)  # the breaker stays open for up to 3 s more
+    assert [(each["suspect"], each["period"]) for each in asked] == [("db", outage)]
+    band = page.select_one("#overview i.band")["style"].split(";")
+    left, width = (90 * share(each.partition(":")[2]) for each in band[:2])
+    assert (left, left + width) == outage
+    assert "incident" in page.select_one("#overview .legend").text
+    assert all(each.text.endswith(" at normal times") for each in page.select(".card")[2:4])
+    assert page.select_one("#explore .bar").text.startswith("Select")
+    assert page.select_one("#explore input.filter")["type"] == "hidden"
