@@ -331,3 +331,8 @@ def test_ids_of_sessions_are_no_labels_of_a_change():
     )
     assert found.findings
     assert not any("session_id" in each.conditions for each in found.findings)
+
+
+def test_trends_by_kind_count_all_spans():
+    found = analytics.trends(kinds.traces(), by="kind").sort("kind")
+    assert found.select("kind", "count").rows() == [("client", 480), ("server", 720)]
