@@ -30,6 +30,12 @@ DAYS, TICKS_A_DAY = 30, 5760
 LIVE_BAR, BACKTEST_BAR = 1.6, 0.5
 """How many times as long as the run alone it may take with rules, and a backtest of one rule."""
 
+REASON = (
+    "In a profile, evaluating the rules takes 21 % of the run, and sampling their series 8 %. That "
+    "would be a ratio of 0.7, but single rounds on shared cores range from 0.44 to 0.83. The time "
+    "is spread over the operations of the rules, and none of them stands out."
+)
+
 FAILED = 'request_finished_total{outcome!="ok"}'
 ALL = "request_finished_total"
 SERVED = "backend_served_service_time_seconds"
@@ -112,6 +118,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             spread=seconds.spread("with rules", "without"),
             beside="the run alone",
             at_least=1 / LIVE_BAR,
+            reason=REASON,
             note=f"{events:,} events",
         ),
         Row(

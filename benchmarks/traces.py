@@ -26,6 +26,13 @@ from foundation_lab import formats, lab
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+REASON = (
+    "In a profile of Zipkin's spans, checking and decoding the file takes about 37 % of the time. "
+    "Storing the attributes and searching them for secrets takes 27 %, and assembling the "
+    "recording 10 %; the decode of the baseline does neither. Zipkin repeats the attributes of a "
+    "resource in each span, and a trace must be held until all its spans were read."
+)
+
 SERVICES = ("gateway", "auth", "cart", "stock", "payments")
 """The first calls the others, one after the other."""
 
@@ -162,6 +169,7 @@ def measure(rounds: int, size: int) -> list[Row]:
             spread=seconds.spread(ours, theirs),
             beside="msgspec decodes all" if "decode" in theirs else "reading them",
             at_least=bar and 1 / bar,
+            reason=REASON if ours == "Zipkin" else "",
             note=f"{traces * len(SERVICES):,} spans",
         )
         for what, ours, theirs, bar in rows
