@@ -76,8 +76,9 @@ class Inquiry:
     @cached_property
     def changes(self) -> list[Change]:
         """The incidents, the most harmful first, among the other changes."""
-        has_calls, is_simulated = not self.requests.is_empty(), not self.recording.facts.files
-        anomalies = find_anomalies(self.requests, self.recording.calls) if has_calls else []
+        is_simulated = not self.recording.facts.files
+        calls = served_calls(self.recording) if self._has_inner_calls else self.recording.calls
+        anomalies = [] if self.requests.is_empty() else find_anomalies(self.requests, calls)
         return [
             replace(each, kind="queue") if self._is_usual_queue(each, anomalies) else each
             for each in find_changes(self.table, anomalies, is_simulated=is_simulated)
@@ -112,6 +113,10 @@ class Inquiry:
         starts = self.requests["start"].fill_null(self.requests["time"])
         return find_rise_of_traffic(starts, period, weight)
 
+    @property
+    def _has_inner_calls(self) -> bool:
+        return len(self.requests) < len(self.recording.calls)
+
     @cached_property
     def _calls(self) -> pl.DataFrame:
         return annotate_calls(served_calls(self.recording))
@@ -129,10 +134,9 @@ class Inquiry:
         return ReplicaSets(self.recording)
 
     def _add_calls(self, table: Table) -> None:
-        has_inner_calls = len(self.requests) < len(self.recording.calls)
-        calls = self._calls if has_inner_calls else None  # first, since it also finds the routes
+        calls = self._calls if self._has_inner_calls else None  # first: it also finds the routes
         requests = requests_of(with_routes(self.recording))
-        if has_inner_calls:
+        if self._has_inner_calls:
             fragments = list_fragments(placed_calls(self.recording))
             requests = requests.filter(~pl.col("sequence").is_in(fragments.implode()))
         requests = requests.select("time", "service", "route", "outcome", "duration")

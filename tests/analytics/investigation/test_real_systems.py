@@ -81,6 +81,19 @@ def test_database_without_spans_is_blamed_for_its_own_time_alone(tmp_path, slow)
     assert (found.service, found.evidence) == (slow, "strong")
 
 
+def test_short_slowdowns_of_a_database_without_spans_are_listed(tmp_path):
+    def serve(system, now, is_late):
+        own, query = system.about(0.2), system.about(0.018 if 20 <= now % 30 < 25 else 0.003)
+        root = system.span("shop", SERVER, now, now + own + query)
+        system.span("shop", CLIENT, now, now + query, root, **{"db.system": "postgresql"})
+
+    found = investigate(System(tmp_path, serve, lambda _: 15).recording)
+    incidents = found.incidents.sort("start")
+    assert incidents["start"].to_list() == pytest.approx([20, 50, 80], abs=1)
+    assert set(incidents["service"]) == {"postgresql"}
+    assert "requests hardly noticed" in repr(found)
+
+
 def test_consumer_that_falls_behind_is_named(tmp_path):
     def serve(system, now, is_late):
         root = system.span("shop", SERVER, now, now + 0.02)
@@ -165,6 +178,17 @@ def test_route_is_a_clue_only_if_it_fails_more_often_than_the_others(tmp_path, o
 
     found = investigate(System(tmp_path, serve, lambda _: 30).recording, **PERIOD)
     assert any("route = orders: failures" in text for text in found.affected) == is_clue
+
+
+@pytest.mark.parametrize(("of_orders", "is_clue"), [(1.0, False), (2.0, True)])
+def test_route_is_a_clue_only_if_it_lost_more_time_than_the_others(tmp_path, of_orders, is_clue):
+    def serve(system, now, is_late):
+        name = "orders" if system.trace % 3 == 0 else "home"
+        work, delay = (0.01, of_orders) if name == "orders" else (0.1, 1.0)
+        system.span("web", SERVER, now, now + system.about(work + delay * is_late), name=name)
+
+    found = investigate(System(tmp_path, serve, lambda _: 30).recording, **PERIOD)
+    assert any("route = orders: latency" in text for text in found.affected) == is_clue
 
 
 def test_chart_of_a_slower_route_does_not_blame_the_only_service(tmp_path):

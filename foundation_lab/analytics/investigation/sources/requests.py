@@ -114,14 +114,16 @@ class Slices:
 
 
 def _stands_out(change: Change, changes: Sequence[Change]) -> bool:
-    """Return whether a slice fared clearly worse than the other requests.
+    """Return whether a slice rose clearly more than the other requests, if those rose too.
 
-    If all requests fail alike, the slice that happened to fail least before has the largest ratio.
+    If all requests suffer alike, the slice that did best before has the largest ratio.
     """
-    if change.measure != "errors":
-        return True
-    of_others = (each.after for each in changes if each.measure == "errors" and not each.conditions)
-    return change.after > LEAST_RATIO["errors"] * max(of_others, default=0)
+    least_rise = (
+        LEAST_RATIO[change.measure] * (others.after - others.before)
+        for others in changes
+        if others.measure == change.measure and not others.conditions
+    )
+    return all(change.after - change.before > each for each in least_rise)
 
 
 def _matching(
