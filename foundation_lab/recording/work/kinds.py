@@ -138,7 +138,7 @@ class Work:
 
     @property
     def has_outcomes(self) -> bool:
-        """Whether its events tell failures from successes. If not, all of it counts as ``ok``."""
+        """Whether the events state outcomes. If they do not, all the work counts as ``ok``."""
         if self.kind.name in KINDS:
             return True
         events = own_events.own_work_of(self.recording)[self.kind.name]

@@ -113,7 +113,7 @@ def _change(evidence: Evidence) -> str:
 
 
 def _cause(found: Investigation) -> list[str]:
-    """Return a clause on the cause of the change, or none if it would tell the reader nothing."""
+    """Return a clause on the cause of the change, or none if it would add no information."""
     if found.is_silence:
         return ["the system or its logging was down, or nothing reached it"]
     if found.has_one_service:  # it is often named after its file, and its callees are not recorded
