@@ -149,6 +149,12 @@ def test_inner_call_that_is_less_than_twice_as_slow_is_listed_apart():
     assert "db took longer" in found.sentences[1]
 
 
+def test_inner_call_that_is_more_than_twice_as_slow_is_an_incident():
+    rows = changed(traffic(600, 3), START.is_between(300, 400), pl.col("duration") * 2.4)
+    found = analytics.investigate(with_database(rows, 3))
+    assert found.incidents["service"].to_list() == ["db"]
+
+
 def test_queue_that_grows_by_chance_behind_a_service_is_no_incident():
     rows = traffic(900, 5)
     work = np.random.default_rng(5).lognormal(np.log(0.165), 0.3, len(rows))
