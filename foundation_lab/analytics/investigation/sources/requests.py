@@ -5,11 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from functools import cache, cached_property
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, cast
 
 import numpy as np
 import polars as pl
 
+from foundation_lab.analytics.changes.cells import Measure
 from foundation_lab.analytics.changes.comparison import what_changed
 from foundation_lab.analytics.changes.private import without_values
 from foundation_lab.analytics.changes.result import Change
@@ -118,12 +119,12 @@ def _stands_out(change: Change, changes: Sequence[Change]) -> bool:
 
     If all requests suffer alike, the slice that did best before has the largest ratio.
     """
-    least_rise = (
-        LEAST_RATIO[change.measure] * (others.after - others.before)
+    factor = LEAST_RATIO[cast("Measure", change.measure)]  # a regression is never one of the rate
+    return all(
+        change.after - change.before > factor * (others.after - others.before)
         for others in changes
         if others.measure == change.measure and not others.conditions
     )
-    return all(change.after - change.before > each for each in least_rise)
 
 
 def _matching(
