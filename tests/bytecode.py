@@ -3,7 +3,10 @@
 This matters in the first run after an installation or a checkout, which is every run of CI.
 """
 
+import ast
 import compileall
+import functools
+import gc
 import importlib.util
 import os
 import shutil
@@ -41,6 +44,27 @@ def leave_package_unchanged() -> None:
     other processes cannot use the result.
     """
     sys.meta_path.insert(0, _PackageFinder)
+
+
+def pause_collector_while_parsing() -> None:
+    """Keep finalizers from running inside `ast.parse`, with which pytest rewrites modules.
+
+    The finalizer of a failed task logs its traceback, which parses source lines. Some releases of
+    Python 3.11, such as 3.11.7, then fail the outer call with a `SystemError`.
+    """
+    parse = ast.parse
+
+    @functools.wraps(parse)
+    def parse_without_collections(*args, **kwargs):
+        was_enabled = gc.isenabled()
+        gc.disable()
+        try:
+            return parse(*args, **kwargs)
+        finally:
+            if was_enabled:
+                gc.enable()
+
+    ast.parse = parse_without_collections
 
 
 def compile_share_of_worker(config: pytest.Config) -> None:

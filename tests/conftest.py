@@ -117,6 +117,7 @@ def pytest_configure(config: pytest.Config) -> None:
     gc.set_threshold(RARE_COLLECTIONS)
     bytecode.share_among_processes(config)
     bytecode.leave_package_unchanged()
+    bytecode.pause_collector_while_parsing()
     # The tests of a file share recordings, so neighbours should run in the same worker.
     if getattr(config.option, "dist", None) == "load":
         config.option.dist = "worksteal"

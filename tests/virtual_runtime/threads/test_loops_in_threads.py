@@ -367,7 +367,10 @@ def test_running_a_loop_that_already_runs_in_a_thread_raises(sim: Simulation) ->
 def test_coroutine_error_is_raised_by_its_future_and_system_exit_ends_the_thread(
     sim: Simulation,
 ) -> None:
+    tasks: list[Any] = []
+
     async def fail(error: BaseException) -> None:
+        tasks.append(asyncio.current_task())
         await asyncio.sleep(1)
         raise error
 
@@ -379,6 +382,7 @@ def test_coroutine_error_is_raised_by_its_future_and_system_exit_ends_the_thread
     thread.join(timeout=10)
     assert not thread.is_alive()
     assert sim.now == 2.0
+    assert [type(task.exception()) for task in tasks] == [KeyError, SystemExit]
     loop.close()
 
 
