@@ -13,6 +13,8 @@ from foundation_lab.quantities import date_of
 DAY = timedelta(days=1)
 SHORTEST_DAY = 23 * 3600
 """The seconds of the day on which clocks go forward."""
+DAYS_OF_EVERY_MONTH = 28
+"""Monthly rows cannot all have a later day than this, because February lacks it."""
 
 
 class CalendarRows(NamedTuple):
@@ -43,7 +45,7 @@ def calendar_rows(seconds: Sequence[float], zone: tzinfo = UTC) -> CalendarRows 
         return None
     ends = [clock + DAY for clock in clocks]
     found = None
-    if len({clock.day for clock in clocks}) == 1 and clocks[0].day <= 28:
+    if len({clock.day for clock in clocks}) == 1 and clocks[0].day <= DAYS_OF_EVERY_MONTH:
         found = _rows([_month(clock) for clock in clocks], _months_like(clocks[0]), zone)
     elif {end.day for end in ends} == {1}:
         found = _rows([_month(end) for end in ends], _months_like(ends[0]), zone, ends=True)

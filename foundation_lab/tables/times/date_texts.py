@@ -22,7 +22,10 @@ PLAIN = "%Y-%m-%d %H:%M:%S"
 BATCH = 250_000
 """The number of rows that are split into their parts at once, which takes much memory."""
 LONGEST = 500
-"""Texts with more bytes are refused without trying the formats."""
+"""Texts with more bytes are refused without trying the formats. This is several times the length
+of the longest date-time, which has a weekday and the full name of its time zone."""
+FIRST_YEAR_OF_1900S = "69"
+"""Years with two digits lie between 1969 and 2068, as in POSIX and in Python's `strptime`."""
 
 _MONTH = (
     r"(?<m>Jan(?:uary)?|Feb(?:ruary)?|Mar(?:ch)?|Apr(?:il)?|May|June?|July?|Aug(?:ust)?"
@@ -110,14 +113,14 @@ def read_dates(table: Table, column: pl.Series) -> Dates:
 
 
 def _like_the_first(column: pl.Series) -> Dates:
-    """Return the texts with the format and offset of the first, if it is one that servers write.
+    """Parse the texts that have the format and offset of the first, if servers write that format.
 
     This is several times as fast as the patterns, which get the remaining texts.
     """
-    first = column[0]
+    first = column[0]  # such as 2026-03-02T09:00:00 or 02/Mar/2026:09:00:00
     iso = PLAIN.replace(" ", "T") if first[10:11] == "T" else PLAIN
     form = "%d/%b/%Y:%H:%M:%S" if first[2:3] == "/" else iso
-    zone = re.search(r"(?:Z| ?([+-])([0-9]{2}):?([0-9]{2}))$", first[19:])
+    zone = re.search(r"(?:Z| ?([+-])([0-9]{2}):?([0-9]{2}))$", first[len("2026-03-02T09:00:00") :])
     text = column.str.strip_suffix(zone[0]) if zone else column
     digits, lengths = len(text[0].partition(".")[2]), text.str.len_bytes()
     # polars reads a fixed number of digits five times as fast, and such times rarely repeat.
@@ -253,7 +256,10 @@ def _parsed(text: pl.Series, pattern: str) -> Dates:
     year, month, hour = pl.col("y"), pl.col("m").str.head(3), pl.col("H")
     hour = hour.fill_null("0").cast(pl.Int64)
     century = (
-        pl.when(year.str.len_bytes() == 4).then(pl.lit("")).when(year < "69").then(pl.lit("20"))
+        pl.when(year.str.len_bytes() == 4)
+        .then(pl.lit(""))
+        .when(year < FIRST_YEAR_OF_1900S)
+        .then(pl.lit("20"))
     )
     afternoon = pl.col("p").str.to_lowercase() == "p"
     end_of_day = (hour == 24) & (pl.col("M") == "00") & (pl.col("S").fill_null("00") == "00")

@@ -19,7 +19,14 @@ if TYPE_CHECKING:
 
 NOTHING, HOUR = timedelta(0), timedelta(hours=1)
 JITTER = timedelta(minutes=1)
-"""The lines of a log can be out of order by this much without a clock change."""
+"""The lines of a log can be out of order by this much without a clock change, because a server
+logs a request when it ends. The value is a judgement: a common time limit of requests."""
+LEAST_CLOCK_CHANGE = HOUR / 2
+"""Of several steps back, only a larger one is the clock change. It is nearer to an hour than to
+none, and the others are slow requests that were logged late."""
+ROWS_AROUND = 3
+"""Rows count as hourly if this many on each side of a step are. A longer stretch would more often
+contain a flaw, and a shorter one would more often be hourly by chance."""
 
 USUAL = (
     "Europe/Berlin",
@@ -32,8 +39,9 @@ USUAL = (
     "Atlantic/Azores",
 )
 """The zones that messages prefer among those with the same clock change."""
-MANY = 100
-"""Above this number, steps in the times are not treated as clock changes."""
+MOST_CHANGED_TIMES = 100
+"""If more times than this lie at suspicious steps, the rows are merely out of order or have gaps.
+Clocks go back once a year, so the limit allows for decades. It also bounds the work."""
 
 
 def in_utc(table: Table, clock: pl.Series) -> pl.Series:
@@ -104,7 +112,7 @@ def _in_repeated_hour(table: Table, clock: pl.Series, twice: pl.Series) -> list[
 
 
 def _in_other_parts(times: list[datetime], direction: int) -> tuple[list[datetime], list[datetime]]:
-    """Return what other parts of a large file have of a night, before and after some times.
+    """Return the times of the same repeated hour in earlier and in later parts of a large file.
 
     Each part gives its first and last time, and those around each step back.
     """
@@ -130,7 +138,8 @@ def _nights(clock: pl.Series, rows: list[int]) -> Iterator[list[int]]:
 
 def _hourly(clock: pl.Series, row: int) -> bool:
     """Return whether a row with the time of the one before it lies among hourly rows."""
-    steps = clock[max(row - 3, 0) : row + 3].diff().drop_nulls().abs().to_list()
+    around = clock[max(row - ROWS_AROUND, 0) : row + ROWS_AROUND]
+    steps = around.diff().drop_nulls().abs().to_list()
     whole = all(step % HOUR == NOTHING for step in steps)
     return whole and HOUR in steps and steps.count(NOTHING) == 1
 
@@ -138,8 +147,8 @@ def _hourly(clock: pl.Series, row: int) -> bool:
 def _after_change(times: list[datetime]) -> list[int]:
     """Return the indices of the times after the clock went back; none if that is not clear."""
     back = [n for n, (a, b) in enumerate(pairwise(times), 1) if a - b > JITTER]
-    if len(back) > 1:  # slow requests are logged late
-        back = [n for n in back if times[n - 1] - times[n] > HOUR / 2]
+    if len(back) > 1:
+        back = [n for n in back if times[n - 1] - times[n] > LEAST_CLOCK_CHANGE]
     if not back:
         return []
     # Lines from just before and just after the change can be mixed.
@@ -154,9 +163,10 @@ def _refuse_clock_changes(table: Table, clock: pl.Series) -> None:
     newest_first = _direction(clock.diff()) < 0
     order = clock.reverse() if newest_first else clock
     steps = order.diff()
-    back = ((steps < -JITTER) & (steps >= -HOUR)).arg_true().head(MANY + 1).to_list()
+    back = ((steps < -JITTER) & (steps >= -HOUR)).arg_true().head(MOST_CHANGED_TIMES + 1).to_list()
     if not back:  # in hourly rows, a repeated hour gives two equal times
-        back = [row for row in (steps == NOTHING).arg_true().head(MANY) if _hourly(order, row)]
+        repeated = (steps == NOTHING).arg_true().head(MOST_CHANGED_TIMES)
+        back = [row for row in repeated if _hourly(order, row)]
     if back:
         rows, what = back, "the time goes back to {}"
         zone = _changed([order[row - n] for row in rows for n in (0, 1)], back=True)
@@ -177,7 +187,7 @@ def _refuse_clock_changes(table: Table, clock: pl.Series) -> None:
 
 def _changed(times: list[datetime], *, back: bool) -> str | None:
     """Return a zone in which all times are repeated (`back`) or skipped, or ``None``."""
-    for zone in _zones() if 0 < len(times) <= MANY else ():
+    for zone in _zones() if 0 < len(times) <= MOST_CHANGED_TIMES else ():
         local = (each.replace(tzinfo=zone) for each in times)
         shifts = (each.replace(fold=1).timestamp() - each.timestamp() for each in local)
         if all(shift > 0 if back else shift < 0 for shift in shifts):

@@ -31,16 +31,34 @@ if TYPE_CHECKING:
 
 SECONDS: Final[dict[TimeUnit, float]] = {"s": 1, "ms": 1e-3, "us": 1e-6, "ns": 1e-9, "days": DAY}
 
-EPOCH: Final[tuple[tuple[float, TimeUnit], ...]] = (
-    (1e17, "ns"), (1e14, "us"), (1e11, "ms"), (1e9, "s"),
-)  # fmt: skip
-"""Lower limits above which numbers are instants since 1970 in a unit; 1e11 s is the year 5138."""
+SINCE_1973, SINCE_2001, SINCE_2038, SINCE_5138 = 1e8, 1e9, 2**31, 1e11
+"""Seconds from 1970 to a day in these years. The timestamps of today's programs lie between the
+second and the third, which is the limit of 32 bits."""
 
 SINCE_1985 = 473_385_600
-"""Seconds from 1970 to 1985; smaller numbers do not count from 1970."""
+"""Larger numbers of seconds count from 1970, and smaller ones are elapsed time. The limit is a
+judgement: few tables have older dates, and few measurements last for 15 years."""
 
-SLOW = 1000
-"""A scale from this value on converts a unit such as hours to seconds and does not change speed."""
+EPOCH: Final[tuple[tuple[float, TimeUnit], ...]] = (
+    (1e17, "ns"), (1e14, "us"), (1e11, "ms"), (SINCE_2001, "s"),
+)  # fmt: skip
+"""The smallest number that is an instant since 1970 in each unit. The first three are in 1973; in
+the next larger unit, they would be in the year 5138."""
+
+LARGEST_SPREAD = 10
+"""A number that is this many times smaller than its unit's entry in `EPOCH` lacks a digit, so it is
+a placeholder such as 0, or has another unit."""
+
+LEAST_SCALE_OF_A_UNIT = 1000
+"""A scale from this value on converts a unit such as hours to seconds. Nobody would replay traffic
+that much more slowly, so the numbers are taken as they are."""
+
+FIRST_YEAR, FIRST_YEAR_IN_DIGITS, END_YEAR = 1900, 1970, 2100
+"""The years that a column of years, or of numbers such as 20260302, may have. A wider range would
+take more counts and timestamps for dates."""
+
+SMALLEST_DATE_WITH_DAY = 1e7
+"""A date such as 20260302 has eight digits. Six digits, as in 202603, may well be a count."""
 
 DIGITS: Final = {6: "%Y%m", 8: "%Y%m%d", 10: "%Y%m%d%H", 12: "%Y%m%d%H%M", 14: "%Y%m%d%H%M%S"}
 
@@ -60,7 +78,7 @@ def seconds_of(table: Table, numbers: pl.Series, scale: float) -> NumberTimes:
         InvalidFile: The unit is ambiguous, and the `parse_options` of the table do not specify it.
     """
     unit = table.parse_options.time_unit
-    if unit is None and scale >= SLOW:
+    if unit is None and scale >= LEAST_SCALE_OF_A_UNIT:
         unit = "s"
     if unit is None:
         named = _unit_of_heading(table, numbers)
@@ -77,7 +95,7 @@ def seconds_of(table: Table, numbers: pl.Series, scale: float) -> NumberTimes:
     if unit == "ns" and numbers.dtype.is_integer():  # floats cannot represent them exactly
         numbers, unit = numbers // 1000, "us"
     seconds = divided(numbers, round(1 / SECONDS[unit]))
-    return NumberTimes(seconds, dated=SINCE_1985 < extremes(seconds)[0] < 1e11)
+    return NumberTimes(seconds, dated=SINCE_1985 < extremes(seconds)[0] < SINCE_5138)
 
 
 def _unit_of_heading(table: Table, numbers: pl.Series) -> float | None:
@@ -97,7 +115,7 @@ def _unit_of_heading(table: Table, numbers: pl.Series) -> float | None:
     if named >= 1:
         return None if _are_periods(numbers, named) else named
     for unit in ("s", "ms", "us"):
-        if low * SECONDS[unit] >= 1e9 and high * SECONDS[unit] < 2**31:  # 2001 to 2038
+        if low * SECONDS[unit] >= SINCE_2001 and high * SECONDS[unit] < SINCE_2038:
             if named < SECONDS["ms"] and "timestamp" not in words(heading):
                 own = "us" if named == SECONDS["us"] else "ns"
                 message = f"has two meanings: {own}, or {unit} since 1970; set time_unit to"
@@ -115,7 +133,7 @@ def _are_periods(numbers: pl.Series, unit: float) -> bool:
         fractions = singular and (numbers % 1 != 0).any()
         return unit == DAY or fractions or _must_be_days(numbers.cast(pl.Float64))
     low = extremes(numbers)[0]
-    return low >= 1e8 or (low >= 1e7 and _dates(numbers) is not None)
+    return low >= SINCE_1973 or (low >= SMALLEST_DATE_WITH_DAY and _dates(numbers) is not None)
 
 
 def _dates(numbers: pl.Series) -> pl.Series | None:
@@ -124,7 +142,7 @@ def _dates(numbers: pl.Series) -> pl.Series | None:
     form = DIGITS.get(len(low))
     if form is None or len(low) != len(high) or (numbers % 1 != 0).any():
         return None
-    if not 1970 <= int(low[:4]) <= int(high[:4]) < 2100:
+    if not FIRST_YEAR_IN_DIGITS <= int(low[:4]) <= int(high[:4]) < END_YEAR:
         return None
     text = numbers.cast(pl.Int64).cast(pl.String)
     # chrono cannot parse a month without a day, or an hour without minutes.
@@ -134,9 +152,11 @@ def _dates(numbers: pl.Series) -> pl.Series | None:
 
 
 def _may_be_years(numbers: pl.Series) -> bool:
-    """Return whether numbers are consecutive and from 1900 to 2099."""
+    """Return whether numbers are consecutive, and in the range of years."""
     low, high = extremes(numbers)
-    return 1900 <= low < high < 2100 and bool((numbers.diff().drop_nulls().abs() == 1).all())
+    return FIRST_YEAR <= low < high < END_YEAR and bool(
+        (numbers.diff().drop_nulls().abs() == 1).all()
+    )
 
 
 def _years(table: Table, numbers: pl.Series) -> pl.Series:
@@ -157,8 +177,8 @@ def _unit(table: Table, numbers: pl.Series, scale: float) -> TimeUnit:
         if high >= smallest:
             if scale <= min(SECONDS[unit], SECONDS["ms"]):
                 return "s"
-            if low < smallest / 10:
-                wrong = numbers < smallest / 10
+            if low < smallest / LARGEST_SPREAD:
+                wrong = numbers < smallest / LARGEST_SPREAD
                 message = (
                     f"{numbers.filter(wrong)[0]} in {numbers.name!r} is not a time beside "
                     f"{high:.0f}; leave the row out, or set time_unit"
@@ -190,13 +210,29 @@ def _days_or_seconds(table: Table, numbers: pl.Series) -> TimeUnit:
 # These functions find the evidence for either meaning.
 
 YEAR_1970, YEAR_1990, YEAR_2050, YEAR_2100 = 25_569, 32_874, 54_789, 73_051
-"""The day numbers of 1 January."""
+"""The day numbers of 1 January. Numbers within the outer two may be days. Outside the inner two,
+few tables have dates, so they are seconds unless their heading, fractions or steps show days."""
 
 USUAL_STEPS = (0.125, 0.25, 0.5, 1, 7, 28, 29, 30, 31, 90, 91, 92, 365, 366)
 """Usual distances between the rows of a table, in days."""
 
 CHANCE = 1e-3
-"""A pattern is evidence if random numbers show it with a lower probability than this."""
+"""A pattern is evidence if random numbers show it with a lower probability than this. The
+value is a convention; a lower one would need more rows to recognise days."""
+
+DECIMALS_OF_SECONDS = 3
+"""Programs usually write seconds to the millisecond, whereas times of day need more decimals."""
+
+MILLISECOND, HALF_SECOND = 1e-3, 0.5
+"""The distances from a whole second or minute within which a time is that second or minute: the
+finest time that a spreadsheet shows, and the error of rounding to seconds."""
+
+FLOAT_ERROR, DECIMALS_OF_FLOATS = 1e-5, 10
+"""A float holds ten decimals of a day number reliably. The last of them is about 1e-5 seconds."""
+
+LONGEST_MONTH, LONGEST_SPAN_WITH_TIMES = 31, 2 * 365
+"""Rows that are over a month apart rarely are days, unless their step is a usual one. Rows with
+times finer than a second rarely span over two years. Both limits are judgements, in days."""
 
 
 def _may_be_days(numbers: pl.Series) -> bool:
@@ -207,9 +243,9 @@ def _may_be_days(numbers: pl.Series) -> bool:
 
 def _must_be_days(numbers: pl.Series) -> bool:
     """Return whether the fractions are times of day in whole hours, minutes or seconds."""
-    if decimal_places(numbers) > 3:  # 0.125 is as usual for seconds as for days
-        minutes = len(numbers) > 1 and (_errors(numbers, MINUTE) < 0.5).all()
-        if minutes or (_errors(numbers, 1) < 1e-3).all():
+    if decimal_places(numbers) > DECIMALS_OF_SECONDS:  # 0.125 is as usual for seconds as for days
+        minutes = len(numbers) > 1 and (_errors(numbers, MINUTE) < HALF_SECOND).all()
+        if minutes or (_errors(numbers, 1) < MILLISECOND).all():
             return True
     return _resolution(numbers) is not None
 
@@ -224,25 +260,26 @@ def _must_be_seconds(numbers: pl.Series) -> bool:
     if low < YEAR_1990 or high >= YEAR_2050:
         return True
     if not _fits(numbers, 1):  # fractions of a second, in rows that are days apart or span years
-        return step > 1 or high - low > 2 * 365
-    return step > 31 and ((steps % MINUTE == 0).all() or 0 < decimal_places(numbers) <= 3)
+        return step > 1 or high - low > LONGEST_SPAN_WITH_TIMES
+    has_milliseconds = 0 < decimal_places(numbers) <= DECIMALS_OF_SECONDS
+    return step > LONGEST_MONTH and ((steps % MINUTE == 0).all() or has_milliseconds)
 
 
 def _days_as_seconds(numbers: pl.Series) -> pl.Series:
     """Return day numbers as seconds since 1970, corrected for their rounded decimals."""
     seconds = (numbers - YEAR_1970) * DAY
-    step = MINUTE if (_errors(numbers, MINUTE) < 0.5).all() else _resolution(numbers)
-    if step is None and _rounding(numbers) < 0.5 and _fits(numbers, 1):
+    step = MINUTE if (_errors(numbers, MINUTE) < HALF_SECOND).all() else _resolution(numbers)
+    if step is None and _rounding(numbers) < HALF_SECOND and _fits(numbers, 1):
         step = 1
-    return seconds.round(3) if step is None else (seconds / step).round() * step
+    return seconds.round(DECIMALS_OF_SECONDS) if step is None else (seconds / step).round() * step
 
 
 def _resolution(days: pl.Series) -> int | None:
     """Return the seconds of which the times are rounded multiples, unless that may be chance."""
-    times, rounding = (days % 1).round(10).unique(), _rounding(days)
+    times, rounding = (days % 1).round(DECIMALS_OF_FLOATS).unique(), _rounding(days)
     for step in (HOUR, 5 * MINUTE, MINUTE, 1):
         errors = _errors(times, step)
-        chance = min(2 * rounding / step, 1) ** int((errors > 1e-3).sum())
+        chance = min(2 * rounding / step, 1) ** int((errors > MILLISECOND).sum())
         if chance < CHANCE and (errors <= rounding).all():
             return step
     return None
@@ -254,7 +291,7 @@ def _fits(days: pl.Series, step: float) -> bool:
 
 def _rounding(days: pl.Series) -> float:
     """Return the largest error in seconds that rounding to the written decimals causes."""
-    return DAY / 2 / 10.0 ** decimal_places(days) + 1e-5
+    return DAY / 2 / 10.0 ** decimal_places(days) + FLOAT_ERROR
 
 
 def _errors(days: pl.Series, step: float) -> pl.Series:

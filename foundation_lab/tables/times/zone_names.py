@@ -38,6 +38,10 @@ AMBIGUOUS: Final = {
 RARER: Final = {"PST": "Asia/Manila", "CDT": "America/Havana", "BST": "Asia/Dhaka"}
 """Second meanings that are rare enough for a note instead of a refusal."""
 
+_RECENT_YEAR: Final = 2024
+"""A year in which all the abbreviations of `ZONES` were in use. It serves for dates at which a zone
+did not yet use one, or no longer does."""
+
 
 def named_offsets(table: Table, column: pl.Series, clock: pl.Series, names: pl.Series) -> pl.Series:
     """Return the offsets from UTC that abbreviations stand for; null in rows without one.
@@ -77,7 +81,8 @@ def named_offsets(table: Table, column: pl.Series, clock: pl.Series, names: pl.S
 
 def _offset(zone: str, name: str, day: date) -> timedelta | None:
     """Return the offset that an abbreviation has in a zone, or ``None`` if it is not used there."""
-    seasons = [date(year, month, 15) for year in (day.year, 2024) for month in (1, 7)]
+    # Summer time applies in the middle of either January or July, depending on the hemisphere.
+    seasons = [date(year, month, 15) for year in (day.year, _RECENT_YEAR) for month in (1, 7)]
     for each in (day, *seasons):
         noon = datetime.combine(each, time(12), ZoneInfo(zone))
         if name == _UNLISTED.get(zone, str(noon.tzname()).upper()):
