@@ -19,23 +19,26 @@ _MOST_OF_A_CHANGE: Final = 0.9
 """A curve has reached its plateau once it has made this share of its whole change. The value is a
 convention, as in the rise time of a signal."""
 
+_BASELINE: Final = 0
+"""The index of the setting with which the table compares all others."""
+
 
 class Trend:
     """The estimates of a metric, in the order of a parameter's values.
 
-    A setting is identified by its *place*, which is its index in `Results.runs`.
+    A setting is identified by its index in `Results.runs`.
     """
 
     def __init__(self, results: Results, column: Judged, parameter: Parameter) -> None:
         self._runs, self._metric, self._parameter = results.runs, column.metric, parameter
         self._estimates = {
-            place: row["estimate"]
-            for place, row in enumerate(column.rows)
+            index: row["estimate"]
+            for index, row in enumerate(column.rows)
             if row["estimate"] is not None
         }
         self._order = sorted(self._estimates, key=(parameter.numbers or []).__getitem__)
         self._unlike_baseline = [
-            place for place, each in enumerate(column.verdicts) if each not in {None, "same"}
+            index for index, each in enumerate(column.verdicts) if each not in {None, "same"}
         ]
 
     def text(self) -> str | None:
@@ -48,9 +51,9 @@ class Trend:
         first, *between, last = self._order
         extremes = {extreme(self._order, key=self._estimates.__getitem__) for extreme in (min, max)}
         turns = [
-            place
-            for place in between
-            if place in extremes and self._differ(first, place) and self._differ(place, last)
+            index
+            for index in between
+            if index in extremes and self._differ(first, index) and self._differ(index, last)
         ]
         if turns:
             legs = list(pairwise([first, *turns, last]))
@@ -59,13 +62,15 @@ class Trend:
         if self._differ(first, last):
             return self._leg(first, last) + self._plateau()
         if self._unlike_baseline:  # as in the table, which compares each setting with the first
-            farthest = max(self._unlike_baseline, key=lambda place: abs(self._change(0, place)))
-            return f"is {self._at(0)}, but {self._at(farthest)}"
+            farthest = max(
+                self._unlike_baseline, key=lambda index: abs(self._change(_BASELINE, index))
+            )
+            return f"is {self._at(_BASELINE)}, but {self._at(farthest)}"
         return None
 
     def _differ(self, one: int, other: int) -> bool:
         """Return whether two settings clearly differ; for the baseline, the table has decided."""
-        if 0 in {one, other}:
+        if _BASELINE in {one, other}:
             return max(one, other) in self._unlike_baseline
         pairs = self._runs[one].paired_with(self._runs[other])
         if len(pairs) == 1:
@@ -80,10 +85,10 @@ class Trend:
         first, last = self._order[0], self._order[-1]
         tolerance = (1 - _MOST_OF_A_CHANGE) * abs(self._change(first, last))
         reached = last
-        for place in reversed(self._order):
-            if not abs(self._change(place, last)) <= tolerance:
+        for index in reversed(self._order):
+            if not abs(self._change(index, last)) <= tolerance:
                 break
-            reached = place
+            reached = index
         numbers = self._parameter.numbers or []
         middle = (numbers[first] + numbers[last]) / 2
         if reached == first or numbers[reached] > middle:
@@ -100,5 +105,5 @@ class Trend:
     def _change(self, start: int, end: int) -> float:
         return float(self._estimates[end] - self._estimates[start])
 
-    def _at(self, place: int) -> str:
-        return f"{self._metric.text(self._estimates[place])} at {self._parameter.label(place)}"
+    def _at(self, index: int) -> str:
+        return f"{self._metric.text(self._estimates[index])} at {self._parameter.label(index)}"

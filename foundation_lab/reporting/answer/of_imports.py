@@ -1,4 +1,4 @@
-"""The answer on imported telemetry, which rests on a search for incidents.
+"""The sentences that open a report on imported telemetry; they come from a search for incidents.
 
 Naming the wrong service sends the reader to search in the wrong place, so the answer names a
 service only on strong evidence.
@@ -38,7 +38,7 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
     """Return what went wrong, when, and which service is probably the cause."""
     found, other = evidence.found, other_trouble(evidence, summary)
     if found.start is not None:
-        further = [*_beside_the_change(evidence), *other]
+        further = [*_trouble_at_other_times(evidence), *other]
         also = f" Also: {'; '.join(further)}." if further else ""
         return Answer(_change(evidence) + also, is_trouble=True)
     slowdowns = rise(evidence)
@@ -67,7 +67,7 @@ def answer(evidence: Evidence, summary: Summary) -> Answer:
 
 
 def reasons(evidence: Evidence) -> list[Line]:
-    """Return what the search found beside the answer."""
+    """Return the details that follow the answer: evidence, errors and slow requests."""
     lines = [*_causes(evidence), *clues(evidence.found)]
     if evidence.examples:
         lines += _errors_and_recovery(evidence)
@@ -132,7 +132,7 @@ def _is_only_a_rise(evidence: Evidence) -> bool:
     return is_of_requests and found.start not in evidence.periods["start"]
 
 
-def _beside_the_change(evidence: Evidence) -> list[str]:
+def _trouble_at_other_times(evidence: Evidence) -> list[str]:
     """Return what was wrong with requests outside the worst period."""
     found = evidence.found
     has_passed = (found.start, found.end) in evidence.passing_periods if evidence.drift else False
@@ -205,7 +205,7 @@ def _errors_and_recovery(evidence: Evidence) -> list[Line]:
 
 
 def _slow_in_period(evidence: Evidence) -> list[Line]:
-    """Describe a request within the change, if the slowest one lies outside it."""
+    """Describe a slow request of the worst period, if the slowest of all lies outside it."""
     found = evidence.found
     if found.start is None or found.end is None:
         return []

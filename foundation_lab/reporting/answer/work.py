@@ -32,18 +32,18 @@ _LEAST_FAILURE_RATIO: Final = 5
 most failures even if all routes fail alike. The value is a convention."""
 
 _FEWEST_FAILURES: Final = 10
-"""Fewer failures than this can fall on one route by chance."""
+"""With fewer failures, one route can have most of them by chance. The value is a convention."""
 
 FAILED: Final = pl.col("outcome").ne_missing("ok")
 
 
 def has_failures(rows: pl.DataFrame) -> bool:
-    """Return whether more of some ended work failed than is usual."""
+    """Return whether more than the usual share of these rows of finished work failed."""
     return rows.filter(FAILED).height > USUAL_FAILURES * len(rows)
 
 
 def overall(evidence: Evidence, kind: Kind, rows: pl.DataFrame) -> str:
-    """Return a clause on some ended work: its failures if it has many, or else its latencies."""
+    """Return a clause on finished work: its failures if it has many, or else its latencies."""
     failed, total = rows.filter(FAILED), kind.counted(len(rows))
     share = len(failed) / len(rows)
     if not has_failures(rows):
@@ -69,7 +69,7 @@ def latencies(rows: pl.DataFrame) -> str:
 
 
 def errors(evidence: Evidence, rows: pl.DataFrame) -> list[Line]:
-    """Return the most frequent errors of some work, with their counts."""
+    """Return the most frequent errors in these rows, with their counts."""
     named = rows.filter(FAILED)["error"].drop_nulls()  # a 404 that counts as ok keeps its status
     if named.is_empty():
         return []

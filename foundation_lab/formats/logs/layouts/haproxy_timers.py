@@ -52,7 +52,7 @@ class Correction(NamedTuple):
     """How to read a format without the idle time.
 
     Attributes:
-        variables: Those of the format, with corrected roles and remarks.
+        variables: The variables of the format, with corrected roles and remarks.
         columns: The columns to compute, by their headings.
         inputs: The fields from which they are computed.
     """
@@ -63,14 +63,16 @@ class Correction(NamedTuple):
 
 
 def without_idle_time(variables: list[Variable]) -> Correction:
-    """Return the correction for a format; that of another server stays as it is."""
+    """Return the correction for a format. Formats of other servers need none."""
     timers = {each.timer: each for each in variables if each.timer and each.name}
     terms = next((each for each in _IDLE_TIMES if each.keys() <= timers.keys()), {})
     has_requests = any(each.role in {"outcome", "operation"} for each in variables)
     if not (terms or has_requests) and _OF_HTTP.isdisjoint(timers):
         return Correction(variables, {})
-    # In whole seconds, the request's own date is less exact than one that is computed.
-    has_own_date = "tr" in timers and (timers["tr"].rank < 0 or not terms or "t" not in timers)
+    # %tr has milliseconds, and the better rank. %trg and %trl have whole seconds, so they are read
+    # only if the start cannot be computed from %t and the timers.
+    is_computable = bool(terms) and "t" in timers
+    has_own_date = "tr" in timers and (timers["tr"].rank < 0 or not is_computable)
     unused_date = "t" if has_own_date else "tr"
     variables = [
         each._replace(role="") if each.timer == unused_date else each for each in variables

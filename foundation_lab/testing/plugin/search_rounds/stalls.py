@@ -1,4 +1,4 @@
-"""Notice that a fork waits for a thread that it lacks, and find the place at which it waits.
+"""Notice that a forked process waits for a thread of its parent, and find the line that waits.
 
 A fork has only the thread that made it. Libraries such as polars, Arrow and OpenMP hand their work
 to the threads that they started earlier, and then wait for ever. Only Linux shows this from
@@ -25,7 +25,7 @@ _PROCESSES: Final = Path("/proc")
 _PACKAGE: Final = Path(__file__).parents[3]
 
 _CPU_TIMES: Final = slice(11, 13)
-"""The places of ``utime`` and ``stime`` in the result of `_status`."""
+"""The positions of ``utime`` and ``stime`` in the result of `_status`."""
 
 
 class Stall:
