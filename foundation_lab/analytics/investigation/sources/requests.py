@@ -15,6 +15,7 @@ from foundation_lab.analytics.changes.comparison import what_changed
 from foundation_lab.analytics.changes.private import without_values
 from foundation_lab.analytics.changes.result import Change
 from foundation_lab.analytics.changes.search import LEAST_RATIO
+from foundation_lab.analytics.investigation.chance import least_score
 from foundation_lab.analytics.investigation.clues import HINT, USUAL, Clue, below
 from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.recording.recording import Recording
@@ -28,9 +29,6 @@ _RISE: Final = 1.5
 
 _ABOVE_BURSTS: Final = 1.2
 """By which factor it must exceed that of every earlier part, since traffic comes in bursts."""
-
-_LEAST_SCORE: Final = 5.0
-"""By how many standard deviations of Poisson arrivals it must exceed the usual one."""
 
 _CLIENT_COLUMNS: Final = {"service", "client", "kind"}
 """Slices by these columns alone say no more than the ranking of the services."""
@@ -52,6 +50,8 @@ def find_rise_of_traffic(starts: pl.Series, period: Period, weight: float) -> Cl
     """Return a clue if requests arrived faster at the start of a period than just before it.
 
     The beginning of the period counts, because a queue stays long after the traffic has fallen.
+    A queue that grows by chance begins with a burst, too. So the rise must exceed the largest
+    burst that chance would bring at any of the requests.
 
     Args:
         starts: When the requests began, in seconds.
@@ -69,11 +69,16 @@ def find_rise_of_traffic(starts: pl.Series, period: Period, weight: float) -> Cl
     if not usual:
         return None
     seconds = np.arange(1, _PARTS + 1) * length / _PARTS
-    rates = during.cumsum() / seconds
-    scores = (rates - usual) / np.sqrt(usual / earlier + usual / seconds)
-    rate, highest = rates[scores.argmax()], before.max() / earlier * _PARTS
-    if scores.max() < _LEAST_SCORE or rate < max(_RISE * usual, _ABOVE_BURSTS * highest):
+    # In a log of whole seconds, requests form a clump each second, and a part may have one more.
+    clumping = abs(np.exp(2j * np.pi * times).mean())  # from 0 for exact times to 1
+    least = during.cumsum() / (seconds + clumping)
+    # The square root of a Poisson count is nearly normal even if it is small, with variance 1/4.
+    scores = 2 * (np.sqrt(least) - math.sqrt(usual)) / np.sqrt(1 / earlier + 1 / seconds)
+    best, highest = scores.argmax(), before.max() / earlier * _PARTS
+    is_large = least[best] >= max(_RISE * usual, _ABOVE_BURSTS * highest)
+    if scores[best] < least_score(len(times)) or not is_large:
         return None
+    rate = during.cumsum()[best] / seconds[best]
     old, new = (f"{float(f'{weight * each:.3g}'):,g}/s" for each in (usual, rate))
     strength = USUAL + math.log2(rate / usual)
     return Clue(None, "traces", strength, f"requests rose from {old} to {new}")
