@@ -11,27 +11,25 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
 from statistics import median
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import polars as pl
 
 from foundation_lab.analytics.investigation.chance import (
+    QUEUEING,
     STANDARD_ERRORS,
+    certain_increase,
     least_score,
+    rank_autocorrelation,
     score_of_means,
     score_of_shares,
 )
-from foundation_lab.analytics.investigation.load import NOTICEABLE, Load
+from foundation_lab.analytics.investigation.load import IS_DURING, NOTICEABLE, Load
 from foundation_lab.analytics.investigation.period import FAILURE
 from foundation_lab.analytics.investigation.result import NO_SLOWER_ON_AVERAGE, SERVICES
-from foundation_lab.analytics.investigation.shapes import (
-    certain_increase,
-    list_steps,
-    shape_changes,
-)
-from foundation_lab.analytics.investigation.traces import IS_WAIT, annotate_calls
+from foundation_lab.analytics.investigation.shapes import list_steps, shape_changes
+from foundation_lab.analytics.investigation.traces import IS_ENTRY, IS_WAIT, annotate_calls
 from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.recording.traces.agents import MODEL
 from foundation_lab.recording.traces.placed import IS_SPAN, place_frame
@@ -39,14 +37,17 @@ from foundation_lab.recording.traces.placed import IS_SPAN, place_frame
 FEWEST_REQUESTS: Final = 3
 """The number of requests that must reach a service in each period for it to be judged."""
 
+_LEAST_COST: Final = math.log(1.15)
+"""A service that adds less than 15 % is no suspect; healthy systems drift by as much."""
+
+_LEAD: Final = 2
+"""By which factor the cost of a service must exceed that of the next to be the clear cause."""
+
 _NEGLIGIBLE: Final = 0.01
 """The share of a request's duration below which times are regarded as equal."""
 
 _FAR_MORE: Final = 2
 """By which factor a caller's added time must exceed that of its callee to need signs of a queue."""
-
-_QUEUED: Final = 0.5
-"""The correlation of successive times from which they are taken for waits in one queue."""
 
 _NEARLY_ALL: Final = 0.8
 """The share of the added transit time that must precede the server's span for an accept queue."""
@@ -54,9 +55,43 @@ _NEARLY_ALL: Final = 0.8
 _MINOR_REASON: Final = 0.1
 """A second reason with less than this share of the first one's cost would only distract from it."""
 
-_IS_DURING: Final = pl.col("is_during")
 _TIMES: Final = ("self_time", "backlog", "checkout", "outbound", "closing")
-_JUDGEMENT: Final = {"cost": float, "ambiguous": float, "is_certain": bool, "has_queue": bool}
+_WAITS: Final = ("transit", "backlog", "checkout")
+
+
+class Ranking(NamedTuple):
+    """`Investigation.services` as the calls of a period show them, with further columns.
+
+    - `cost`: the cost of a service, and of the callers that it explains
+    - `ambiguous`: the part of `cost` that can have other causes, such as a change of shape
+    - `is_certain`: whether the times or errors behind it are beyond chance among so many services
+    - `has_queue`: whether the service, or one that it slowed, shows a queue
+    - `is_worse_itself`: whether its own times or errors are beyond chance without any queue
+    """
+
+    services: pl.DataFrame
+
+    @property
+    def service(self) -> str | None:
+        """The service with the highest cost, if any has one."""
+        return self.services["service"][0] if self.services["cost"].sum() else None
+
+    @property
+    def is_large(self) -> bool:
+        """Whether the cost of `service` is more than healthy systems have."""
+        return bool((self.services["cost"] > _LEAST_COST).any())
+
+    @property
+    def is_certain(self) -> bool:
+        """Whether the times or errors of `service` are beyond chance."""
+        return bool(self.services["is_certain"].head(1).any())
+
+    @property
+    def is_clear(self) -> bool:
+        """Whether one service stands out without evidence that can have other causes."""
+        first, second, *_ = *self.services["cost"], 0.0, 0.0
+        measured = first - self.services["ambiguous"].head(1).sum()
+        return bool(measured > max(_LEAD * second, _LEAST_COST)) and self.is_certain
 
 
 def service_blame(calls: pl.DataFrame, during: pl.Expr, before: pl.Expr) -> pl.DataFrame:
@@ -68,36 +103,36 @@ def service_blame(calls: pl.DataFrame, during: pl.Expr, before: pl.Expr) -> pl.D
         before: Which calls it is compared with.
     """
     rows = annotate_calls(place_frame(calls))
-    sides = (
+    during, before = (
         pl.col("row").is_in(calls.select(each.arg_true()).to_series().implode())
         for each in (during, before)
     )
-    return rank_services(rows, list_steps(rows).with_columns(row="visit"), *sides).select(*SERVICES)
+    steps = list_steps(rows).with_columns(row="visit")
+    return rank_services(rows, steps, during, before, clients=set()).services.select(*SERVICES)
 
 
 def rank_services(
-    calls: pl.DataFrame, steps: pl.DataFrame, during: pl.Expr, before: pl.Expr
-) -> pl.DataFrame:
-    """Return `Investigation.services` with the `cost` of each, and its `ambiguous` part.
-
-    `is_certain` says whether the times or errors behind a cost are beyond chance, given the number
-    of services. `has_queue` says whether the service, or one that it slowed, shows a queue.
-    `is_worse_itself` says whether its own times or errors are beyond chance without any queue.
+    calls: pl.DataFrame, steps: pl.DataFrame, during: pl.Expr, before: pl.Expr, clients: set[str]
+) -> Ranking:
+    """Return the services, the most probable cause first.
 
     Args:
         calls: The result of `annotate_calls`.
         steps: The result of `list_steps`.
         during: Which calls belong to the period to explain.
         before: Which calls it is compared with.
+        clients: These get no blame; if one of them has the highest cost, no cause is certain.
     """
     calls = calls.filter(during | before).with_columns(is_during=during)
     own_time = (pl.col("self_time") - pl.col("backlog")).mean()
     table = _sides(calls, ["service"], own_time, pl.mean("failed").alias("errors"))
     figures = _figures(calls)
-    suspects = defaultdict(_Suspect, {row["service"]: _suspect(row) for row in figures.to_dicts()})
-    inner = find_inner_services(calls)
+    suspects = {row["service"]: _Suspect(row, len(figures)) for row in figures.to_dicts()}
+    reasons = defaultdict(list, {name: each.reasons for name, each in suspects.items()})
+    ambiguous = defaultdict(float, {name: each.unanswered for name, each in suspects.items()})
     costs: dict[str, float] = defaultdict(float, dict.fromkeys(table["service"], 0.0))
     certain, queued = set(), set()
+    inner = find_inner_services(calls)
     load = Load(calls, inner)
     origins = {service: _origin(service, suspects, inner) for service in suspects}
     behind = {
@@ -106,100 +141,92 @@ def rank_services(
     for service, first in origins.items():
         suspect, (origin, _) = suspects[service], behind[first]
         costs[origin] += suspect.cost
-        if suspect.cost and suspect.score > least_score(len(figures)):
+        if suspect.cost and suspect.is_certain:
             certain.add(origin)
         if suspect.slower and suspect.has_queue and origin == first:
             queued.add(origin)
     explained = {origin: reason for origin, reason in sorted(behind.values()) if reason}
-    for origin, reason in explained.items():
-        suspects[origin].reasons = [(costs[origin], reason)]
+    reasons.update({origin: [(costs[origin], reason)] for origin, reason in explained.items()})
     for cache, factor, reason in load.find_lost_hits():
         costs[cache] += math.log(factor)
         if cache not in explained:
-            suspects[cache].reasons.append((math.log(factor), reason))
-    ambiguous = defaultdict(float, {name: each.unanswered for name, each in suspects.items()})
-    # The pauses between the attempts of a retry are self time of the client, but not its fault.
-    clients = set(calls.filter(kind="client")["service"].unique())
-    for client in clients.intersection(calls.filter(kind="retry")["caller"].unique()):
-        ambiguous[client] = suspects[client].cost
+            reasons[cache].append((math.log(factor), reason))
     for service, cost, reason in shape_changes(steps, during, before, inner):
         costs[service] += cost
         ambiguous[service] += cost
-        suspects[service].reasons.append((cost, reason))
-    worse = [name for name, each in suspects.items() if each.is_worse(len(figures))]
-    total = math.fsum(costs.values()) or 1.0
-    found = pl.DataFrame(
-        [
-            (name, suspects[name].reason, cost, ambiguous[name], name in certain, name in queued)
-            for name, cost in costs.items()
-        ],
-        schema={"service": str, "reason": str, **_JUDGEMENT},
-        orient="row",
+        reasons[service].append((cost, reason))
+    if max(costs, key=costs.__getitem__, default=None) in clients:
+        certain.clear()
+    for client in clients & costs.keys():
+        costs[client], reasons[client] = 0.0, []
+
+    worse = {name for name, each in suspects.items() if each.is_certain and not each.only_waited}
+    flags = {"is_certain": certain, "has_queue": queued, "is_worse_itself": worse}
+    rows = [(name, _join(reasons[name]), cost, ambiguous[name]) for name, cost in costs.items()]
+    schema = {"service": str, "reason": str, "cost": float, "ambiguous": float}
+    per_request = figures.select(
+        "service", time_per_request_before="self_time_before", time_per_request="self_time"
     )
-    return (
-        found.join(table, on="service", how="left")
-        .join(
-            figures.select(
-                "service", time_per_request_before="self_time_before", time_per_request="self_time"
-            ),
-            on="service",
-            how="left",
-        )
-        .with_columns(blame=pl.col("cost") / total)
-        .select(*SERVICES, *_JUDGEMENT, is_worse_itself=pl.col("service").is_in(worse))
+    return Ranking(
+        pl.DataFrame(rows, schema, orient="row")
+        .with_columns(pl.col("service").is_in(names).alias(flag) for flag, names in flags.items())
+        .join(table, on="service", how="left")
+        .join(per_request, on="service", how="left")
+        .with_columns(blame=pl.col("cost") / (math.fsum(costs.values()) or 1.0))
         .sort("blame", "self_time", "service", descending=[True, True, False], nulls_last=True)
     )
 
 
-@dataclass(slots=True)
 class _Suspect:
-    """How a service changed.
+    """How a service changed, given its row of `_figures` and the number of all services.
 
     Attributes:
         cost: The cost of its time and errors.
-        score: How far its time or its errors are beyond chance; see `chance`.
+        is_certain: Whether its time or its errors are beyond chance.
         slower: The logarithm of the factor by which its time grew.
         failing: The cost of its errors.
         unanswered: The part of `cost` for calls that reached no service.
-        added: The seconds that it added to each request that reached it.
-        added_closing: The part of `added` after its last call, which is not a wait for a worker.
-        added_checkout: The part of `added` in which it waited for its pool of connections.
-        added_waiting: That part, and those in transit and in a backlog of messages.
-        added_work: The part of `added` that is known to be work of its own.
         has_queue: Whether successive requests were slowed alike, as in a queue.
-        usual: The usual duration of its calls, with the calls that they make.
-        busy: The mean number of calls in it during the period.
-        works: Whether its self time can be work; that of a pool or a bulkhead is only waiting.
         reasons: Each change in words, with its cost.
     """
 
-    cost: float = 0.0
-    score: float = 0.0
-    slower: float = 0.0
-    failing: float = 0.0
-    unanswered: float = 0.0
-    added: float = 0.0
-    added_closing: float = 0.0
-    added_checkout: float = 0.0
-    added_waiting: float = 0.0
-    added_work: float = 0.0
-    has_queue: bool = False
-    usual: float = 0.0
-    busy: float = 0.0
-    works: bool = True
-    reasons: list[tuple[float, str]] = field(default_factory=list)
+    def __init__(self, row: dict[str, Any], services: int) -> None:
+        self._row = row
+        self._is_timed = min(row["timed"], row["timed_before"]) >= FEWEST_REQUESTS
+        of_time, score = self._weigh_time() if self._is_timed else (0.0, 0.0)
+        count, before, errors = row["len"], row["len_before"], row["failed"]
+        counts = errors * count, count, row["failed_before"] * before, before
+        of_errors = FAILURE * certain_increase(*counts)
+        self.cost = of_time + of_errors
+        self.is_certain = max(score, score_of_shares(*counts)) > least_score(services)
+        self.slower = self.added("factor") if of_time else 0.0
+        self.failing = FAILURE * (errors - row["failed_before"]) if of_errors else 0.0
+        self.unanswered = self.cost * row["unanswered"] / errors if of_errors else 0.0
+        self.has_queue = self._is_timed and row["autocorrelation"] > QUEUEING
+        self.reasons = [(of_errors, self._describe_errors())]
+        if of_time:
+            self.reasons.append((of_time, self._describe_time()))
+
+    def added(self, *names: str) -> float:
+        """Return by how much some figures of its time grew together; 0 if too few have a time."""
+        row = self._row
+        return sum(row[each] - row[f"{each}_before"] for each in names) if self._is_timed else 0.0
 
     @property
-    def reason(self) -> str | None:
-        """The one or two main changes in words."""
-        main = sorted(self.reasons, reverse=True)[:2]
-        texts = [text for cost, text in main if cost > _MINOR_REASON * main[0][0]]
-        return ", and ".join(texts) or None
+    def added_work(self) -> float:
+        """The added seconds per request that are known to be work of its own.
 
-    def is_worse(self, services: int) -> bool:
-        """Return whether it changed beyond chance, other than by waits."""
-        waits = self.has_queue or self.added_waiting > max(self.added / 2, 0)
-        return self.score > least_score(services) and not waits
+        This keeps the blame for a queue with a service that filled it itself, as in two of 47 real
+        faults with traces.
+        """
+        waiting = self.added(*_WAITS)
+        working = self.added("self_time") - waiting
+        return working if waiting > working else self.added("closing")
+
+    @property
+    def only_waited(self) -> bool:
+        """Whether most of its added time was spent in a queue or in transit."""
+        return self.has_queue or self.added(*_WAITS) > max(self.added("self_time") / 2, 0)
 
     def explains(self, caller: _Suspect) -> bool:
         """Return whether this service can be the reason why one that calls it is worse.
@@ -209,32 +236,91 @@ class _Suspect:
         that added far more time than its callee must also show that it has such a queue. A pool
         was filled by whichever of the two added more to the time for which a connection is held.
         """
-        if self.slower and caller.added_checkout > caller.added / 2 > 0 and not self.failing:
-            return self.added > caller.added - caller.added_checkout
+        own, of_caller = self.added("self_time"), caller.added("self_time")
+        if self.slower and caller.added("checkout") > of_caller / 2 > 0 and not self.failing:
+            return own > of_caller - caller.added("checkout")
         least = math.log1p(NOTICEABLE)
         if self.slower + self.failing <= least:
             return False
-        if self.failing > least or not caller.works:
+        if self.failing > least or caller._row["is_gate"]:
             return True
-        is_waiting = caller.has_queue and caller.added_closing < self.added
-        if caller.added > _FAR_MORE * self.added and not (is_waiting or caller.failing):
+        is_waiting = caller.has_queue and caller.added("closing") < own
+        if of_caller > _FAR_MORE * own and not (is_waiting or caller.failing):
             return False
-        is_occupied = self.busy > 1 / 2 or self.added > caller.added
-        return is_occupied and self.added > NOTICEABLE * caller.usual
+        usual = (caller._row["usual"] or 0.0) if caller._is_timed else 0.0
+        is_occupied = self._row["concurrency"] > 1 / 2 or own > of_caller
+        return bool(is_occupied and own > NOTICEABLE * usual)
+
+    def _weigh_time(self) -> tuple[float, float]:
+        """Return the cost of its time, and how far that is beyond chance.
+
+        The cost is the geometric mean of two logarithms: the factor by which the service slowed the
+        requests that reached it, and the factor by which its own time grew. The first alone would
+        blame the largest service for any drift, the second a service too fast to matter.
+        """
+        row, count, before = self._row, self._row["timed"], self._row["timed_before"]
+        cost, errors = 1.0, {}
+        for name in ("factor", "impact"):
+            pooled = count * row[f"{name}_variance"] + before * row[f"{name}_variance_before"]
+            errors[name] = math.sqrt(pooled / (count * before))
+            cost *= max(self.added(name) - STANDARD_ERRORS * errors[name], 0)
+        score = score_of_means(self.added("factor"), errors["factor"], count + before)
+        return math.sqrt(cost), score
+
+    def _describe_errors(self) -> str:
+        row = self._row
+        now, usual = row["failed_share"] or 0.0, row["failed_share_before"] or 0.0
+        whole = "its calls" if row["is_model"] else "its requests"
+        if now <= usual:  # it is called more often
+            now, usual, whole = row["failed"], row["failed_before"], "the requests that reached it"
+        return f"it failed in {share_text(now)} of {whole} instead of {share_text(usual)}"
+
+    def _describe_time(self) -> str:
+        """Return in words where most of its added time was spent."""
+        row = self._row
+
+        def figures(name: str, unit: str = "") -> str:
+            now, usual = (duration_text(row[each]) for each in (name, f"{name}_before"))
+            return f"{now} {unit}instead of {usual}"
+
+        half = max(self.added("self_time") / 2, 0)
+        if self.added("backlog") > half:
+            return f"it fell behind, so its messages waited {figures('backlog')}"
+        if self.added("checkout") > half:
+            return f"a request waited {figures('checkout', 'for a pooled connection ')}"
+        if self.added("transit") <= half:
+            is_sum = row["is_model"] and row["calls"] > row["len"]
+            subject = "its calls together" if is_sum else "it"
+            took = figures("self_time", "per request ")
+            return f"{subject} took {took}" if half else NO_SLOWER_ON_AVERAGE
+        if self.has_queue and self.added("outbound") > _NEARLY_ALL * self.added("transit"):
+            wait = duration_text(self.added("outbound"))
+            return f"requests waited {wait} longer before it began them, as in a full accept queue"
+        return f"a request spent {figures('transit')} in transit between it and its callers"
+
+
+def _join(reasons: list[tuple[float, str]]) -> str | None:
+    """Return the one or two reasons with the highest costs."""
+    main = sorted(reasons, reverse=True)[:2]
+    return ", and ".join(text for cost, text in main if cost > _MINOR_REASON * main[0][0]) or None
 
 
 def _sides(rows: pl.DataFrame, keys: list[str], *figures: pl.Expr) -> pl.DataFrame:
     """Return figures by group during the period, and with the suffix `_before` outside it."""
     both = rows.group_by(*keys, "is_during").agg(figures).sort(keys)
-    return both.filter(_IS_DURING).join(
-        both.filter(~_IS_DURING), on=keys, how="left", suffix="_before", maintain_order="left"
+    return both.filter(IS_DURING).join(
+        both.filter(~IS_DURING), on=keys, how="left", suffix="_before", maintain_order="left"
     )
 
 
 def _figures(calls: pl.DataFrame) -> pl.DataFrame:
-    """Return time and errors per request of the services that enough requests reached."""
+    """Return time and errors per request of the services that enough requests reached.
+
+    `usual` is the usual duration of a service's calls, with the calls that they make, and
+    `concurrency` their mean number in it. `is_gate` says that it only makes calls wait, as a pool.
+    """
     own = pl.col("self_time")
-    is_usual = ~_IS_DURING & own.is_not_null()
+    is_usual = ~IS_DURING & own.is_not_null()
     usual = pl.col("request_duration").filter(is_usual).median().over("service").clip(1e-9)
     least, expected = _NEGLIGIBLE * usual, pl.col("expected")
     rest = (usual - expected).clip(least)
@@ -242,6 +328,7 @@ def _figures(calls: pl.DataFrame) -> pl.DataFrame:
         factor=((own + least) / (expected + least)).log(),
         impact=((own + rest) / (expected + rest)).log(),
     )
+    is_slowed = ~pl.col("failed") & (pl.col("factor") > pl.mean("factor") / 2)
     times = _sides(
         rows,
         ["service"],
@@ -249,16 +336,15 @@ def _figures(calls: pl.DataFrame) -> pl.DataFrame:
         pl.mean(*_TIMES, "transit", "factor", "impact", "failed", "unanswered"),
         pl.col("factor", "impact").var().name.suffix("_variance"),
         pl.count("factor").alias("timed"),
-        _persistence(),
+        rank_autocorrelation(pl.col("factor").filter(is_slowed), pl.col("start").filter(is_slowed)),
     ).filter(pl.col("len") >= FEWEST_REQUESTS, pl.col("len_before") >= FEWEST_REQUESTS)
-    is_entry = pl.col("row") == pl.col("visit")
     services = calls.group_by("service").agg(
-        works=IS_SPAN.any(), usual=pl.col("duration").filter(is_entry, ~_IS_DURING).mean()
+        is_gate=~IS_SPAN.any(), usual=pl.col("duration").filter(IS_ENTRY, ~IS_DURING).mean()
     )
-    length = calls.filter(_IS_DURING).select(pl.max("time") - pl.min("time")).item() or math.inf
+    length = calls.filter(IS_DURING).select(pl.max("time") - pl.min("time")).item() or math.inf
     both = times.join(services, on="service", maintain_order="left")
     both = both.join(_failed_calls(calls), on="service", how="left", maintain_order="left")
-    return both.with_columns(busy=pl.col("self_time") * pl.col("len") / length)
+    return both.with_columns(concurrency=pl.col("self_time") * pl.col("len") / length)
 
 
 def _failed_calls(calls: pl.DataFrame) -> pl.DataFrame:
@@ -266,10 +352,10 @@ def _failed_calls(calls: pl.DataFrame) -> pl.DataFrame:
 
     Each attempt to call a model counts, as in `model_usage`.
     """
-    failed, is_entry = pl.col("failed"), pl.col("row") == pl.col("visit")
+    failed = pl.col("failed")
     callee = pl.when(failed).then("callee")  # a call that failed on its way to the service
-    is_model = (is_entry & (pl.col("kind") == MODEL)).any()
-    is_answered = (is_entry & (pl.col("outcome") == "ok")).any()
+    is_model = (IS_ENTRY & (pl.col("kind") == MODEL)).any()
+    is_answered = (IS_ENTRY & (pl.col("outcome") == "ok")).any()
     visits = calls.group_by(
         "is_during",
         called=pl.coalesce(callee, "service"),
@@ -288,111 +374,9 @@ def _failed_calls(calls: pl.DataFrame) -> pl.DataFrame:
     )
 
 
-def _persistence() -> pl.Expr:
-    """Return the correlation of the times of successive requests, among those that were slowed."""
-    factor = pl.col("factor")
-    is_slowed = ~pl.col("failed") & (factor > factor.mean() / 2)
-    ranks = factor.filter(is_slowed).sort_by(pl.col("start").filter(is_slowed)).rank()
-    # For ranks, the mean squared step is twice the variance times one minus the correlation.
-    correlation = 1 - (ranks.diff() ** 2).mean() / (2 * ranks.var())
-    return correlation.fill_nan(0).fill_null(0).alias("persistence")
-
-
-def _suspect(row: dict[str, Any]) -> _Suspect:
-    """Return the changes of a service, given its row of `_figures`."""
-    count, before = row["len"], row["len_before"]
-    errors, errors_before = row["failed"], row["failed_before"]
-    counts = errors * count, count, errors_before * before, before
-    failing = FAILURE * certain_increase(*counts)
-    is_timed = min(row["timed"], row["timed_before"]) >= FEWEST_REQUESTS
-    timed = _by_time(row) if is_timed else _Suspect()
-    cost = timed.cost + failing
-    return replace(
-        timed,
-        cost=cost,
-        score=max(timed.score, score_of_shares(*counts)),
-        failing=FAILURE * (errors - errors_before) if failing else 0.0,
-        unanswered=cost * row["unanswered"] / errors if failing else 0.0,
-        works=row["works"],
-        reasons=[*timed.reasons, (failing, _failure_text(row))],
-    )
-
-
-def _failure_text(row: dict[str, Any]) -> str:
-    """Return in words how often a service failed."""
-    now, usual = row["failed_share"] or 0.0, row["failed_share_before"] or 0.0
-    whole = "its calls" if row["is_model"] else "its requests"
-    if now <= usual:  # it is called more often
-        now, usual, whole = row["failed"], row["failed_before"], "the requests that reached it"
-    return f"it failed in {share_text(now)} of {whole} instead of {share_text(usual)}"
-
-
-def _by_time(row: dict[str, Any]) -> _Suspect:
-    """Return the changes of the time of a service, without those of its errors.
-
-    The cost of time is the geometric mean of two logarithms: the factor by which the service slowed
-    the requests that reached it, and the factor by which its own time grew. The first alone would
-    blame the largest service for any drift, the second a service too fast to matter.
-    """
-    count, before = row["timed"], row["timed_before"]
-
-    def error(name: str) -> float:
-        pooled = count * row[f"{name}_variance"] + before * row[f"{name}_variance_before"]
-        return math.sqrt(pooled / (count * before))
-
-    factor, impact = (
-        max(_added(row, name) - STANDARD_ERRORS * error(name), 0) for name in ("factor", "impact")
-    )
-    cost = math.sqrt(factor * impact)
-    waiting = sum(_added(row, name) for name in ("transit", "backlog", "checkout"))
-    working = _added(row, "self_time") - waiting
-    return _Suspect(
-        cost=cost,
-        score=score_of_means(_added(row, "factor"), error("factor"), count + before),
-        slower=_added(row, "factor") if cost else 0.0,
-        added=_added(row, "self_time"),
-        added_closing=_added(row, "closing"),
-        added_checkout=_added(row, "checkout"),
-        added_waiting=waiting,
-        added_work=working if waiting > working else _added(row, "closing"),
-        has_queue=row["persistence"] > _QUEUED,
-        usual=row["usual"] or 0.0,
-        busy=row["busy"],
-        reasons=[(cost, _time_text(row))],
-    )
-
-
-def _added(row: dict[str, Any], name: str) -> float:
-    """Return by how much a figure grew."""
-    return float(row[name] - row[f"{name}_before"])
-
-
-def _time_text(row: dict[str, Any]) -> str:
-    """Return in words where most of the added time of a service was spent."""
-
-    def figures(name: str, unit: str = "per request ") -> str:
-        now, usual = (duration_text(row[each]) for each in (name, f"{name}_before"))
-        return f"{now} {unit}instead of {usual}"
-
-    half = _added(row, "self_time") / 2
-    if _added(row, "backlog") > max(half, 0):
-        return f"it fell behind, so its messages waited {figures('backlog', unit='')}"
-    if _added(row, "checkout") > max(half, 0):
-        return f"a request waited {figures('checkout', 'for a pooled connection ')}"
-    if _added(row, "transit") <= max(half, 0):
-        is_sum = row["is_model"] and row["calls"] > row["len"]
-        subject = "its calls together" if is_sum else "it"
-        return f"{subject} took {figures('self_time')}" if half > 0 else NO_SLOWER_ON_AVERAGE
-    is_outbound = _added(row, "outbound") > _NEARLY_ALL * _added(row, "transit")
-    if is_outbound and row["persistence"] > _QUEUED:
-        wait = duration_text(_added(row, "outbound"))
-        return f"requests waited {wait} longer before it began them, as in a full accept queue"
-    return f"a request spent {figures('transit', unit='')} in transit between it and its callers"
-
-
 def _with_expected(calls: pl.DataFrame) -> pl.DataFrame:
     """Add the usual self time of such a call, so that a new mix of operations is not a slowdown."""
-    usual = pl.when(~_IS_DURING).then("self_time")
+    usual = pl.when(~IS_DURING).then("self_time")
     keys = ["service", "callee", "operation"]
     is_known = usual.count().over(keys) >= FEWEST_REQUESTS
     similar = pl.when(is_known).then(usual.median().over(keys))
@@ -434,7 +418,8 @@ def _transit_owners(calls: pl.DataFrame) -> pl.DataFrame:
     """Return the pairs of `service` and `callee` whose transit time has the caller as `owner`.
 
     Transit time belongs to the callee, unless the caller's other connections are slower, too, and
-    more so than the other connections of the callee.
+    more so than the other connections of the callee. Without this rule, two of 47 real faults with
+    traces were not named first.
     """
     pairs = _sides(calls.drop_nulls("callee"), ["service", "callee"], pl.median("self_time"))
     growth = pairs.select("service", "callee", pl.col("self_time") - pl.col("self_time_before"))

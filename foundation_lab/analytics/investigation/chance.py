@@ -1,6 +1,6 @@
 """How far a difference lies beyond chance, in standard deviations of a normal distribution.
 
-Both tests allow for small counts, so their results can be compared with the same `least_score`.
+The tests of means and shares allow for small counts, so both can use the same `least_score`.
 """
 
 from __future__ import annotations
@@ -9,11 +9,17 @@ import math
 from statistics import NormalDist
 from typing import Final
 
+import polars as pl
+
 _FALSE_ALARMS: Final = 0.01
 """The aim is 5 %, but successive calls are not independent, as the tests assume."""
 
 STANDARD_ERRORS: Final = 2
 """Only the part of a rise beyond so many counts as a cost: the lower end of its 95 % interval."""
+
+QUEUEING: Final = 0.5
+"""The `rank_autocorrelation` of durations from which calls are taken to wait in one queue. It was
+at least 0.56 in queues at loads of 70 % and 90 %, and at most 0.44 in 58 access logs and traces."""
 
 
 def least_score(tests: int) -> float:
@@ -52,6 +58,21 @@ def score_of_shares(hits: float, count: float, hits_before: float, count_before:
     together = _likelihood(hits + hits_before, count + count_before)
     score = math.sqrt(2 * max(apart - together, 0.0))
     return score if hits * count_before >= hits_before * count else -score
+
+
+def certain_increase(hits: float, count: float, hits_before: float, count_before: float) -> float:
+    """Return the increase of a share less two standard errors of the pooled share, at least 0."""
+    pooled = (hits + hits_before) / (count + count_before)
+    error = math.sqrt(pooled * (1 - pooled) * (1 / count + 1 / count_before))
+    return max(hits / count - hits_before / count_before - STANDARD_ERRORS * error, 0.0)
+
+
+def rank_autocorrelation(values: pl.Expr, starts: pl.Expr) -> pl.Expr:
+    """Return the `autocorrelation` of the ranks of successive calls; 0 if they do not vary."""
+    ranks = values.sort_by(starts, maintain_order=True).rank()
+    # The mean squared step is twice the variance times one minus the correlation.
+    correlation = 1 - (ranks.diff() ** 2).mean() / (2 * ranks.var())
+    return correlation.fill_nan(0).fill_null(0).alias("autocorrelation")
 
 
 def _likelihood(hits: float, count: float) -> float:

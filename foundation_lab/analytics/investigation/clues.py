@@ -31,20 +31,21 @@ STRONG: Final = 4.0
 """The strength from which a clue of logs or metrics can be strong evidence."""
 
 _LEAD: Final = 1.5
-"""By which factor the score of a service must exceed that of the next for strong evidence."""
+"""By which factor the score of a service must exceed that of the next for strong evidence.
+Without a lead, 8 more of 73 real faults were named rightly with strong evidence, and 10 wrongly."""
 
 _POD: Final = re.compile(r"(?<=.)-(?=[a-z]*\d)[a-z0-9]{6,10}-[a-z0-9]{5}$")
 """The suffix that a deployment of Kubernetes gives to the names of its pods."""
 
 
 class Clue(NamedTuple):
-    """A row of `Investigation.clues`, and whether such a change `spreads` to callers."""
+    """A row of `Investigation.clues`, and whether such a change `propagates` to callers."""
 
     service: str | None
     source: Source
     strength: float
     text: str
-    spreads: bool = False
+    propagates: bool = False
 
 
 def without_pod(name: str) -> str:
@@ -90,16 +91,16 @@ def scores(clues: Iterable[Clue], callees: Mapping[str, set[str]]) -> dict[str, 
         callees: The services that each one calls, directly or not.
     """
     known = [each for each in clues if each.service is not None and each.strength > USUAL]
-    spreading: dict[tuple[str | None, Source], float] = defaultdict(float)
+    propagating: dict[tuple[str | None, Source], float] = defaultdict(float)
     for each in known:
-        if each.spreads:
+        if each.propagates:
             key = each.service, each.source
-            spreading[key] = max(spreading[key], each.strength)
+            propagating[key] = max(propagating[key], each.strength)
     best: dict[str, dict[Source, float]] = defaultdict(lambda: defaultdict(float))
-    for service, source, strength, _, spreads in strongest_first(known):
+    for service, source, strength, _, propagates in strongest_first(known):
         own = best[str(service)]
-        behind = [spreading[callee, source] for callee in callees.get(str(service), ())]
-        is_passed_on = spreads and max(behind, default=0) >= strength / 2
+        behind = [propagating[callee, source] for callee in callees.get(str(service), ())]
+        is_passed_on = propagates and max(behind, default=0) >= strength / 2
         own[source] = max(own[source], (strength - USUAL) / (2 if is_passed_on else 1))
     totals = {service: USUAL + sum(own.values()) for service, own in best.items()}
     # Of equal scores, `orders-db` comes before `orders`: it is probably the one that is called.

@@ -12,18 +12,16 @@ import polars as pl
 from foundation_lab.analytics.calls.call_trees import requests as requests_of
 from foundation_lab.analytics.investigation.blame import (
     FEWEST_REQUESTS,
+    Ranking,
     find_inner_services,
     rank_services,
 )
+from foundation_lab.analytics.investigation.chance import QUEUEING, rank_autocorrelation
 from foundation_lab.analytics.investigation.clues import Clue, Source
-from foundation_lab.analytics.investigation.findings import LEAST_COST, Finding
 from foundation_lab.analytics.investigation.period import Period, Spans
 from foundation_lab.analytics.investigation.replicas import ReplicaSets
 from foundation_lab.analytics.investigation.search import signals
-from foundation_lab.analytics.investigation.search.anomalies import (
-    find_anomalies,
-    has_queue_outside,
-)
+from foundation_lab.analytics.investigation.search.anomalies import find_anomalies
 from foundation_lab.analytics.investigation.search.episodes import BASELINE, Episode
 from foundation_lab.analytics.investigation.search.incidents import Change, find_changes, unit_of
 from foundation_lab.analytics.investigation.search.windows import Table
@@ -49,6 +47,7 @@ class Inquiry:
     Attributes:
         recording: The recording.
         requests: Its outermost calls.
+        weight: The number of requests that each one stands for, if the recording is a sample.
         slices: These by route and by other attributes.
         logs: Its log records, if it has any.
         others: Those of the logs and the metrics that it has.
@@ -56,6 +55,7 @@ class Inquiry:
 
     def __init__(self, recording: Recording) -> None:
         self.recording, self.requests = recording, requests_of(recording.calls)
+        self.weight = 1 / (recording.facts.sample_rate or 1)
         self.slices = Slices(recording, self.requests)
         self.logs = Logs(recording) if LOG in recording.counts else None
         metrics = Metrics(recording) if SAMPLE in recording.counts else None
@@ -108,10 +108,14 @@ class Inquiry:
             return self._judge(period, has_suspects=False).without_cause()
         return self._judge(period).with_any_candidate()
 
-    def find_rise_of_traffic(self, period: Period, weight: float) -> Clue | None:
-        """Return a clue if more requests arrived in a period; each stands for `weight` of them."""
+    def find_rise_of_traffic(self, period: Period) -> Clue | None:
+        """Return a clue if more requests arrived in a period."""
         starts = self.requests["start"].fill_null(self.requests["time"])
-        return find_rise_of_traffic(starts, period, weight)
+        return find_rise_of_traffic(starts, period, self.weight)
+
+    def is_overload(self, verdict: Verdict) -> bool:
+        """Return whether requests queued at the suspected service while the traffic rose."""
+        return verdict.has_queue and self.find_rise_of_traffic(verdict.period) is not None
 
     @property
     def _has_inner_calls(self) -> bool:
@@ -158,8 +162,9 @@ class Inquiry:
         if signals.LATENCY not in seen:
             own = self._calls.filter(service=change.lead.service, row=pl.col("visit"))
             calls = own.with_columns(duration="self_time")
-        is_queue = has_queue_outside(change.period, calls)
-        return is_queue and not self.find_rise_of_traffic(change.period, 1)
+        usual = calls.filter(~change.period.sides[0], outcome="ok")
+        correlation = usual.select(rank_autocorrelation(pl.col("duration"), pl.col("start"))).item()
+        return correlation >= QUEUEING and not self.find_rise_of_traffic(change.period)
 
     def _find_normal(self, period: Period, unusual: list[Change], margin: float) -> Spans:
         """Return the times around a period; without unusual ones, if enough requests remain."""
@@ -172,7 +177,7 @@ class Inquiry:
         return around.without([period])
 
     def _judge(self, period: Period, *, has_suspects: bool = True) -> Verdict:
-        finding = self._find_in_calls(period) if has_suspects else None
+        ranking = self._find_in_calls(period) if has_suspects else None
         compared = _prefer_earlier(period, self.recording.horizon)
         clues: list[Clue] = []
         judged: list[Source] = []
@@ -180,38 +185,40 @@ class Inquiry:
             if (own := source.find_clues(compared)) is not None:
                 clues += own
                 judged.append(source.source)
-        verdict = reach_verdict(period, finding, clues, self._callees)
+        verdict = reach_verdict(period, ranking, clues, self._callees)
         return verdict._replace(judged=tuple(judged))
 
-    def _find_in_calls(self, period: Period) -> Finding | None:
+    def _find_in_calls(self, period: Period) -> Ranking | None:
         """Return what all calls show, or if that is uncertain, those of one route or version."""
         if self.requests.is_empty():
             return None
-        finding = self._rank(period)
-        if finding.cost <= LEAST_COST:
-            near = [each.lead for each in self.changes if each.period.overlaps(period)]
-            was_found = (signals.OWN_TIME, finding.service, "") in {each.key for each in near}
-            return self._find_in_slice(period) or (finding if was_found else None)
-        return finding if finding.is_certain else self._find_in_slice(period) or finding
+        ranking = self._rank(*period.sides)
+        if ranking.is_large and ranking.is_certain:
+            return ranking
+        if in_slice := self._find_in_slice(period):
+            return in_slice
+        # A service that is too fast to slow the requests counts if the search has found it, too.
+        found = {each.lead.key for each in self.changes if each.period.overlaps(period)}
+        was_found = (signals.OWN_TIME, ranking.service, "") in found
+        return ranking if ranking.is_large or was_found else None
 
-    def _find_in_slice(self, period: Period) -> Finding | None:
+    def _find_in_slice(self, period: Period) -> Ranking | None:
         slices = self.slices.find_worse(period)
         if not slices:
             return None
         in_slice = self._calls.filter(pl.col("sequence").is_in(slices[0].requests.implode()))
-        finding = self._rank(period, pl.col("request").is_in(in_slice["request"].implode()))
-        if finding.cost <= LEAST_COST or not finding.is_certain:
+        is_chosen = pl.col("request").is_in(in_slice["request"].implode())
+        ranking = self._rank(*(side & is_chosen for side in period.sides))
+        if not (ranking.is_large and ranking.is_certain):
             return None
         reason = pl.col("reason") + ", counting only the affected requests"
-        return Finding(finding.services.with_columns(reason))
+        return Ranking(ranking.services.with_columns(reason))
 
-    def _rank(self, period: Period, chosen: pl.Expr | None = None) -> Finding:
-        during, before = period.sides
-        if chosen is not None:
-            during, before = during & chosen, before & chosen
-        finding = Finding(rank_services(self._calls, self._steps, during, before))
-        finding = finding.without(self.clients)
-        return self._replica_sets.merge_replicas(finding, during, before)
+    def _rank(self, during: pl.Expr, before: pl.Expr) -> Ranking:
+        ranking = rank_services(self._calls, self._steps, during, before, self.clients)
+        if self._replica_sets.must_be_merged(ranking):
+            return rank_services(*self._replica_sets.merged, during, before, self.clients)
+        return ranking
 
 
 def _lasts_far_longer(other: Period, period: Period) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 from itertools import zip_longest
-from typing import Final, Literal
+from typing import Final
 
 import polars as pl
 
@@ -165,12 +165,17 @@ def investigate(
         ('changed', 'search', 'strong')
     """
     recording = as_recording(recording)
-    if start is None and end is None and (strays := strays_of(recording)):
-        usual = recording if is_large(recording) else recording.between(strays.start, strays.end)
-        found = _investigate(usual, at, None, None)
+    strays = strays_of(recording) if start is None and end is None else None
+    usual = recording
+    if strays and not is_large(recording):  # the `Survey` leaves them out itself
+        usual = recording.between(strays.start, strays.end)
+    asked = _read_period(usual.clock, at, start, end)
+    found = _investigate_calls(usual, asked, None if at is None else usual.clock.seconds(at))
+    found = with_backlogs(found, usual, _investigate_calls, asked)
+    if strays:
         left_out = f"{strays.text(recording)}; only that time was searched."
-        return replace(found, scope=f"{left_out} {found.scope or ''}".rstrip())
-    return replace(_investigate(recording, at, start, end), other_work=_on_other_work(recording))
+        found = replace(found, scope=f"{left_out} {found.scope or ''}".rstrip())
+    return replace(found, other_work=_on_other_work(recording))
 
 
 # -- private ---------------------------------------------------------------------------------------
@@ -187,63 +192,28 @@ def _on_other_work(recording: Recording) -> str | None:
     return f"The main work of this recording is its {work.kind.plural}; to examine them, {remedy}."
 
 
-def _investigate(
-    recording: Recording, at: Moment | None, start: Moment | None, end: Moment | None
-) -> Investigation:
-    asked = _read_period(recording.clock, at, start, end)
-    moment = None if at is None else recording.clock.seconds(at)
-    found = _investigate_calls(recording, asked, moment)
-    return with_backlogs(found, recording, _investigate_calls, asked)
-
-
 def _investigate_calls(
-    recording: Recording, asked: Period | None, moment: float | None = None
+    recording: Recording, asked: Period | None, at: float | None = None
 ) -> Investigation:
+    """Return the result without backlogs; of a large recording, only one period is loaded."""
+    loaded, survey, scope = recording, None, []
     if is_large(recording):
-        return _investigate_excerpt(recording, asked, moment)
-    return _investigate_in_memory(recording, asked, moment)
-
-
-def _investigate_in_memory(
-    recording: Recording, asked: Period | None, at: float | None
-) -> Investigation:
-    inquiry, weight = Inquiry(recording), _weight_of(recording)
+        survey = Survey(recording)
+        loaded = survey.load_around(asked or next(iter(survey.periods), None))
+        if asked is None:
+            scope.append(f"All {imported_calls(recording):,} calls were searched.")
+        scope.append(f"The details cover only {recording.clock.period(*loaded.horizon)}.")
+    inquiry = Inquiry(loaded)
+    if inquiry.weight != 1:
+        sample = sample_text(loaded.facts)
+        scope.append(f"The clues rest on {sample}; only their rates are scaled up.")
     if asked is None:
-        found = _report_search(inquiry, inquiry.table, inquiry.changes, weight)
+        found = _report_search(inquiry, survey or inquiry)
     elif at is not None and (nearest := _find_nearest(inquiry.changes, asked, at)):
-        found = _report_search(inquiry, inquiry.table, inquiry.changes, weight, only=nearest)
+        found = _report_search(inquiry, inquiry, only=nearest)
     else:
-        found = _report_period(inquiry, asked, weight)
-    return _mention_sample(found, recording)
-
-
-def _investigate_excerpt(
-    recording: Recording, asked: Period | None, at: float | None
-) -> Investigation:
-    """Investigate the period that is asked for, or the worst incident of the `Survey`."""
-    survey = Survey(recording)
-    excerpt = survey.load_around(asked or next(iter(survey.periods), None))
-    scope = f"The details cover only {recording.clock.period(*excerpt.horizon)}."
-    if asked is None:
-        weight = _weight_of(recording)
-        found = _report_search(Inquiry(excerpt), survey.table, survey.changes, weight, most=1)
-        found = _mention_sample(found, excerpt)
-        scope = f"All {imported_calls(recording):,} calls were searched. {scope}"
-    else:
-        found = _investigate_in_memory(excerpt, asked, at)
-    return replace(found, clock=recording.clock, scope=f"{scope} {found.scope or ''}".rstrip())
-
-
-def _weight_of(recording: Recording) -> float:
-    """Return the number of requests that each one in a recording stands for."""
-    return 1 / (recording.facts.sample_rate or 1)
-
-
-def _mention_sample(found: Investigation, recording: Recording) -> Investigation:
-    if _weight_of(recording) == 1:
-        return found
-    sample = sample_text(recording.facts)
-    return replace(found, scope=f"The clues rest on {sample}; only their rates are scaled up.")
+        found = _report_period(inquiry, asked)
+    return replace(found, clock=recording.clock, scope=" ".join(scope) or None)
 
 
 def _find_nearest(changes: list[Change], around: Period, time: float) -> Change | None:
@@ -290,66 +260,47 @@ def _read_period(
 
 
 def _report_search(
-    inquiry: Inquiry,
-    table: Table,
-    changes: list[Change],
-    weight: float,
-    *,
-    only: Change | None = None,
-    most: int = _MOST_JUDGED,
+    inquiry: Inquiry, search: Inquiry | Survey, only: Change | None = None
 ) -> Investigation:
-    """Return the result of a search.
-
-    Args:
-        inquiry: The sources in which causes are looked for.
-        table: The series that were searched.
-        changes: What was found in them.
-        weight: The number of requests that each one in the table stands for.
-        only: The incident to report instead of all.
-        most: For how many incidents the cause is looked for.
-    """
+    """Return the result of a search, with all incidents or `only` one; `inquiry` finds causes."""
+    table, changes = search.table, search.changes
     incidents = [only] if only else [each for each in changes if each.kind == "incident"]
-    verdicts = [inquiry.judge_incident(each.period, table, changes) for each in incidents[:most]]
-    rows = [
-        describe_incident(incident, verdict, table, weight)
-        for incident, verdict in zip_longest(incidents, verdicts)
-    ]
-    for row, verdict in zip_longest(rows, verdicts):
-        has_queue = verdict is not None and verdict.has_queue
-        row["is_overload"] = has_queue and bool(inquiry.find_rise_of_traffic(verdict.period, 1))
+    judged = incidents[: _MOST_JUDGED if search is inquiry else 1]
+    verdicts = [inquiry.judge_incident(each.period, table, changes) for each in judged]
+    rows = []
+    for incident, verdict in zip_longest(incidents, verdicts):
+        row = describe_incident(incident, verdict, table, search.weight)
+        row["is_overload"] = verdict is not None and inquiry.is_overload(verdict)
         if verdict is None and row.get("service") in inquiry.clients:
             row.update(service=None, cause_confidence=None, evidence=None)
-    if weight >= _weight_of(inquiry.recording):  # or else an excerpt was thinned
-        for row, incident, verdict in zip(rows, incidents, verdicts, strict=False):
-            row.update(_recount(inquiry, incident, verdict.period, weight))
+        if verdict is not None and inquiry.weight <= search.weight:  # else an excerpt was thinned
+            row.update(_recount(inquiry, incident, verdict.period))
+        rows.append(row)
     frame = pl.DataFrame(rows, schema=INCIDENTS)
     frame = frame.with_columns(finding=pl.Series(number_findings(incidents, rows), dtype=pl.Int64))
     drift = None if incidents or inquiry.requests.is_empty() else drift_of(inquiry.requests)
     if verdicts:
-        in_details = max(weight, _weight_of(inquiry.recording))  # an excerpt may be thinned
-        found = _report_verdict(inquiry, verdicts[0], in_details, is_change=True)
+        found = _report_verdict(inquiry, verdicts[0], is_change=True)
         found = replace(found, evidence=frame["evidence"][0])
     else:
-        found = _report_calm(inquiry, table)
+        found = _report_no_incident(inquiry, table)
     return replace(
         found,
         incidents=frame,
         periods=frame.select(*_PERIODS),
-        other_changes=list_other_changes([] if only else changes, weight, drift),
+        other_changes=list_other_changes([] if only else changes, search.weight, drift),
         has_one_service=not table.has_several_services,
     )
 
 
-def _recount(
-    inquiry: Inquiry, incident: Change, period: Period, weight: float
-) -> dict[str, object]:
+def _recount(inquiry: Inquiry, incident: Change, period: Period) -> dict[str, object]:
     """Return the figures of an incident as the first sentence has them, from single requests.
 
     The search has only the figures of its episodes, which may be shorter than the incident.
     """
     if incident.lead.signal in GAPS:
         return {}
-    requests, subject = inquiry.requests, "requests"
+    requests, subject, weight = inquiry.requests, "requests", inquiry.weight
     if routes := list_routes(incident):
         names = [each.name for each in incident.episodes if without_secrets(each.name) in routes]
         requests = requests_of(with_routes(inquiry.recording)).filter(pl.col("route").is_in(names))
@@ -368,16 +319,16 @@ def _recount(
     return {"symptom": symptom, "requests": round(weight * during.total)} if symptom else {}
 
 
-def _report_period(inquiry: Inquiry, period: Period, weight: float) -> Investigation:
+def _report_period(inquiry: Inquiry, period: Period) -> Investigation:
     """Return the result for a period that was given."""
     verdict = inquiry.judge_period(period)
     is_change = verdict.is_change or bool(inquiry.slices.find_worse(verdict.period))
-    if inquiry.requests.is_empty():  # beside unchanged calls, a faint clue is mostly noise
+    if inquiry.requests.is_empty():  # beside unchanged calls, a slight clue is mostly noise
         verdict = verdict.with_any_candidate()
-    return _report_verdict(inquiry, verdict, weight, is_change=is_change)
+    return _report_verdict(inquiry, verdict, is_change=is_change)
 
 
-def _report_calm(inquiry: Inquiry, table: Table) -> Investigation:
+def _report_no_incident(inquiry: Inquiry, table: Table) -> Investigation:
     """Return the result of a search that found no incident."""
     recording, requests = inquiry.recording, inquiry.requests
     errors = [] if inquiry.logs is None else inquiry.logs.find_new_errors(recording.clock)
@@ -392,9 +343,7 @@ def _report_calm(inquiry: Inquiry, table: Table) -> Investigation:
     )
 
 
-def _report_verdict(
-    inquiry: Inquiry, verdict: Verdict, weight: float, *, is_change: bool
-) -> Investigation:
+def _report_verdict(inquiry: Inquiry, verdict: Verdict, *, is_change: bool) -> Investigation:
     """Return the result with the cause, the figures and the clues of one period."""
     period, requests = verdict.period, inquiry.requests
     during, before = (Requests.of(requests.filter(side)) for side in period.sides)
@@ -403,15 +352,12 @@ def _report_verdict(
     if has_requests or any(each.source == "traces" for each in verdict.clues):
         examined.insert(0, "traces")
     slices = [each.clue for each in inquiry.slices.find_worse(period)]
-    rise = inquiry.find_rise_of_traffic(period, weight)
-    evidence: Literal["strong", "weak"] | None = None
-    if verdict.service is not None:
-        evidence = "strong" if verdict.is_clear else "weak"
-    rows = [(period.start, period.end, verdict.service, evidence)] if is_change else []
+    rise = inquiry.find_rise_of_traffic(period)
+    rows = [(period.start, period.end, verdict.service, verdict.evidence)] if is_change else []
     return replace(
         _start_report(inquiry, period if is_change else None, examined),
         service=verdict.service,
-        evidence=evidence,
+        evidence=verdict.evidence,
         services=verdict.services,
         periods=pl.DataFrame(rows, schema=_PERIODS, orient="row"),
         during=during,
@@ -420,7 +366,7 @@ def _report_verdict(
         clues=frame_of([*verdict.clues, *slices, *filter(None, [rise])]),
         affected=tuple(each.text for each in slices),
         traffic=None if rise is None else rise.text,
-        is_overload=rise is not None and verdict.has_queue,
+        is_overload=inquiry.is_overload(verdict),
     )
 
 

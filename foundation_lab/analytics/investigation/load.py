@@ -19,6 +19,7 @@ import polars as pl
 
 from foundation_lab.analytics.investigation.chance import least_score, score_of_means
 from foundation_lab.analytics.investigation.shapes import ENDPOINT, FEWEST_VISITS
+from foundation_lab.analytics.investigation.traces import IS_ENTRY
 from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.recording.traces.placed import IS_SPAN
 
@@ -36,7 +37,8 @@ _LONG_GAP: Final = 0.9
 """This quantile of the gaps between requests measures their rate. The mean would include the holes
 between the parts of a period, and the median is 0 if requests come in bursts."""
 
-_IS_DURING: Final = pl.col("is_during")
+IS_DURING: Final = pl.col("is_during")
+"""Whether a row belongs to the period, not to the time that it is compared with."""
 
 
 class Cause(NamedTuple):
@@ -93,10 +95,10 @@ class Load:
             added_work: The seconds by which its own work for a request is known to have grown.
         """
         visits = self._visits.filter(service=service)
-        before = visits.filter(~_IS_DURING)
+        before = visits.filter(~IS_DURING)
         # Medians leave out most of the waits that lie within spans.
         hold = before.select(pl.median("duration").over("operation").mean()).item()
-        if not hold or not visits.filter(_IS_DURING)["duration"].count():
+        if not hold or not visits.filter(IS_DURING)["duration"].count():
             return None
         causes = [
             *self._find_slower_callees(service, visits, hold),
@@ -129,9 +131,9 @@ class Load:
             "excess"
         )
         is_early = pl.col("start") <= _during("start").median()
-        first_half = made.filter(~_IS_DURING | is_early)
-        now = visits.filter(_IS_DURING)
-        calls = Counter(made.filter(_IS_DURING)["callee"])
+        first_half = made.filter(~IS_DURING | is_early)
+        now = visits.filter(IS_DURING)
+        calls = Counter(made.filter(IS_DURING)["callee"])
         # Calls side by side, and those in the background, hold a worker for less than their sum.
         most = now.select(pl.mean("duration")).item() - hold
         parts = (made, first_half)
@@ -144,19 +146,19 @@ class Load:
 
     def _find_added_calls(self, service: str, visits: pl.DataFrame, hold: float) -> Iterator[Cause]:
         """Yield who added calls that the service makes, or that reach it."""
-        count = len(visits.filter(_IS_DURING))
+        count = len(visits.filter(IS_DURING))
         arrivals = _ratio_of_sides(visits) / _ratio_of_sides(self._requests)
         for more in self._more_calls:
             if more.caller == service and more.cache is not None:
                 yield more.as_cause(1 + more.seconds / count / hold)
             elif service == more.callee or service in self._inner.get(more.callee, ()):
-                received = self._made.filter(_IS_DURING, callee=more.callee).height
+                received = self._made.filter(IS_DURING, callee=more.callee).height
                 factor = received / max(received - more.added, 1)
                 yield more.as_cause(min(factor, arrivals))
 
     @cached_property
     def _visits(self) -> pl.DataFrame:
-        entries = self._calls.filter(IS_SPAN, pl.col("row") == pl.col("visit"))
+        entries = self._calls.filter(IS_SPAN, IS_ENTRY)
         route = pl.col("route").fill_null("")
         return entries.select("visit", "service", "duration", "is_during", operation=route)
 
@@ -179,7 +181,7 @@ class Load:
         slow network, delays both directions alike; so the way back is subtracted for each of them.
         """
         is_client = pl.col("callee").is_not_null()
-        is_entry = (pl.col("row") == pl.col("visit")) & ~pl.col("is_answer")
+        is_entry = IS_ENTRY & ~pl.col("is_answer")
         made = self._calls.filter(IS_SPAN, is_client | is_entry).select(
             "start",
             "duration",
@@ -273,8 +275,8 @@ def _ratio_of_sides(rows: pl.DataFrame) -> float:
 
 
 def _during(column: str) -> pl.Expr:
-    return pl.col(column).filter(_IS_DURING)
+    return pl.col(column).filter(IS_DURING)
 
 
 def _before(column: str) -> pl.Expr:
-    return pl.col(column).filter(~_IS_DURING)
+    return pl.col(column).filter(~IS_DURING)

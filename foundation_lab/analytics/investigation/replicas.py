@@ -13,9 +13,8 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.analytics.investigation.blame import rank_services
+from foundation_lab.analytics.investigation.blame import Ranking
 from foundation_lab.analytics.investigation.clues import without_pod
-from foundation_lab.analytics.investigation.findings import Finding
 from foundation_lab.analytics.investigation.shapes import list_steps
 from foundation_lab.analytics.investigation.traces import annotate_calls
 from foundation_lab.recording.recording import Recording
@@ -39,26 +38,20 @@ class ReplicaSets:
         elif recording.facts.files:
             self._sets = dict(_by_name(recording.calls))
 
-    def merge_replicas(self, found: Finding, during: pl.Expr, before: pl.Expr) -> Finding:
-        """Return a finding in which each set is one service, unless a single replica stands out."""
-        if not self._sets or (found.is_clear and self._stands_out(found)):
-            return found
-        return Finding(rank_services(*self._merged, during, before))
-
     @cached_property
-    def _merged(self) -> tuple[pl.DataFrame, pl.DataFrame]:
+    def merged(self) -> tuple[pl.DataFrame, pl.DataFrame]:
+        """The calls and steps for `rank_services`, with each set as one service."""
         names = pl.col("service", "caller", "callee").replace(self._sets)
         calls = annotate_calls(served_calls(self._recording).with_columns(names))
         return calls, list_steps(calls)
 
-    def _stands_out(self, found: Finding) -> bool:
-        if found.service not in self._sets:
-            return False
-        siblings = [
-            name for name, owner in self._sets.items() if owner == self._sets[found.service]
-        ]
-        rows = found.services.filter(pl.col("service").is_in(siblings))
-        return any(
+    def must_be_merged(self, ranking: Ranking) -> bool:
+        """Return whether there are replicas, and none of them stands out as the clear cause."""
+        if not ranking.is_clear or ranking.service not in self._sets:
+            return bool(self._sets)
+        owner = pl.col("service").replace_strict(self._sets, default=None)
+        rows = ranking.services.filter(owner == self._sets[ranking.service])
+        return not any(
             rows[name][0] > _LEAD * max(rows[name][1:].drop_nulls(), default=float("inf"))
             for name in ("self_time", "errors")
         )

@@ -201,44 +201,19 @@ class Investigation(Redirecting):
     @property
     def sentences(self) -> list[str]:
         """The answer as plain text: what changed and when, the cause, then further evidence."""
-        return [*self._findings(), *filter(None, [self.other_work])]
+        clues = [f"Clue: {text}." for text in further_clues(self)]
+        if self.status == "too few":
+            lines = [self._too_few(), *clues]
+        else:
+            lines = [*self._answer(), *clues, *self._list_events(), *self._list_incidents()]
+            lines += [*self._list_other_changes(), *filter(None, [self.reach, basis(self)])]
+        return [*lines, *filter(None, [self.scope, self.other_work])]
 
     @property
     def recurrence(self) -> str | None:
         """How often and when the first incident happened, if it did at least three times."""
         is_like_first = pl.col("finding") == pl.col("finding").first()
         return self._describe_recurrence(self.incidents.filter(is_like_first))
-
-    def _describe_recurrence(self, occasions: pl.DataFrame) -> str | None:
-        if len(occasions) < _FEWEST_RECURRENCES:
-            return None
-        starts = [self.clock.text(each) for each in occasions["start"].sort().head(_MOST_TIMES)]
-        if more := len(occasions) - len(starts):
-            starts.append(f"{more:,} later times")
-        shortest, longest = map(duration_text, occasions["length"].sort()[[0, -1]])
-        length = shortest if shortest == longest else f"{shortest} to {longest}"
-        return f"happened {len(occasions):,} times, for {length} each: at {listed(starts)}"
-
-    def _findings(self) -> list[str]:
-        if self.status == "too few":
-            return [self._too_few(), *self._clue_lines(), *filter(None, [self.scope])]
-        if self.start is None or self.end is None:
-            lines = [self._unchanged(), *self._nearest(), *self._clue_lines()]
-            return [*lines, *self._list_other_changes(), *self._basis()]
-        lines = [f"From {self.clock.period(self.start, self.end)}, {self._symptom()}."]
-        if self.recurrence:
-            lines.append(f"This {self.recurrence}.")
-        if self.confidence == "low":
-            lines.append(
-                "This change is only a little larger than chance variation, so it may not be an "
-                "incident."
-            )
-        lines += [*self._causes(), *self._clue_lines()]
-        for time, event, subject, detail in self.events.head(_SHOWN).iter_rows():
-            lines.append(f"{self.clock.text(time)}: {event} {subject} ({detail})")
-        if len(self.events) > _SHOWN:
-            lines.append(f"and {len(self.events) - _SHOWN} more events")
-        return [*lines, *self._list_incidents(), *self._list_other_changes(), *self._basis()]
 
     def reason_for(self, service: str) -> str:
         """Return the main clue against one of `services`, in words that name it."""
@@ -253,6 +228,42 @@ class Investigation(Redirecting):
 
     def _repr_html_(self) -> str:
         return "<br>".join(html.escape(line) for line in self.sentences)
+
+    def _answer(self) -> list[str]:
+        """Return the sentences on what changed and when, and on the cause."""
+        if self.start is None or self.end is None:
+            if self.service is None:
+                return [self._unchanged()]
+            candidate = f"{self.service}: {self.services['reason'][0]}"
+            return [self._unchanged(), f"If something was wrong, start with {candidate}."]
+        lines = [f"From {self.clock.period(self.start, self.end)}, {self._symptom()}."]
+        if self.recurrence:
+            lines.append(f"This {self.recurrence}.")
+        if self.confidence == "low":
+            lines.append(
+                "This change is only a little larger than chance variation, so it may not be an "
+                "incident."
+            )
+        return [*lines, *self._causes()]
+
+    def _describe_recurrence(self, occasions: pl.DataFrame) -> str | None:
+        if len(occasions) < _FEWEST_RECURRENCES:
+            return None
+        starts = [self.clock.text(each) for each in occasions["start"].sort().head(_MOST_TIMES)]
+        if more := len(occasions) - len(starts):
+            starts.append(f"{more:,} later times")
+        shortest, longest = map(duration_text, occasions["length"].sort()[[0, -1]])
+        length = shortest if shortest == longest else f"{shortest} to {longest}"
+        return f"happened {len(occasions):,} times, for {length} each: at {listed(starts)}"
+
+    def _list_events(self) -> list[str]:
+        lines = [
+            f"{self.clock.text(time)}: {event} {subject} ({detail})"
+            for time, event, subject, detail in self.events.head(_SHOWN).iter_rows()
+        ]
+        if len(self.events) > _SHOWN:
+            lines.append(f"and {len(self.events) - _SHOWN} more events")
+        return lines
 
     def _list_incidents(self) -> list[str]:
         """Return a line for each of the next incidents; one that recurs has a single line."""
@@ -288,17 +299,6 @@ class Investigation(Redirecting):
         if self.examined == ("traces",) and not self.unexamined:
             return f"The behaviour did not change{' in this period' if self.normal else ''}."
         return "Nothing stands out in this period." if self.normal else "No period stands out."
-
-    def _nearest(self) -> list[str]:
-        if self.service is None:
-            return []
-        return [f"If something was wrong, start with {self.service}: {self.services['reason'][0]}."]
-
-    def _basis(self) -> list[str]:
-        return [text for text in (self.reach, basis(self), self.scope) if text]
-
-    def _clue_lines(self) -> list[str]:
-        return [f"Clue: {text}." for text in further_clues(self)]
 
     def _too_few(self) -> str:
         if others := " and ".join(each for each in self.unexamined if each != "traces"):
@@ -364,11 +364,7 @@ class Investigation(Redirecting):
             lines.append(f"The runner-up is {self.runner_up}: {reasons[self.runner_up]}.")
         longest = self.services.row(self.services["self_time"].arg_max() or 0, named=True)
         name, now, before = longest["service"], longest["self_time"], longest["self_time_before"]
-        if (
-            name not in {self.service, self.runner_up}
-            and longest["reason"]
-            and not longest["blame"]
-        ):
+        if longest["reason"] and not longest["blame"]:  # it became worse, but another explains it
             usual = "" if before is None else f" instead of {duration_text(before)}"
             each = f"{duration_text(now)} per call{usual}"
             lines.append(

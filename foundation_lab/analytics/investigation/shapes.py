@@ -15,7 +15,8 @@ from typing import Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.analytics.investigation.chance import STANDARD_ERRORS
+from foundation_lab.analytics.investigation.chance import certain_increase
+from foundation_lab.analytics.investigation.traces import IS_ENTRY
 from foundation_lab.recording.traces.placed import IS_SPAN
 
 RARE: Final = 0.2
@@ -63,16 +64,15 @@ def list_steps(calls: pl.DataFrame) -> pl.DataFrame:
         different steps) of the visit; `step`, `is_remote`, `repeats` and `place`: the rank of the
         step in this visit by time, null if it is absent.
     """
-    is_entry = pl.col("row") == pl.col("visit")
     failed = calls.filter(pl.col("outcome") != "ok").select("request")
     spans = calls.lazy().filter(IS_SPAN).join(failed.lazy(), on="request", how="anti")
     made = (
-        spans.filter(pl.col("caller").is_not_null(), pl.col("callee").is_null() | is_entry)
+        spans.filter(pl.col("caller").is_not_null(), pl.col("callee").is_null() | IS_ENTRY)
         .select(
             "start",
             visit="caller_visit",
-            step=pl.when(is_entry).then("service").otherwise("operation"),
-            is_remote=is_entry,
+            step=pl.when(IS_ENTRY).then("service").otherwise("operation"),
+            is_remote=IS_ENTRY,
         )
         .drop_nulls()
         .group_by("visit", "step", "is_remote", maintain_order=True)
@@ -81,7 +81,7 @@ def list_steps(calls: pl.DataFrame) -> pl.DataFrame:
         .collect()
     )
     visits = (
-        spans.filter(is_entry)
+        spans.filter(IS_ENTRY)
         .head(len(calls) if len(made) else 0)
         .select("visit", "request", "start", "time", "service", pl.col("operation").fill_null(""))
         .collect()
@@ -119,13 +119,6 @@ def shape_changes(
         if len(now) and usual["visit"].n_unique() >= FEWEST_VISITS:
             yield from _missing(now, usual, inner)
             yield from _new(now, usual)
-
-
-def certain_increase(hits: float, count: float, hits_before: float, count_before: float) -> float:
-    """Return the increase of a share less two standard errors of the pooled share, at least 0."""
-    pooled = (hits + hits_before) / (count + count_before)
-    error = math.sqrt(pooled * (1 - pooled) * (1 / count + 1 / count_before))
-    return max(hits / count - hits_before / count_before - STANDARD_ERRORS * error, 0.0)
 
 
 def _missing(

@@ -54,10 +54,11 @@ class Survey:
 
     Attributes:
         table: The series.
+        weight: The number of requests that each one in the recording stands for.
     """
 
     def __init__(self, recording: Recording) -> None:
-        self._recording = recording
+        self._recording, self.weight = recording, 1 / (recording.facts.sample_rate or 1)
         strays = strays_of(recording)
         self._begin, self._end = (strays.start, strays.end) if strays else recording.horizon
         self._width = (self._end - self._begin) / _PARTS or 1.0

@@ -12,6 +12,9 @@ from foundation_lab.recording.traces.trees import NO_ROW, Trees, find_parents, o
 IS_WAIT: Final = pl.col("is_wait")
 """Whether a result of `annotate_calls` is a wait, such as for a connection of a pool."""
 
+IS_ENTRY: Final = pl.col("row") == pl.col("visit")
+"""Whether it is the call by which a request entered its service."""
+
 
 def annotate_calls(calls: pl.DataFrame) -> pl.DataFrame:
     """Return `served_calls`, or a result of `place_frame`, as an investigation needs them.
@@ -111,10 +114,9 @@ _KEPT: Final = (
 
 def _with_closing(calls: pl.DataFrame) -> pl.DataFrame:
     """Add `closing`, which is 0 for the other calls."""
-    is_entry = pl.col("row") == pl.col("visit")
     last_answers = (
-        calls.filter(is_entry | pl.col("callee").is_not_null())
-        .group_by(row=pl.when(is_entry).then("caller_visit").otherwise("visit"))
+        calls.filter(IS_ENTRY | pl.col("callee").is_not_null())
+        .group_by(row=pl.when(IS_ENTRY).then("caller_visit").otherwise("visit"))
         .agg(last_answer=pl.max("time"))
     )
     return (

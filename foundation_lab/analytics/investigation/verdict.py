@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 import polars as pl
 
+from foundation_lab.analytics.investigation.blame import Ranking
 from foundation_lab.analytics.investigation.clues import (
     NOTABLE,
     USUAL,
@@ -16,7 +17,6 @@ from foundation_lab.analytics.investigation.clues import (
     scores,
     strongest_first,
 )
-from foundation_lab.analytics.investigation.findings import Finding
 from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.result import LEAST_BLAME, SERVICES
 
@@ -29,7 +29,7 @@ class Verdict(NamedTuple):
     """A period with the attributes of `Investigation` that all sources decide.
 
     `is_clear` says whether the service stands out from all others, `has_queue` whether the traces
-    show a queue at it, and `judged` which of logs and metrics had enough data. `faint` is the best
+    show a queue at it, and `judged` which of logs and metrics had enough data. `slight` is the best
     clue against a service among those that are not notable. `is_confirmed` says whether the
     traces show a clear cause that is no queue; queues also form by chance.
     """
@@ -42,7 +42,12 @@ class Verdict(NamedTuple):
     has_queue: bool = False
     is_confirmed: bool = False
     judged: tuple[Source, ...] = ()
-    faint: Clue | None = None
+    slight: Clue | None = None
+
+    @property
+    def evidence(self) -> Literal["strong", "weak"] | None:
+        """See `Investigation.evidence`."""
+        return None if self.service is None else "strong" if self.is_clear else "weak"
 
     @property
     def is_change(self) -> bool:
@@ -55,63 +60,65 @@ class Verdict(NamedTuple):
         return self._replace(service=None, is_clear=False, services=self.services.clear())
 
     def with_any_candidate(self) -> Verdict:
-        """Return the verdict with the service of the `faint` clue, if no other is suspected."""
-        if self.service is not None or self.faint is None:
+        """Return the verdict with the service of the `slight` clue, if no other is suspected."""
+        if self.service is not None or self.slight is None:
             return self
-        service = str(self.faint.service)
-        clues = strongest_first({*self.clues, self.faint})
-        row = {"service": service, "blame": 1.0, "reason": self.faint.text}
+        service = str(self.slight.service)
+        clues = strongest_first({*self.clues, self.slight})
+        row = {"service": service, "blame": 1.0, "reason": self.slight.text}
         services = pl.DataFrame([row], schema=SERVICES)
         return self._replace(service=service, services=services, clues=clues)
 
 
 def reach_verdict(
-    period: Period, finding: Finding | None, others: list[Clue], callees: Mapping[str, set[str]]
+    period: Period, ranking: Ranking | None, others: list[Clue], callees: Mapping[str, set[str]]
 ) -> Verdict:
     """Return the verdict of all sources.
 
     Args:
         period: The period.
-        finding: What the traces show, if anything.
+        ranking: What the traces show, if anything.
         others: The clues of logs and metrics.
         callees: The services that each one calls, directly or not.
     """
-    faint = next((each for each in strongest_first(others) if each.service is not None), None)
+    slight = next((each for each in strongest_first(others) if each.service is not None), None)
     others = [each for each in others if not 0 < each.strength < NOTABLE]
-    clues = strongest_first([*_clues_of(finding), *others])
-    services = pl.DataFrame(schema=SERVICES) if finding is None else finding.services
+    clues = strongest_first([*_clues_of(ranking), *others])
+    services = pl.DataFrame(schema=SERVICES) if ranking is None else ranking.services
     services = services.select(*SERVICES)
-    if scores(others, callees) and (finding is None or not finding.is_clear):
-        ranking = scores(clues, callees)
-        service = next(iter(ranking))
+    if scores(others, callees) and (ranking is None or not ranking.is_clear):
+        by_score = scores(clues, callees)
+        service = next(iter(by_score))
         is_clear = is_conclusive(service, others, callees)
-        return Verdict(period, service, is_clear, _reranked(services, ranking, clues), clues)
-    if finding is None:
-        return Verdict(period, None, is_clear=False, services=services, clues=clues, faint=faint)
-    has_queue = finding.services["has_queue"].head(1).any()
-    confirms = finding.is_clear and finding.services["is_worse_itself"][0]
-    return Verdict(period, finding.service, finding.is_clear, services, clues, has_queue, confirms)
+        return Verdict(period, service, is_clear, _reranked(services, by_score, clues), clues)
+    if ranking is None:
+        return Verdict(period, None, is_clear=False, services=services, clues=clues, slight=slight)
+    has_queue = ranking.services["has_queue"].head(1).any()
+    confirms = ranking.is_clear and ranking.services["is_worse_itself"][0]
+    return Verdict(period, ranking.service, ranking.is_clear, services, clues, has_queue, confirms)
 
 
-def _clues_of(finding: Finding | None) -> list[Clue]:
+def _clues_of(ranking: Ranking | None) -> list[Clue]:
     """Return a clue for each service that the traces blame."""
-    if finding is None:
+    if ranking is None:
         return []
     clues = []
-    for row in finding.services.filter(pl.col("blame") >= LEAST_BLAME).iter_rows(named=True):
+    for row in ranking.services.filter(pl.col("blame") >= LEAST_BLAME).iter_rows(named=True):
         is_measured = row["is_certain"] and row["ambiguous"] < row["cost"] / 2
         strength = USUAL + row["blame"] * (_MEASURED if is_measured else _AMBIGUOUS)
         clues.append(Clue(row["service"], "traces", strength, f"{row['service']}: {row['reason']}"))
     return clues
 
 
-def _reranked(services: pl.DataFrame, ranking: dict[str, float], clues: list[Clue]) -> pl.DataFrame:
+def _reranked(
+    services: pl.DataFrame, by_score: dict[str, float], clues: list[Clue]
+) -> pl.DataFrame:
     """Return the services in the order of their scores, each with its best clue as the reason."""
     best = {each.service: each for each in reversed(clues) if each.strength > USUAL}
-    total = sum(score - USUAL for score in ranking.values())
+    total = sum(score - USUAL for score in by_score.values())
     rows = [
         (name, (score - USUAL) / total, None if best[name].source == "traces" else best[name].text)
-        for name, score in ranking.items()
+        for name, score in by_score.items()
     ]
     ranked = pl.DataFrame(rows, {"service": str, "blame": float, "clue": str}, orient="row")
     return (

@@ -152,6 +152,19 @@ def test_numbered_replicas_are_one_service_unless_one_stands_out(tmp_path, slow,
     assert (found.service, found.evidence, found.traffic) == (service, "strong", None)
 
 
+def test_client_is_no_cause_among_replicas(tmp_path):
+    def serve(system, now, is_late):
+        work = system.about(0.02)
+        if system.trace % 3 == 0:  # nothing answers this request
+            system.span("generator", CLIENT, now, now + work * (10 if is_late else 1), name="ping")
+        else:
+            sent = system.span("generator", CLIENT, now, now + work + 0.001)
+            system.span(f"app-{system.trace % 3}", SERVER, now, now + work, sent)
+
+    found = investigate(System(tmp_path, serve).recording, **PERIOD)
+    assert found.services.filter(service="generator")["blame"].sum() == 0
+
+
 @pytest.mark.parametrize(("period", "rate"), [(PERIOD, 60), ({}, 60), ({}, 25)])
 def test_rare_route_that_became_slower_is_found_with_its_service(tmp_path, period, rate):
     def serve(system, now, is_late):

@@ -185,7 +185,10 @@ def test_metrics_decide_only_if_the_traces_do_not(tmp_path, slow_from, service):
 
 
 def test_errors_of_a_caller_count_half_and_equal_clues_are_not_conclusive():
-    clues = [Clue("web", "logs", 7, "a", spreads=True), Clue("db", "logs", 6, "b", spreads=True)]
+    clues = [
+        Clue("web", "logs", 7, "a", propagates=True),
+        Clue("db", "logs", 6, "b", propagates=True),
+    ]
     assert scores(clues, {"web": {"db"}}) == {"db": 6, "web": 4}
     assert not is_conclusive("web", clues, {})
 

@@ -9,19 +9,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
-from typing import Final
 
 import polars as pl
 
-from foundation_lab.analytics.investigation.period import Period
 from foundation_lab.analytics.investigation.search import signals
 from foundation_lab.analytics.investigation.search.episodes import Episode
-from foundation_lab.analytics.series.unusual_periods import IS_OK, periods_of_calls
+from foundation_lab.analytics.series.unusual_periods import periods_of_calls
 from foundation_lab.recording.calls import incoming_among
-
-_QUEUEING: Final = 0.5
-"""The rank correlation of successive durations from which calls queue at usual times. It was at
-least 0.56 in queues at loads of 70 % and 90 %, and at most 0.44 in 58 access logs and traces."""
 
 
 def find_anomalies(requests: pl.DataFrame, calls: pl.DataFrame) -> list[Episode]:
@@ -33,13 +27,6 @@ def find_anomalies(requests: pl.DataFrame, calls: pl.DataFrame) -> list[Episode]
     parts = inner.drop_nulls("service").partition_by("service", maintain_order=True)
     within = [each for own in parts for each in _as_episodes(own, own["service"][0])]
     return [*_as_episodes(requests, None), *sorted(within, key=lambda each: -each.rise)]
-
-
-def has_queue_outside(period: Period, calls: pl.DataFrame) -> bool:
-    """Return whether calls wait in a queue at other times than a period."""
-    others = calls.select("start", "time", "duration", "outcome").filter(IS_OK, ~period.sides[0])
-    ranks = pl.col("duration").sort_by("start", maintain_order=True).rank()
-    return bool((others.select(pl.corr(ranks, ranks.shift())).item() or 0.0) >= _QUEUEING)
 
 
 def _as_episodes(calls: pl.DataFrame, service: str | None) -> Iterator[Episode]:

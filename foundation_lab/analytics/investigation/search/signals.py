@@ -1,6 +1,7 @@
 """What the series of a recording measure, and how much of a rise matters in each.
 
-The thresholds of the search were chosen on labelled files; see "Incidents" in docs/evidence.md.
+The figures are from the labelled files of "Incidents" in docs/evidence.md. A threshold without one
+is a judgement: a lower one would find slighter incidents, and announce more noise.
 """
 
 from __future__ import annotations
@@ -38,45 +39,52 @@ class Signal(NamedTuple):
         return math.log(self.factor)
 
 
-FAILURES: Final = Signal("failures", "traces", 2, least_share=0.01)
+FAILURES: Final = Signal("failures", "traces", factor=2, least_share=0.01)
 """The share of the requests that failed. Objectives commonly allow up to 1 %."""
 
-LATENCY: Final = Signal("latency", "traces", 1.25)
-"""The duration of successful requests, each relative to the median of its route."""
+LATENCY: Final = Signal("latency", "traces", factor=1.25)
+"""The duration of successful requests, each relative to the median of its route. With the factor
+1.1 or 1.5, one incident was lost."""
 
-SILENCE: Final = Signal("silence", "traces", 5)
+SILENCE: Final = Signal("silence", "traces", factor=5)
 """The gaps between the starts of requests, each relative to the longest gap around it. The weekend
 of an office is less than five times as long as its nights."""
 
-MIX: Final = Signal("mix", "traces", 5, least_share=0.1)
+MIX: Final = Signal("mix", "traces", factor=5, least_share=0.1)
 """The share of one route in the requests. A rise is no incident, but explains other figures."""
 
-OWN_FAILURES: Final = Signal("own failures", "traces", 5, least_share=0.05)
-"""The share of the requests in which a failure began in a service, even if a retry hid it."""
+OWN_FAILURES: Final = Signal("own failures", "traces", factor=5, least_share=0.05)
+"""The share of the requests in which a failure began in a service, even if a retry hid it. Users
+may not see these failures, so the thresholds are higher than those of `FAILURES`."""
 
-OWN_TIME: Final = Signal("own time", "traces", 1.5)
-"""The self time of a service, or the transit time to it, relative to that of the same operation."""
+OWN_TIME: Final = Signal("own time", "traces", factor=1.5)
+"""The self time of a service, or the transit time to it, relative to that of the same operation.
+With the factor 1.25, seven more incidents were false, and with 2, three were lost."""
 
-SHAPE: Final = Signal("shape", "traces", 20, least_share=0.5)
-"""The share of an endpoint's visits that lack a step, or that have it."""
+SHAPE: Final = Signal("shape", "traces", factor=20, least_share=0.5)
+"""The share of an endpoint's visits that lack a step, or that have it. Shapes vary with the kind of
+work, so most visits must change."""
 
-LOGGED_ERROR: Final = Signal("logged error", "logs", 5, least_share=0.0)
+LOGGED_ERROR: Final = Signal("logged error", "logs", factor=5, least_share=0.0)
 """How often one error message is logged."""
 
 LOG_SILENCE: Final = Signal("log silence", "logs", SILENCE.factor)
 """The gaps between the records of a log, in a recording without requests."""
 
-ERROR_METRIC: Final = Signal("error metric", "metrics", 3)
+ERROR_METRIC: Final = Signal("error metric", "metrics", factor=3)
 """Errors, restarts, and what a rate of success lacks."""
 
-LATENCY_METRIC: Final = Signal("latency metric", "metrics", 3)
-"""Durations, and the lengths of queues."""
+LATENCY_METRIC: Final = Signal("latency metric", "metrics", factor=3)
+"""Durations, and the lengths of queues. The factor 2 found three more incidents, but two more were
+false; 5 lost six."""
 
-OUTSIDE_METRIC: Final = Signal("metric of no service", "metrics", 3)
-"""The latency that a client sees in its callees, and what a node measures for all its services."""
+OUTSIDE_METRIC: Final = Signal("metric of no service", "metrics", factor=3)
+"""The latency that a client sees in its callees, and what a node measures for all its services. The
+factor 2 found one more incident, and 5 lost three."""
 
-RESOURCE_METRIC: Final = Signal("resource metric", "metrics", 3)
-"""The use of CPU or memory, and what is left of them."""
+RESOURCE_METRIC: Final = Signal("resource metric", "metrics", factor=3)
+"""The use of CPU or memory, and what is left of them. The factor 2 found three more incidents, but
+seven more were false; 5 lost two."""
 
 SEEN_BY_USERS: Final = (FAILURES, LATENCY, SILENCE)
 GAPS: Final = (SILENCE, LOG_SILENCE)

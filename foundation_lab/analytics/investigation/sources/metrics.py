@@ -1,4 +1,7 @@
-"""Clues in imported metrics: series whose level in a period is far outside their usual range."""
+"""Clues in imported metrics: series whose level in a period is far outside their usual range.
+
+The figures are from the 73 faults of "Causes in real systems" in docs/evidence.md.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,13 @@ from foundation_lab.analytics.investigation.clues import (
     without_pod,
 )
 from foundation_lab.analytics.investigation.period import Period
-from foundation_lab.analytics.investigation.search import signals
+from foundation_lab.analytics.investigation.search.signals import (
+    ERROR_METRIC,
+    LATENCY_METRIC,
+    OUTSIDE_METRIC,
+    RESOURCE_METRIC,
+    Signal,
+)
 from foundation_lab.analytics.investigation.search.windows import Table
 from foundation_lab.analytics.investigation.sources.owners import (
     is_host,
@@ -40,70 +49,76 @@ class _Kind(NamedTuple):
 
     Attributes:
         pattern: Finds the kind in a name in lower case.
+        signal: As what it is searched for incidents, if at all.
         sign: The harmful direction: 1 is up, -1 down, 0 either.
         weight: How much a change says about the cause. A lack of resources says most, and traffic
-            least, since it follows any fault.
+            least, since it follows any fault. With equal weights, one cause was lost.
         resolution: The least usual range, as a share of the level. Without it, the series that
-            is nearly constant would always be the most unusual.
-        spreads: Whether callers show such a change, too.
+            is nearly constant would always be the most unusual; two causes were lost.
     """
 
     pattern: str
-    sign: int
-    weight: float
+    signal: Signal | None
+    sign: int = 1
+    weight: float = 1.0
     resolution: float = 0.1
-    spreads: bool = True
 
 
-_ERRORS: Final = _Kind("error|fail|timeout|exception|5xx|restart|oom_|reject|dropped", 1, 1.0)
-_LATENCY: Final = _Kind(r"latenc|duration|response_?time|delay|(^|_)p\d\d+(_|$)", 1, 1.0)
-_OTHER: Final = _Kind("", 0, 0.5, spreads=False)
-_RESOURCES: Final = _Kind("cpu|mem(?!ber|cache)|heap", 1, 1.5, spreads=False)
-_FREE: Final = _Kind(
-    "free|idle|(mem|disk|space).*avail|avail.*(mem|disk|space|bytes)", -1, 1.0, spreads=False
+_ERRORS: Final = _Kind("error|fail|timeout|exception|5xx|restart|oom_|reject|dropped", ERROR_METRIC)
+_SUCCESS: Final = _Kind(
+    "success|(?<!un)availab|(^|_)(up|ready|healthy)$", ERROR_METRIC, sign=-1, resolution=0.002
 )
-_SUCCESS: Final = _Kind("success|(?<!un)availab|(^|_)(up|ready|healthy)$", -1, 1.0, 0.002)
-_QUEUES: Final = _Kind("queue|backlog|pending|waiting|(^|_)lag(_|$)", 1, 1.0)
-_CONSTANT: Final = _Kind("limit|timestamp|uptime|(_info|_created|_time_seconds)$", 0, 0.0)
+"""A rate of success lies near its maximum, so a small share of it is already a large change."""
+_LATENCY: Final = _Kind(r"latenc|duration|response_?time|delay|(^|_)p\d\d+(_|$)", LATENCY_METRIC)
+_QUEUES: Final = _Kind("queue|backlog|pending|waiting|(^|_)lag(_|$)", LATENCY_METRIC)
+_RESOURCES: Final = _Kind("cpu|mem(?!ber|cache)|heap", RESOURCE_METRIC, weight=1.5)
+_FREE: Final = _Kind(
+    "free|idle|(mem|disk|space).*avail|avail.*(mem|disk|space|bytes)", RESOURCE_METRIC, sign=-1
+)
+_CONSTANT: Final = _Kind(
+    "limit|timestamp|uptime|(_info|_created|_time_seconds)$", None, sign=0, weight=0.0
+)
+_OTHER: Final = _Kind("", None, sign=0, weight=0.5)
 _KINDS: Final = (_CONSTANT, _FREE, _ERRORS, _SUCCESS, _LATENCY, _QUEUES, _RESOURCES, _OTHER)
 """The first match counts."""
 
-_SIGNALS: Final = {
-    _ERRORS: signals.ERROR_METRIC,
-    _SUCCESS: signals.ERROR_METRIC,
-    _LATENCY: signals.LATENCY_METRIC,
-    _QUEUES: signals.LATENCY_METRIC,
-    _RESOURCES: signals.RESOURCE_METRIC,
-    _FREE: signals.RESOURCE_METRIC,
-}
-"""The kinds that are searched for incidents."""
-
 _TINY: Final = 1e-9
+"""Keeps the logarithm of a series of zeros finite."""
 
 _STATUSES: Final = re.compile("(status|code|outcome|result)$")
 _FAILED: Final = re.compile(r"(?i)^5(\d\d|xx)$|error|fail|timeout|unavailable")
 
-_FEWEST_SAMPLES, _SURE_SAMPLES = 3, 5
-"""The numbers of samples outside a period that give weak evidence, and that show what is usual."""
+_FEWEST_SAMPLES: Final = 3
+"""The usual samples that give weak evidence: the fewest whose median ignores an outlier."""
+
+_SURE_SAMPLES: Final = 5
+"""The usual samples that can give strong evidence. This is a judgement: fewer understate the range,
+and more would leave short exports without an answer."""
 
 ENOUGH_SAMPLES: Final = 40
 """The length of a series that is searched for incidents: twice the baseline of an episode."""
 
 _TAIL: Final = 0.02
-"""The share of the usual samples on each side that lie outside the usual range."""
+"""The share of the usual samples on each side that lie outside the usual range, so that a rare
+spike does not widen it."""
 
 _HELD: Final = 0.25
 """The share of a period for which a level must be held; single samples are often far off."""
 
+_FEWEST_RECENT: Final = 2
+"""The samples just before a period that are judged apart; a single one may be an outlier."""
+
 _FULL_WEIGHT: Final = 3
-"""The number of samples in a period from which a series counts in full."""
+"""The number of samples in a period from which a series counts in full. Without this discount, two
+causes were lost, and a healthy period had strong evidence."""
 
 _FARTHEST: Final = 1000
 """The largest distance that counts, in usual ranges, so that a damaged value has a limit."""
 
 _FROM_ZERO: Final = 4
 _ERRORS_FROM_ZERO: Final = 20
-"""The distances of a series that was always 0, for which there is no range to measure with."""
+"""The distances of a series that was always 0, for which there is no range to measure with. The
+first is just `NOTABLE`, as an idle service may wake up; the second is just `STRONG`."""
 
 _VALUE, _TIME = pl.col("value"), pl.col("time")
 
@@ -117,6 +132,7 @@ class _Series(NamedTuple):
     service: str | None
     kind: _Kind
     limit: float
+    signal: Signal | None
     name: str
     unit: str
     family: str
@@ -149,8 +165,8 @@ class Metrics:
     def find_clues(self, period: Period) -> list[Clue] | None:
         """Return the clues of a period; ``None`` if no series has enough samples to be judged."""
         during, before = period.sides
-        samples = self._add_zeros(self._samples.filter(during | before), before)
-        figures = _figures(self._with_predecessors(samples, before), period)
+        samples = self._with_baselines(self._samples.filter(during | before), before)
+        figures = _figures(samples, period)
         if figures.is_empty():
             return None
         found = (_clue(self._series[row["series"]], row) for row in figures.iter_rows(named=True))
@@ -163,7 +179,7 @@ class Metrics:
 
     @cached_property
     def _searchable(self) -> pl.DataFrame:
-        is_known = self._of_series([each.kind in _SIGNALS for each in self._series])
+        is_known = self._of_series([each.signal is not None for each in self._series])
         is_long = pl.len().over("series") >= ENOUGH_SAMPLES
         return self._samples.filter(is_known, is_long, _VALUE >= 0)
 
@@ -174,7 +190,7 @@ class Metrics:
             service=self._of_series([each.service for each in self._series]).cast(pl.String),
             name=self._of_series(_number_repeated([each.name for each in self._series])),
         )
-        kinds = [(each.kind, _signal_of(each)) for each in self._series]
+        kinds = [(each.kind, each.signal) for each in self._series]
         for kind, signal in dict.fromkeys(kinds):
             if signal is not None:
                 own = rows.filter(self._of_series([each == (kind, signal) for each in kinds]))
@@ -184,32 +200,27 @@ class Metrics:
         """Return for each sample the value of its series."""
         return pl.lit(pl.Series(values)).gather(pl.col("series"))
 
-    def _add_zeros(self, samples: pl.DataFrame, before: pl.Expr) -> pl.DataFrame:
-        """Return the samples, with earlier zeros for counters of errors that began to exist late.
+    def _with_baselines(self, samples: pl.DataFrame, before: pl.Expr) -> pl.DataFrame:
+        """Return the samples, with usual ones for the series that began to exist late.
 
-        Most exporters create the series of a status when it first occurs.
+        Most exporters create the series of a status when it first occurs, so a counter of errors
+        was 0 whenever its service was scraped. Any other series gets the samples of an earlier pod.
         """
-        is_error = self._of_series([each.kind is _ERRORS for each in self._series])
-        late = samples.filter(is_error, ~before.any().over("series"), form="rate")
-        services = pl.DataFrame({"service": [each.service for each in self._series]})
-        services = services.with_row_index("series").cast({"series": samples.schema["series"]})
-        scrapes = samples.filter(before).join(services, on="series").unique(["service", "time"])
-        zeros = (
-            services.join(late, on="series", how="semi")
-            .join(scrapes.select("service", "time"), on="service", nulls_equal=True)
-            .select("series", "time", value=0.0)
+        rows = samples.with_columns(
+            service=self._of_series([each.service for each in self._series]).cast(pl.String),
+            family=self._of_series([each.family for each in self._series]),
         )
-        return pl.concat([samples, zeros], how="diagonal").sort("time", maintain_order=True)
-
-    def _with_predecessors(self, samples: pl.DataFrame, before: pl.Expr) -> pl.DataFrame:
-        """Return samples in which a new pod has the usual ones of an earlier pod of its service."""
-        rows = samples.with_columns(family=self._of_series([each.family for each in self._series]))
-        new = rows.filter(~before.any().over("series")).select("series", "family").unique()
         usual = rows.filter(before).with_columns(length=pl.len().over("series"))
+        new = rows.filter(~before.any().over("series")).unique("series")
+        is_error = self._of_series([each.kind is _ERRORS for each in self._series])
+        counts_errors = is_error & (pl.col("form") == "rate")
+        scrapes = usual.select("service", "time", value=0.0).unique()
+        counters = new.filter(counts_errors).select("series", "service")
+        zeros = scrapes.join(counters, on="service", nulls_equal=True)
         longest = pl.col("series").sort_by("length", "series").last().over("family")
-        borrowed = usual.filter(pl.col("series") == longest).drop("series").join(new, on="family")
-        both = pl.concat([samples, borrowed.select(samples.columns)])
-        return both.sort("time", maintain_order=True)
+        earlier = usual.filter(pl.col("series") == longest).select("family", "time", "value")
+        borrowed = earlier.join(new.filter(~counts_errors).select("series", "family"), on="family")
+        return pl.concat([rows, zeros, borrowed], how="diagonal").sort("time", maintain_order=True)
 
 
 def _number_repeated(names: list[str]) -> list[str]:
@@ -220,13 +231,6 @@ def _number_repeated(names: list[str]) -> list[str]:
         seen[name] += 1
         distinct.append(name if seen[name] == 1 else f"{name} ({seen[name]})")
     return distinct
-
-
-def _signal_of(series: _Series) -> signals.Signal | None:
-    """Return as what a series is searched for incidents, if at all."""
-    signal = _SIGNALS.get(series.kind)
-    is_about_others = signal is not None and series.limit == HINT
-    return signals.OUTSIDE_METRIC if is_about_others else signal
 
 
 def _level(kind: _Kind) -> pl.Expr:
@@ -264,7 +268,8 @@ def _described(
             kind = kind if kind is _ERRORS else _OTHER
     label = next((each for each in owners if labels.get(each)), None)
     owner = None if label is None else labels[label]
-    # The time of a client is that of its callees, and a node is shared by many services.
+    # The time of a client is that of its callees, and a node is shared by many services. Without
+    # this rule, six causes were lost, and six more were wrong with strong evidence.
     is_about_others = (kind is _LATENCY and "client" in name) or (
         name.startswith("node") and not is_host(label)
     )
@@ -278,7 +283,8 @@ def _described(
     limit = HINT if kind is _OTHER or is_about_others else math.inf
     family = repr((service or owner, metric, form, shared_labels(labels)))
     unit = "/s" if form == "rate" else ""
-    return _Series(service, kind, limit, text, unit, family)
+    signal = OUTSIDE_METRIC if kind.signal and is_about_others else kind.signal
+    return _Series(service, kind, limit, signal, text, unit, family)
 
 
 def _figures(samples: pl.DataFrame, period: Period) -> pl.DataFrame:
@@ -291,7 +297,7 @@ def _figures(samples: pl.DataFrame, period: Period) -> pl.DataFrame:
     is_earlier = period.start > _TIME
     count, usual_count = (each.sum().over("series") for each in (during, before))
     place_from_end = is_earlier.cum_sum(reverse=True).over("series")
-    is_recent = is_earlier & (place_from_end <= (count // 2).clip(2))
+    is_recent = is_earlier & (place_from_end <= (count // 2).clip(_FEWEST_RECENT))
     can_spare = (before & ~pl.col("is_recent")).sum().over("series") >= _SURE_SAMPLES
     inside, recent, usual = (_VALUE.filter(each) for each in (during, "is_recent", "is_usual"))
     is_long = inside.len() > 1 / _HELD
@@ -329,7 +335,8 @@ def _clue(series: _Series, row: dict[str, Any]) -> Clue | None:
     side = "high" if sign > 0 else "low"
     now, peak, recent = (row[f"{name}_{side}"] for name in ("now", "peak", "recent"))
     width = max(row["high"] - row["low"], abs(middle) * kind.resolution)
-    if not kind.spreads:  # a few samples of an idle service do not show how much it can vary
+    propagates = kind.signal in {ERROR_METRIC, LATENCY_METRIC}
+    if not propagates:  # a few samples of an idle service do not show how much it can vary
         width = max(width, row["common_width"])
     from_zero = _ERRORS_FROM_ZERO if kind is _ERRORS else _FROM_ZERO
 
@@ -343,17 +350,16 @@ def _clue(series: _Series, row: dict[str, Any]) -> Clue | None:
 
     limit = series.limit if row["usual_count"] >= _SURE_SAMPLES else HINT
     strength = below(limit, kind.weight * doublings(now) * min(row["count"] / _FULL_WEIGHT, 1))
-    is_faint = strength < NOTABLE
-    if is_faint:
+    is_slight = strength < NOTABLE
+    if is_slight:
         if doublings(peak) <= USUAL:
             return None
-        # Single samples are often far off, so the level that was held counts as much as the peak.
-        strength = below(NOTABLE, kind.weight * (doublings(now) + doublings(peak)) / 2)
-    level, verb = (peak, "reached") if is_faint else (now, "was")
+        strength = below(NOTABLE, kind.weight * doublings(peak))
+    level, verb = (peak, "reached") if is_slight else (now, "was")
     said = f"{without_secrets(series.name)} {verb} {text(level)} instead of {text(middle)}"
     if recent is not None and (recent - middle) * sign > (level - middle) * sign / 2:
         said += f", but it was already unusual before the period: {text(recent)}"
-        return None if is_faint else Clue(series.service, "metrics", 0.0, said)
+        return None if is_slight else Clue(series.service, "metrics", 0.0, said)
     if row["low"] < row["high"]:
         said += f" (usually {text(row['low'])} to {text(row['high'])})"
-    return Clue(series.service, "metrics", strength, said, kind.spreads)
+    return Clue(series.service, "metrics", strength, said, propagates)
