@@ -21,7 +21,7 @@ from docs.site.generated import NOTICE
 
 ROOT = Path(__file__).parents[2]
 NOT_SEARCHED = "---\nsearch:\n  exclude: true\n---\n"
-"""The front matter of the notebooks, which would come before the recipes in search results."""
+"""The front matter of the notebooks and the changelog, which would outrank the manual."""
 CODE_OR_LINK = re.compile(
     r"^ *```.*?^ *```|^#[^\n]*|\[(?P<text>[^\]]*)\]\((?P<target>[^)\s]+)\)|`(?P<name>[^`\n]+)`",
     re.DOTALL | re.MULTILINE,
@@ -51,7 +51,8 @@ def stage(folder: Path) -> None:
     linked = [ROOT / "benchmarks/results.md", *ROOT.glob("notebooks/*/*.md")]
     for page in [*ROOT.glob("*.md"), *linked, *ROOT.glob("docs/**/*.md")]:
         text = page.read_text(encoding="utf-8").removeprefix(f"{NOTICE}\n\n")
-        front_matter = NOT_SEARCHED if page.parent.name == "with_outputs" else ""
+        is_left_out = page.parent.name == "with_outputs" or page.name == "CHANGELOG.md"
+        front_matter = NOT_SEARCHED if is_left_out else ""
         pages[path_in_site(page)] = front_matter + _linked(text, page, links, files)
     contents = {path: text.encode() for path, text in pages.items()}
     contents |= {path_in_site(file): file.read_bytes() for file in files if file.suffix != ".md"}
