@@ -10,6 +10,7 @@ from math import inf, nextafter
 from typing import TYPE_CHECKING, Any, Final
 
 from foundation_lab._guesses import explains_keywords
+from foundation_lab.alerting.consumers import note_on_consumers
 from foundation_lab.alerting.evaluator import Pager
 from foundation_lab.alerting.history import AlertHistory
 from foundation_lab.alerting.notifying.recipients import Recipients, recipients_of, unix_time
@@ -145,6 +146,7 @@ def backtest(
         recipients, notifiers, routes, inhibit, silences, start=recording.facts.start
     )
     changes, failures = _changes(recording, rules, start, every, checked_version(prometheus))
+    failures += note_on_consumers(recording, rules)
     rules = alert_rules(rules)
     pager = Pager(rules, start=start, recipients=to)
     acknowledged = _acknowledged(recording, first)

@@ -17,8 +17,8 @@ import polars as pl
 from foundation_lab.analytics.display import about_of
 from foundation_lab.analytics.wording import count_text
 from foundation_lab.errors import warn
-from foundation_lab.recording.calls import incoming_among
-from foundation_lab.recording.dataframes import events_instead, like
+from foundation_lab.recording.calls import has_consumers, incoming_among, requests_among
+from foundation_lab.recording.dataframes import events_instead, leaves_out_consumers, like
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.sessions.table import are_sessions
@@ -186,6 +186,14 @@ def note_on_other_work(source: object) -> list[str]:
     ]
 
 
+def note_on_messages(source: object) -> list[str]:
+    """Return the note on messages also for a frame, if its recording has consumers."""
+    is_frame = isinstance(source, pl.DataFrame)
+    if is_frame and (leaves_out_consumers(source) or has_consumers(source)):
+        return [f"for the messages, give recording.work({kinds.MESSAGES.name!r})"]
+    return []
+
+
 def other_work(recording: Recording) -> dict[str, str]:
     """Return the words for each further kind of work, with the attribute that has its rows.
 
@@ -245,7 +253,7 @@ def rows_text(rows: pl.DataFrame, groups: Sequence[str] = ()) -> str:
         noun, whose = kind.noun, " of agents" * are_sessions(rows)
     elif not {"sequence", "parent", "outcome"} <= set(names):
         return count_text(len(rows), "row")
-    elif len(rows) and not rows["parent"].count():
+    elif len(rows) and not rows["parent"].count() and not _has_work_on_messages(rows):
         noun = "request"
     else:
         is_split = bool({"service", *_LEVELS} & set(groups))
@@ -298,11 +306,13 @@ def _chosen(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:
 def _mixture(recording: Recording, groups: Sequence[str]) -> str | None:
     """Return which calls of a recording the groups mix, and the remedy."""
     calls = recording.calls
-    if _LEVELS & set(groups) or not calls["parent"].count():
+    is_nested = bool(calls["parent"].count())
+    if _LEVELS & set(groups) or not (is_nested or _has_work_on_messages(calls)):
         return None
     if "service" not in groups:
+        what = "nested calls of" if is_nested else "spans of consumers and of"
         return (
-            f"these are {len(calls):,} nested calls of "
+            f"these are {len(calls):,} {what} "
             f"{count_text(len(recording.requests), 'request')}, so the figures are not those of "
             "the requests; give recording.requests, or analyse each service with by='service'"
         )
@@ -313,6 +323,11 @@ def _mixture(recording: Recording, groups: Sequence[str]) -> str | None:
         f"{inner:,} of these {len(calls):,} calls are inner or outgoing spans of their services; "
         "for the calls that each service received, give analytics.incoming(recording)"
     )
+
+
+def _has_work_on_messages(outermost: pl.DataFrame) -> bool:
+    """Return whether some outermost calls are no requests, because consumers made them."""
+    return has_consumers(outermost) and len(requests_among(outermost)) < len(outermost)
 
 
 def _inner_spans(rows: pl.DataFrame) -> int:

@@ -56,6 +56,9 @@ _OUTCOME_OF_ERROR: Final = {
 IMPORTED: Final = ("foundation.request.finished", "call.finished")
 """The events that complete a call in imported recordings; see `foundation_lab.formats.schema`."""
 
+_SORT: Final = ("service", "kind")
+"""The columns that tell imported requests from the work of consumers."""
+
 _STARTED: Final = "foundation.request.started"
 _FINISHED: Final = "foundation.request.finished"
 _OF_CLIENTS: Final = frozenset({_STARTED, _FINISHED})
@@ -127,7 +130,7 @@ def requests_of(recording: Recording) -> pl.DataFrame:
     if len(ends) < len(calls):
         is_request = pl.col("sequence").is_in(ends.implode())
         return calls.filter(is_request, ~_is_work_on_messages(calls))
-    return calls.filter(~_is_work_on_messages(calls)) if "consumer" in calls["kind"] else calls
+    return calls.filter(~_is_work_on_messages(calls)) if has_consumers(calls) else calls
 
 
 def requests_among(rows: pl.DataFrame) -> pl.DataFrame:
@@ -158,20 +161,48 @@ def incoming_among(rows: pl.DataFrame) -> pl.DataFrame:
     return rows.filter(~pl.col("sequence").is_in(inner["inner"].implode()))
 
 
-def finished_requests(recording: Recording, columns: Sequence[str]) -> pl.DataFrame:
-    """Return columns of the events that end requests, without loading the calls."""
-    if not recording.facts.files or _FINISHED not in _imported(recording):
+def finished_requests(
+    recording: Recording, columns: Sequence[str], by: str | None = None
+) -> pl.DataFrame:
+    """Return columns of the events that end requests, without loading the calls.
+
+    Args:
+        recording: The recording.
+        columns: The columns to return.
+        by: The one of `columns` by which the caller groups, such as `client`. The work of
+            consumers then stays in the groups that have no requests.
+    """
+    is_work = work_on_messages(recording)
+    if is_work is None:
         return recording.frame(_FINISHED, columns)
-    sort = ["service", "kind"]
+    rows = recording.frame(_FINISHED, list(dict.fromkeys([*columns, *_SORT])))
+    is_kept = ~is_work if by is None else ~is_work | is_work.all().over(by)
+    return rows.filter(is_kept).select(columns)
+
+
+def work_on_messages(recording: Recording) -> pl.Expr | None:
+    """Return which events ``request.finished`` are the work of consumers; ``None`` if none is.
+
+    An import gives that name to every outermost span. The result reads `service` and `kind`.
+    """
+    if not recording.facts.files or _FINISHED not in _imported(recording):
+        return None
     tables = (recording.lazy_table(name) for name in _imported(recording))
     parent = pl.col("parent").clip(0, 0)  # it only matters whether there is one
-    sorts = pl.concat(each.select(*sort, parent).unique() for each in tables)
+    sorts = pl.concat(each.select(*_SORT, parent).unique() for each in tables)
     present = sorts.collect(engine="streaming")
-    unwanted = present.filter(_is_work_on_messages(present))
-    if unwanted.is_empty():
-        return recording.frame(_FINISHED, columns)
-    rows = recording.frame(_FINISHED, list(dict.fromkeys([*columns, *sort])))
-    return rows.join(unwanted, on=sort, how="anti", maintain_order="left").select(columns)
+    work = present.filter(_is_work_on_messages(present), pl.col("parent").is_null())
+    if work.is_empty():
+        return None
+    return pl.any_horizontal(
+        pl.col("service").eq_missing(service) & pl.col("kind").eq_missing(kind)
+        for service, kind in work.select(_SORT).rows()
+    )
+
+
+def has_consumers(calls: pl.DataFrame) -> bool:
+    """Return whether any of some calls is that of a consumer."""
+    return calls.schema.get("kind") == pl.String and "consumer" in calls["kind"]
 
 
 def imported_calls(recording: Recording) -> int:

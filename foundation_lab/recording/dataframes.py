@@ -26,6 +26,7 @@ _SOURCE: Final = "foundation_lab"
 _SAMPLE_RATE: Final = "_foundation_lab_sample_rate"
 _START: Final = "_foundation_lab_start"
 _INSTEAD: Final = "_foundation_lab_events"
+_CONSUMERS: Final = "_foundation_lab_consumers"
 """The attributes in which a frame keeps facts of its recording; polars does not pass them on."""
 
 _ZONES: Final = {
@@ -171,6 +172,17 @@ def in_place_of(rows: pl.DataFrame, counts: dict[str, int]) -> pl.DataFrame:
 def events_instead(source: Any) -> dict[str, int] | None:
     """Return the numbers of events that `in_place_of` gave to a frame, if any."""
     return getattr(source, _INSTEAD, None) if isinstance(source, pl.DataFrame) else None
+
+
+def beside_consumers(requests: pl.DataFrame) -> pl.DataFrame:
+    """Return a frame of requests that knows that its recording has consumers, too."""
+    setattr(requests, _CONSUMERS, True)
+    return requests
+
+
+def leaves_out_consumers(source: Any) -> bool:
+    """Return whether a frame is a result of `beside_consumers`."""
+    return isinstance(source, pl.DataFrame) and hasattr(source, _CONSUMERS)
 
 
 def start_of(source: Any) -> str | None:

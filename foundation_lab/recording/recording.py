@@ -15,7 +15,14 @@ from foundation_lab.output.ownership import RECORDING
 from foundation_lab.output.reservation import expanded, reserved
 from foundation_lab.recording import dataframes, overview
 from foundation_lab.recording.absent_events import NoRows, absent_columns, warn_if_misnamed
-from foundation_lab.recording.calls import calls_of, lazy_calls_of, open_requests, requests_of
+from foundation_lab.recording.calls import (
+    calls_of,
+    has_consumers,
+    imported_calls,
+    lazy_calls_of,
+    open_requests,
+    requests_of,
+)
 from foundation_lab.recording.dates import dated, indexed
 from foundation_lab.recording.excerpt import between
 from foundation_lab.recording.schema import KINDS, SPINE, STAMPS, Facts, TableFacts
@@ -329,7 +336,9 @@ class Recording:
             (54, True)
         """
         if "foundation.request.finished" in self.counts or not self.calls.is_empty():
-            return dataframes.with_facts_of(self, requests_of(self))
+            requests = dataframes.with_facts_of(self, requests_of(self))
+            is_beside = imported_calls(self) and has_consumers(self.calls)
+            return dataframes.beside_consumers(requests) if is_beside else requests
         if not self.sessions.is_empty():
             return self.sessions
         return dataframes.in_place_of(self.calls.clone(), self.counts)

@@ -18,7 +18,8 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.summary.summary import Summary
     from foundation_lab.reporting.tables import Table
 
-_WORDS: Final = {"foundation.request.finished": "requests", "call.finished": "calls in requests"}
+_REQUEST: Final = "foundation.request.finished"
+_WORDS: Final = {_REQUEST: "requests", "call.finished": "calls in requests"}
 
 IMPORTED_EVENTS: Final = frozenset({*_WORDS, SAMPLE})
 """The events for calls and samples, which a report describes without these names."""
@@ -33,11 +34,10 @@ def for_imports(tables: Iterable[Table], summary: Summary) -> list[Table]:
         if table.name == "clients" and not summary.requests.started:
             shown.append(_of_receivers(table))
         elif table.name == "durations":
-            shown.append(
-                _in_words(_with_models_once(table))._replace(note="Failed calls count, too.")
-            )
+            durations = _in_words(_with_models_once(table), summary)
+            shown.append(durations._replace(note="Failed calls count, too."))
         else:
-            shown.append(_in_words(table) if table.name == "errors" else table)
+            shown.append(_in_words(table, summary) if table.name == "errors" else table)
     return shown
 
 
@@ -54,12 +54,15 @@ def _with_models_once(durations: Table) -> Table:
     return durations._replace(rows=tuple(rows))
 
 
-def _in_words(table: Table) -> Table:
+def _in_words(table: Table, summary: Summary) -> Table:
+    known = _WORDS
+    if summary.events.get(_REQUEST, 0) > summary.requests.finished:  # consumers have the others
+        known = {_REQUEST: "outermost spans", "call.finished": "inner spans"}
     place = [column.name for column in table.columns].index("event")
     rows = []
     for row in table.rows:
         event = row[place]
-        words = event and _WORDS.get(event, event_text(event))
+        words = event and known.get(event, event_text(event))
         rows.append((*row[:place], words, *row[place + 1 :]))
     return _renamed(table._replace(rows=tuple(rows)), {"event": "of", "emitter": "service"})
 

@@ -22,10 +22,18 @@ from foundation_lab.analytics.series.excursions import (
     fit_drift,
 )
 from foundation_lab.analytics.series.gaps import find_gaps, waits_through
-from foundation_lab.analytics.subjects import lack_of_calls, note_on_other_work, unmixed
+from foundation_lab.analytics.subjects import (
+    lack_of_calls,
+    note_on_messages,
+    note_on_other_work,
+    unmixed,
+)
 from foundation_lab.analytics.wording import count_text, duration_text, share_text
 from foundation_lab.clock import Clock
-from foundation_lab.recording.work.kinds import SESSIONS, kind_of_rows
+from foundation_lab.errors import warn
+from foundation_lab.recording.calls import imported_calls
+from foundation_lab.recording.recording import Recording
+from foundation_lab.recording.work.kinds import MESSAGES, SESSIONS, kind_of_rows, work_named
 
 NORMAL_MAD: Final = 1.4826
 """Standard deviation of a normal distribution, divided by its median absolute deviation."""
@@ -139,7 +147,9 @@ def find_unusual_periods(frame: Frame, by: str | Sequence[str], time: str) -> Fr
     series = series[by_start[_ROW]].with_columns(starts).sort("time", maintain_order=True)
     timed = replace(timed, about=replace(timed.about, series=series, time="time"))
     # The first note is also that of the plot, so the findings come before all others.
-    notes += [*timed.about.notes, *note_on_other_work(frame)]
+    notes += [*timed.about.notes, *(note_on_other_work(frame) or note_on_messages(frame))]
+    if found.is_empty() and kind is None and isinstance(frame, Recording):
+        _warn_of_messages(frame)
     timed = replace(timed, about=replace(timed.about, notes=tuple(notes)))
     timed = replace(timed, about=replace(timed.about, main_columns=(*groups, *_MAIN_COLUMNS)))
     worst_calls = timed.as_given(calls[found[_ROW]]).drop(found.columns, strict=False)
@@ -160,6 +170,18 @@ def periods_of_calls(calls: pl.DataFrame) -> pl.DataFrame:
 
 
 # -- private ---------------------------------------------------------------------------------------
+
+
+def _warn_of_messages(recording: Recording) -> None:
+    """Warn if the messages of imported traces have a period, since a script prints no caption."""
+    if not imported_calls(recording):
+        return
+    messages = work_named(recording, MESSAGES.name).ended
+    if any(len(periods_of_calls(own)) for own in messages.partition_by("service")):
+        warn(
+            "the calls have no unusual period, but the messages of a consumer do; give "
+            f"recording.work({MESSAGES.name!r}) with by='service'"
+        )
 
 
 def _drop_nested(calls: pl.DataFrame, groups: Sequence[str]) -> pl.DataFrame:

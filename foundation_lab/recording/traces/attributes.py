@@ -9,7 +9,7 @@ from weakref import WeakKeyDictionary
 import msgspec
 import polars as pl
 
-from foundation_lab.recording.calls import IMPORTED, SCHEMA, requests_of
+from foundation_lab.recording.calls import IMPORTED, SCHEMA, requests_of, work_on_messages
 from foundation_lab.recording.texts.shown import each_shown, shown_errors, shown_operation
 from foundation_lab.recording.traces import routes
 
@@ -96,8 +96,9 @@ def imported_requests(recording: Recording) -> pl.DataFrame:
     if _REQUEST not in recording.counts:
         return pl.DataFrame(schema={"route": pl.String} | {name: SCHEMA[name] for name in own})
     optional = [name for name in ("operation", "attributes") if name in recording.schema(_REQUEST)]
-    batches = []
-    for batch in recording.batches(_REQUEST, [*own, *optional]):
+    is_work, batches = work_on_messages(recording), []
+    for every in recording.batches(_REQUEST, [*own, *optional, *["kind"] * (is_work is not None)]):
+        batch = every if is_work is None else every.filter(~is_work).drop("kind")
         rows = batch.drop("attributes", strict=False)
         if "attributes" in batch and _names_routes(batch["attributes"]):
             rows = rows.with_columns(_decoded(batch["attributes"], routes.ATTRIBUTES))

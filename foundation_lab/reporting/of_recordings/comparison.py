@@ -10,6 +10,7 @@ import polars as pl
 from foundation_lab.analytics import tumbling
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.errors import UnknownName
+from foundation_lab.recording.calls import finished_requests
 from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
@@ -115,9 +116,10 @@ def finished_by(recording: Recording, client: str | None) -> pl.DataFrame:
     Raises:
         UnknownName: The recording has no such client.
     """
-    finished = recording.frame(events.request.Finished, ["time", "client", "outcome", "duration"])
+    columns = ["time", "client", "outcome", "duration"]
     if client is None:
-        return finished
+        return finished_requests(recording, columns)
+    finished = finished_requests(recording, columns, by="client")
     started = recording.frame(events.request.Started, ["client"])
     clients = pl.concat([started["client"], finished["client"]]).unique(maintain_order=True)
     if client not in clients:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, get_args
 import msgspec
 import polars as pl
 
+from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.overview import cells, understood
 from foundation_lab.recording.sessions.table import (
     NO_PROTOCOL,
@@ -262,10 +263,15 @@ def _timings(recording: Recording) -> tuple[Timing, ...]:
         for event in recording.counts
         if (event == received or not event.startswith(WITH_OWN_TABLES))
         and recording.schema(event).get("duration") == pl.Float64
-        for rows in (with_service(recording, event, ["duration"]).drop_nulls(),)
-        for service, duration in latencies(rows, "service").items()
+        for service, duration in latencies(_durations(recording, event), "service").items()
     ]
     return tuple(sorted(found, key=lambda timing: (timing.service, timing.event)))
+
+
+def _durations(recording: Recording, event: str) -> pl.DataFrame:
+    if event == events.request.Finished.event_name and imported_calls(recording):
+        return finished_requests(recording, ["service", "duration"], by="service").drop_nulls()
+    return with_service(recording, event, ["duration"]).drop_nulls()
 
 
 WITH_OWN_TABLES = (
