@@ -13,6 +13,7 @@ from unittest import mock
 
 import polars as pl
 import pytest
+import typer
 
 from foundation_lab import __version__, lab
 from foundation_lab._core import DESCRIPTION
@@ -74,6 +75,15 @@ def test_every_command_has_help_with_an_example(command: str, tmp_path: Path) ->
     done = command_line(command, "--help", folder=tmp_path)
     assert done.returncode == 0
     assert re.search(rf"Examples?:\s+foundation-lab {command}\b", done.stdout)
+
+
+def test_help_explains_every_parameter_and_names_its_value() -> None:
+    commands = typer.main.get_command(app).commands
+    every = {(name, each.name): each for name in commands for each in commands[name].params}
+    assert [key for key, each in every.items() if not each.help] == []
+    with_values = {key for key, each in every.items() if not getattr(each, "is_flag", False)}
+    with_choices = {("learn", "form"), ("export", "form"), ("run", "keep")}  # These are listed.
+    assert {key for key in with_values if not every[key].metavar} == with_choices
 
 
 @pytest.mark.parametrize(

@@ -522,8 +522,8 @@ def test_finish_raises_without_running_if_no_events_are_kept() -> None:
 
 def test_aggregate_equals_the_aggregates_of_the_recording(tmp_path: Path) -> None:
     path = quiet_shop(tmp_path)
-    counted = lab.aggregate(path, until=25)
-    kept = Aggregates.of(lab.run(path, until=25))
+    counted = lab.aggregate(path, seed=99, until=25)
+    kept = Aggregates.of(lab.run(path, seed=99, until=25))
     assert counted.digest == kept.digest
     assert counted.counts["foundation.alert.firing"] > 0  # rules are evaluated during the run
     assert (counted.facts.until, counted.facts.status) == (25, "complete")

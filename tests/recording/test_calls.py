@@ -21,6 +21,7 @@ from foundation_lab import (
     request,
 )
 from foundation_lab.errors import BackendError
+from foundation_lab.recording.calls import requests_among
 from foundation_lab.services import Hedge, async_operation
 from foundation_lab.telemetry.events.request import Finished, Started
 
@@ -250,3 +251,25 @@ def test_simulated_consumers_without_clients_handle_the_requests():
     sim.process(jobs.publish("photo"))
     sim.run(until=5)
     assert rows(sim.recording.requests, "service", "duration") == [("worker", 2)]
+
+
+@pytest.mark.parametrize(
+    ("others", "expected"),
+    [
+        pytest.param([], ["consumer", "client"], id="only a worker"),
+        pytest.param([("api", "server", None)], ["server"], id="a server"),
+        pytest.param([("api", "server", 0)], ["consumer", "client"], id="a server that it calls"),
+        pytest.param([("api", "producer", None)], ["producer"], id="a producer"),
+        pytest.param([("api", "producer", 99)], [], id="a producer within a request"),
+        pytest.param([("worker", "producer", None)], ["producer"], id="its own producer"),
+        pytest.param([("worker", "producer", 0)], ["consumer", "client"], id="it passes work on"),
+        pytest.param([("worker", "server", None)], ["client", "server"], id="it also serves"),
+    ],
+)
+def test_imported_work_on_messages_is_no_request_if_anything_else_is(others, expected):
+    spans = [("worker", "consumer", None), ("worker", "client", None), *others]
+    schema = {"service": str, "kind": str, "parent": int}
+    calls = pl.DataFrame(spans, schema, orient="row").with_columns(
+        sequence=pl.int_range(pl.len()), event=pl.lit("foundation.request.finished")
+    )
+    assert requests_among(calls)["kind"].to_list() == expected

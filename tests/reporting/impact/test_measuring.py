@@ -2,6 +2,7 @@
 
 import itertools
 import re
+from dataclasses import FrozenInstanceError
 
 import pytest
 
@@ -266,3 +267,11 @@ def test_plot_without_failures_has_the_latency_and_the_rate_of_the_first_twins()
     assert not impact_chart(impact_of(shop(), until=1)).marks
     harmless = impact_chart(impact_of(shop(("spare", Outage(), Window(start=1, duration=1))), 3))
     assert len(harmless.notes) == 1
+
+
+def test_result_cannot_be_changed_and_equals_only_itself():
+    run = lab.run(shop(), until=1)
+    found = lab.impact(run)
+    assert len({found, found, lab.impact(run)}) == 2
+    with pytest.raises(FrozenInstanceError):
+        found.effects = ()

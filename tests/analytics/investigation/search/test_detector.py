@@ -279,3 +279,49 @@ def test_slight_slowdown_for_most_of_a_daily_job_is_its_load(other, kind):
     jobs = [episode(MIX, start, 1_000, factor=25) for start in (6_000, DAY + 6_000)]
     assert kinds(other, *jobs, seconds=2 * DAY) == [kind, "recurring", "recurring"]
     assert kinds(other, jobs[0], seconds=2 * DAY) == ["incident", "mix"]
+
+
+def with_anomaly(anomaly, *episodes):
+    return Detector(table(), list(episodes)).find_changes([anomaly])
+
+
+def test_anomaly_that_no_change_covers_is_one_with_the_weight_of_its_score():
+    anomaly = episode(service=None, score=15)
+    assert with_anomaly(anomaly) == [Change(6_000, 6_180, (anomaly,), 3)]
+    assert [each.lead for each in with_anomaly(anomaly, episode())] == [episode()]
+
+
+def test_episode_of_the_same_signal_leads_an_anomaly_that_names_no_service():
+    anomaly, of_db = episode(service=None), episode(service="db")
+    route, lighter = (episode(name=name, factor=each) for name, each in (("/a", 1.1), ("/b", 1.05)))
+    inner, short = episode(OWN_TIME, factor=1.01), route._replace(end=6_089)
+    assert with_anomaly(anomaly, inner, lighter, route)[0].episodes == (route, lighter, inner)
+    assert with_anomaly(anomaly, inner)[0].episodes == (anomaly, inner)
+    assert with_anomaly(anomaly, short)[0].episodes == (anomaly,)
+    assert with_anomaly(of_db, route)[0].episodes == (of_db, route)
+
+
+@pytest.mark.parametrize(
+    ("signal", "factor", "kind"),
+    [(OWN_TIME, 1.9, "slight"), (OWN_TIME, 2, "incident"), (LATENCY, 1.9, "incident")],
+)
+def test_anomaly_within_a_service_is_slight_below_twice_the_time(signal, factor, kind):
+    assert [each.kind for each in with_anomaly(episode(signal, factor=factor))] == [kind]
+
+
+@pytest.mark.parametrize(
+    ("fields", "length", "changes"),
+    [({"has_edge": False}, 1_000, 2), ({"has_edge": False}, 1_001, 1), ({}, 180, 1)],
+)
+def test_harmless_change_hides_no_anomaly_that_is_far_shorter(fields, length, changes):
+    assert len(with_anomaly(episode(length=length), episode(length=5_000, **fields))) == changes
+
+
+def test_anomalies_recur_among_those_of_their_own_signal():
+    first, second = episode(length=900), episode(start=DAY + 6_000, length=900)
+
+    def found(*anomalies):
+        return [each.kind for each in Detector(table(seconds=2 * DAY), []).find_changes(anomalies)]
+
+    assert found(first, second) == ["recurring"] * 2
+    assert found(first, second._replace(signal=OWN_TIME)) == ["incident"] * 2
