@@ -1,6 +1,8 @@
 """Values that Excel cannot hold become text, and long texts are cut with a warning."""
 
 import io
+import re
+import zipfile
 from datetime import date
 from decimal import Decimal
 
@@ -43,3 +45,13 @@ def test_text_is_cut_to_the_length_that_excel_counts():
     assert read_back("a" * 32_767) == ["a" * 32_767]
     with pytest.warns(UserWarning, match="was cut to Excel's 32,767 characters"):
         assert read_back("😀" * 16_384) == ["😀" * 16_383]
+
+
+def test_rows_of_the_first_sheet_are_high_enough_for_their_text():
+    facts = {"a" * 24: "b" * 100, "c" * 25: "d", "e": "f" * 201}
+    with zipfile.ZipFile(
+        io.BytesIO(workbook({"Answer": list(facts.items())}, [], is_report=True))
+    ) as archive:
+        sheet = archive.read("xl/worksheets/sheet1.xml").decode()
+    assert re.findall(r'<col [^>]*width="(\d+)', sheet) == ["24", "100"]
+    assert re.findall(r'<row r="(\d)"[^>]* ht="(\d+)', sheet) == [("2", "30"), ("3", "45")]

@@ -383,3 +383,11 @@ def test_grid_is_compared_with_the_setting_that_the_scenario_has_anyway():
     assert results.view().body == results.view(baseline=0).body
     results.runs[2].is_unchanged = True
     assert results.view().body == results.view(baseline=2).body != results.view(baseline=0).body
+
+
+@pytest.mark.parametrize(("count", "has_legend", "has_note"), [(1, 0, 0), (20, 1, 0), (21, 0, 1)])
+def test_legend_lists_from_two_to_twenty_curves(count, has_legend, has_note):
+    settings = [{"n": n, "kind": f"k{kind}"} for kind in range(count) for n in (1, 2)]
+    chart = chart_of(results_of(settings, [[measured(cost=1)]] * len(settings)), x="n")
+    assert {each.in_legend for each in chart.marks} == {has_legend}
+    assert ("21 curves, named in their tooltips" in chart.notes) == has_note

@@ -10,6 +10,7 @@ from foundation_lab import (
     Backend,
     Simulation,
     Workload,
+    analytics,
     formats,
     poisson,
 )
@@ -70,3 +71,27 @@ def test_only_the_busiest_services_are_compared_and_opposite_courses_are_named()
     assert trend.sentence.startswith("Latency has no ")
     assert found.is_found
     assert re.search(r"among the 8 busiest of 9: [ab] against [ab] \(-1\.00\)\.$", found.sentence)
+
+
+@pytest.mark.parametrize(
+    ("correlation", "p_value", "named"),
+    [
+        (0.5, 0.009, "a with b (0.50)"),
+        (-0.5, 0.009, "a against b (-0.50)"),
+        (0.49, 0, None),
+        (0.9, 0.01, None),
+    ],
+)
+def test_correlation_is_named_if_it_is_large_and_significant(
+    monkeypatch, correlation, p_value, named
+):
+    pair = {"first": "a", "second": "b", "correlation": correlation, "p_value": p_value}
+    monkeypatch.setattr(analytics, "correlations", lambda *_, **__: pl.DataFrame([pair]))
+    calls = pl.DataFrame({"time": range(8), "duration": 0.1, "service": [*"abcdefgh"]})
+    evidence = Evidence(formats.read_calls(calls, unit="s"))
+    evidence.passing_periods = [(0, 1)]
+    assert patterns(evidence)[1].sentence == (
+        f"The mean durations of services are correlated: {named}."
+        if named
+        else "No two services clearly become slow and fast together."
+    )

@@ -104,3 +104,14 @@ def test_work_without_a_duration_begins_at_its_end():
     work = main_work(play([(2, e.request.Finished("web", "ok", None, 1.0))], until=3))
     untimed = work.ended.with_columns(duration=pl.lit(None, pl.Float64))
     assert rows_of(work, 3, untimed).select("start", "wait").rows() == [(2, 0)]
+
+
+def test_work_that_begins_or_ends_at_the_last_instant_counts():
+    script = [(end, e.request.Finished("web", "ok", None, 1.0)) for end in (6, 7)]
+    found = rows_of(main_work(play(script, until=10)), 6)
+    assert found.select("start", "end").rows() == [(5, 6), (6, None)]
+
+
+def test_work_that_ends_when_the_fault_begins_counts():
+    assert excess(rows(waits(0.4, [9]), failed=[9])).differs
+    assert not excess(rows(waits(0.3, [9]), failed=[9])).differs
