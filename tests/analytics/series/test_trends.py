@@ -141,3 +141,17 @@ def test_rounding_of_constant_durations_is_neither_a_trend_nor_a_correlation():
     pairs = correlations(calls, "duration", by="service", window=10)
     of_mail = pairs.filter((pl.col("first") == "mail") | (pl.col("second") == "mail"))
     assert of_mail["correlation"].unique().to_list() == [None]
+
+
+@pytest.mark.parametrize(("waves", "is_correlated"), [(19, True), (23, False)])
+def test_p_value_and_interval_widen_only_for_a_significant_autocorrelation(waves, is_correlated):
+    # Neighbours correlate by about 0.35 and 0.12, and 100 values need 0.196.
+    times = np.arange(100.0)
+    values = np.sin(2 * np.pi * waves * times / 100 + 0.3) + times / 1000
+    found = trend(pl.DataFrame({"time": times, "value": values}), "value", 0.9)
+    plain = stats.theilslopes(values, times, alpha=0.9)
+    as_if_independent = stats.kendalltau(times, values).pvalue, plain.low_slope, plain.high_slope
+    assert (
+        (found.p_value, found.low, found.high) != pytest.approx(as_if_independent)
+    ) == is_correlated
+    assert found.low <= plain.low_slope < plain.high_slope <= found.high

@@ -335,3 +335,11 @@ def test_innermost_of_nested_simulations_shows_its_clock():
         return Simulation().run_async(elapsed_in_an_hour()), time.monotonic() - began
 
     assert Simulation().run_async(outer()) == (HOUR, 0)
+
+
+def test_hundred_thousand_readings_at_one_instant_are_no_busy_wait_yet():
+    async def main():
+        return len({time.monotonic() for _ in range(100_002)})
+
+    with pytest.warns(RuntimeWarning, match="has read the clock 100,000 times"):
+        assert Simulation().run_async(main()) == 3
