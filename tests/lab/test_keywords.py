@@ -6,6 +6,7 @@ from itertools import count
 import pytest
 
 from foundation_lab import Simulation, lab
+from foundation_lab._guesses import explains_keywords
 
 
 @pytest.mark.parametrize(
@@ -78,3 +79,12 @@ def test_warning_of_a_verb_names_the_line_of_its_caller():
 def test_options_and_parameters_of_the_model_are_told_apart(call, remedy):
     with pytest.raises(TypeError, match=re.escape(remedy)):
         call()
+
+
+def test_only_the_first_synonym_that_a_function_has_is_suggested():
+    @explains_keywords
+    def pool(size=1, concurrency=1):
+        return size, concurrency
+
+    with pytest.raises(TypeError, match=r"'slots'; did you mean concurrency\?$"):
+        pool(slots=2)
