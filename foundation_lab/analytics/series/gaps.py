@@ -39,7 +39,8 @@ def find_gaps(first: Numbers, last: Numbers, counts: Numbers, factor: float) -> 
     """Yield the gaps between windows, given the first and last arrival of each and their number.
 
     A gap must be `factor` times as long as all around it. Long gaps in a row are one, since single
-    calls may get through.
+    calls may get through. But they must be `factor` times as rare as before, or else the gaps are
+    only those of a log with whole seconds.
     """
     starts, ends = last[:-1], first[1:]
     gaps = ends - starts
@@ -62,7 +63,7 @@ def find_gaps(first: Numbers, last: Numbers, counts: Numbers, factor: float) -> 
         if length < factor * longest or not (longest and elapsed):
             continue
         missing = float(counts[begin : place + 1].sum() / elapsed * length)
-        if missing >= _FEWEST_MISSING:
+        if missing >= max(_FEWEST_MISSING, factor * counts[place + 1 : stop].sum()):
             yield Gap(start, end, missing, length / longest)
 
 

@@ -208,3 +208,15 @@ def test_gap_says_how_many_requests_are_missing():
 )
 def test_gap_must_be_five_times_as_long_as_those_around_it(gaps, count, expected):
     assert [(each.start, each.end) for each in silences(gaps, count)] == expected
+
+
+def test_seconds_with_one_window_each_are_no_silence():
+    """In a log of whole seconds, the starts of a second fall into a few neighbouring windows."""
+    second = [0.02, 0.02, 0.96]
+    assert not silences(second * 20 + [0.02] + [1] * 6 + second * 20, count=10)
+
+
+def test_silence_beside_seconds_with_one_window_each_is_kept():
+    second = [0.02, 0.02, 0.96]
+    (found,) = silences(second * 20 + [0.02] + [1, 30, 1] + second * 20, count=10)
+    assert found.length == pytest.approx(30, abs=2)
