@@ -97,17 +97,18 @@ def describe_incident(
 
 
 def number_findings(incidents: list[Change], rows: list[dict[str, object]]) -> list[int]:
-    """Return a number for each incident, the same for those with one symptom, place and cause."""
+    """Return a number for each incident, the same for those with one symptom, place and cause.
+
+    If the cause also harmed all routes, a short occasion may have shown in only some by chance.
+    """
     numbers: dict[object, int] = {}
-    keys = [
-        (
-            _OUTSIDE.get(each.lead.signal, each.lead.signal),
-            bool(each.lead.waiting),
-            frozenset(list_routes(each)),
-            row.get("service"),
-        )
-        for each, row in zip(incidents, rows, strict=True)
+    kinds = [
+        (_OUTSIDE.get(e.lead.signal, e.lead.signal), bool(e.lead.waiting), row.get("service"))
+        for e, row in zip(incidents, rows, strict=True)
     ]
+    places = list(zip(kinds, (frozenset(list_routes(each)) for each in incidents), strict=True))
+    general = {kind for kind, routes in places if kind[-1] is not None and not routes}
+    keys = [kind if kind in general else (kind, routes) for kind, routes in places]
     return [numbers.setdefault(key, len(numbers)) for key in keys]
 
 

@@ -136,3 +136,18 @@ def test_steady_rise_is_listed_unless_a_change_explains_it():
         assert timeline.list_other_changes([], 1, drift).is_empty()
     for kind, count in {"drift": 1, "shift": 1, "mix": 1, "warm-up": 2}.items():
         assert len(timeline.list_other_changes([change(), change(kind=kind)], 1, rise)) == count
+
+
+@pytest.mark.parametrize(
+    ("routes", "cause", "expected"),
+    [
+        (["/pay", "", ""], "db", [0, 0, 0]),
+        (["/pay", "/list", "/pay"], "db", [0, 1, 0]),
+        (["/pay", "", ""], None, [0, 1, 1]),
+    ],
+)
+def test_routes_do_not_split_a_finding_whose_cause_also_slowed_all_requests(
+    routes, cause, expected
+):
+    incidents = [Change(0, 1, (episode(name=each),)) for each in routes]
+    assert timeline.number_findings(incidents, [{"service": cause}] * len(routes)) == expected
