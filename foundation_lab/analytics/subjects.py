@@ -22,6 +22,7 @@ from foundation_lab.recording.dataframes import events_instead, leaves_out_consu
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.sessions.table import are_sessions
+from foundation_lab.recording.traces.placed import working_calls
 from foundation_lab.recording.work import kinds
 from foundation_lab.recording.work.rows import TIME_UNIT
 from foundation_lab.telemetry.event import NAMESPACE
@@ -103,11 +104,12 @@ def messages_instead(source: Any, by: str | Iterable[str] = (), column: str | No
     return _chosen(source, main.ended) if is_of_messages else source
 
 
-def unmixed(source: Any, by: str | Sequence[str] = ()) -> Any:
+def unmixed(source: Any, by: str | Sequence[str] = (), *, with_peers: bool = False) -> Any:
     """Return the rows of a recording of which none is part of another one in its group.
 
     These are its main work, or by service the calls that each service received. An analysis takes
-    them when it also chooses its column or its window. A frame is returned as it is.
+    them when it also chooses its column or its window. A frame is returned as it is. With
+    `with_peers`, the services of imported traces are those that `investigate` judges.
 
     Raises:
         ValueError: The recording has no work.
@@ -119,7 +121,9 @@ def unmixed(source: Any, by: str | Sequence[str] = ()) -> Any:
     if _names(by) & _LEVELS or source.calls.is_empty():
         return _chosen(source, rows_of(source))
     if "service" in _names(by):
-        return _chosen(source, incoming_among(source.calls))
+        is_traced = with_peers and source.facts.files and source.calls["parent"].count()
+        rows = _work_by_service(source) if is_traced else incoming_among(source.calls)
+        return _chosen(source, rows)
     return source if source.requests.is_empty() else _chosen(source, source.requests)
 
 
@@ -294,6 +298,15 @@ def measures_of(rows: pl.DataFrame) -> list[str]:
 
 def _names(by: str | Iterable[str]) -> set[Any]:
     return {by} if isinstance(by, (str, int)) else set(by)
+
+
+def _work_by_service(recording: Recording) -> pl.DataFrame:
+    """Return the calls that services received, also a database without spans, but no idle polls."""
+    received = incoming_among(working_calls(recording))
+    is_served = pl.col("is_peer") & (pl.col("kind") == "server")
+    peers = received.select("sequence", peer=pl.when(is_served).then("service"))
+    rows = recording.calls.join(peers, on="sequence", maintain_order="left")
+    return rows.with_columns(service=pl.coalesce("peer", "service")).drop("peer")
 
 
 def _chosen(recording: Recording, rows: pl.DataFrame) -> pl.DataFrame:

@@ -35,7 +35,7 @@ from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import SAMPLE
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.traces.missing_spans import list_fragments
-from foundation_lab.recording.traces.placed import placed_calls, served_calls
+from foundation_lab.recording.traces.placed import placed_calls, working_calls
 
 _TIMES_AS_LONG: Final = 3
 """An incident is compared with so many times its length on each side."""
@@ -77,7 +77,7 @@ class Inquiry:
     def changes(self) -> list[Change]:
         """The incidents, the most harmful first, among the other changes."""
         is_simulated = not self.recording.facts.files
-        calls = served_calls(self.recording) if self._has_inner_calls else self.recording.calls
+        calls = working_calls(self.recording) if self._has_inner_calls else self.recording.calls
         anomalies = [] if self.requests.is_empty() else find_anomalies(self.requests, calls)
         return [
             replace(each, kind="queue") if self._is_usual_queue(each, anomalies) else each
@@ -123,7 +123,7 @@ class Inquiry:
 
     @cached_property
     def _calls(self) -> pl.DataFrame:
-        return annotate_calls(served_calls(self.recording))
+        return annotate_calls(working_calls(self.recording))
 
     @cached_property
     def _steps(self) -> pl.DataFrame:

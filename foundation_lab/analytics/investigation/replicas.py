@@ -18,7 +18,7 @@ from foundation_lab.analytics.investigation.clues import without_pod
 from foundation_lab.analytics.investigation.shapes import list_steps
 from foundation_lab.analytics.investigation.traces import annotate_calls
 from foundation_lab.recording.recording import Recording
-from foundation_lab.recording.traces.placed import served_calls
+from foundation_lab.recording.traces.placed import working_calls
 from foundation_lab.recording.traces.routes import without_ids
 
 _LEAD: Final = 2
@@ -42,7 +42,7 @@ class ReplicaSets:
     def merged(self) -> tuple[pl.DataFrame, pl.DataFrame]:
         """The calls and steps for `rank_services`, with each set as one service."""
         names = pl.col("service", "caller", "callee").replace(self._sets)
-        calls = annotate_calls(served_calls(self._recording).with_columns(names))
+        calls = annotate_calls(working_calls(self._recording).with_columns(names))
         return calls, list_steps(calls)
 
     def must_be_merged(self, ranking: Ranking) -> bool:

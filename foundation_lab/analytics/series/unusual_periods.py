@@ -112,7 +112,7 @@ def holds_calls(frame: object) -> bool:
 
 def find_unusual_periods(frame: Frame, by: str | Sequence[str], time: str) -> Frame:
     """Return the result of `anomalies` for calls."""
-    timed: Timed[Frame] = Timed.of(unmixed(frame, by), time, "duration")
+    timed: Timed[Frame] = Timed.of(unmixed(frame, by, with_peers=True), time, "duration")
     groups = group_columns(timed.rows, by, reserved=list(_COLUMNS))
     timed = timed.in_time_order()
     calls = _drop_nested(timed.rows, groups).with_row_index(_ROW)
@@ -149,7 +149,7 @@ def find_unusual_periods(frame: Frame, by: str | Sequence[str], time: str) -> Fr
     # The first note is also that of the plot, so the findings come before all others.
     notes += [*timed.about.notes, *(note_on_other_work(frame) or note_on_messages(frame))]
     if found.is_empty() and kind is None and isinstance(frame, Recording):
-        _warn_of_messages(frame)
+        _warn_of_other_periods(frame, groups)
     timed = replace(timed, about=replace(timed.about, notes=tuple(notes)))
     timed = replace(timed, about=replace(timed.about, main_columns=(*groups, *_MAIN_COLUMNS)))
     worst_calls = timed.as_given(calls[found[_ROW]]).drop(found.columns, strict=False)
@@ -172,8 +172,8 @@ def periods_of_calls(calls: pl.DataFrame) -> pl.DataFrame:
 # -- private ---------------------------------------------------------------------------------------
 
 
-def _warn_of_messages(recording: Recording) -> None:
-    """Warn if the messages of imported traces have a period, since a script prints no caption."""
+def _warn_of_other_periods(recording: Recording, groups: Sequence[str]) -> None:
+    """Warn if messages or services of imported traces have a period; a script prints no caption."""
     if not imported_calls(recording):
         return
     messages = work_named(recording, MESSAGES.name).ended
@@ -182,6 +182,13 @@ def _warn_of_messages(recording: Recording) -> None:
             "the calls have no unusual period, but the messages of a consumer do; give "
             f"recording.work({MESSAGES.name!r}) with by='service'"
         )
+    elif not groups and recording.calls["parent"].count():
+        parts = unmixed(recording, "service", with_peers=True).partition_by("service")
+        if names := sorted(str(own["service"][0]) for own in parts if len(periods_of_calls(own))):
+            warn(
+                f"the requests as a whole have no unusual period, but the calls of "
+                f"{', '.join(names)} do; give by='service'"
+            )
 
 
 def _drop_nested(calls: pl.DataFrame, groups: Sequence[str]) -> pl.DataFrame:

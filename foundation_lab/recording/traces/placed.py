@@ -14,6 +14,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.recording.call_roles import has_role
+from foundation_lab.recording.calls import has_consumers
 from foundation_lab.recording.traces import agents
 from foundation_lab.recording.traces.missing_spans import adopt_orphans, find_orphans
 from foundation_lab.recording.traces.routes import remove_ids
@@ -86,6 +87,27 @@ def served_calls(recording: Recording) -> pl.DataFrame:
         kind=pl.when(is_served).then(pl.lit("server")).otherwise("kind"),
         callee=pl.when(~is_served).then("callee"),
     )
+
+
+def working_calls(recording: Recording) -> pl.DataFrame:
+    """Return `served_calls` without the polls of consumers that succeeded and contain nothing.
+
+    A poll lasts until a message comes, so it is longest when its consumer has nothing to do. It is
+    an outermost span that is no request: a client's, or of a sort that elsewhere holds a message.
+    """
+    calls = served_calls(recording)
+    if not (recording.facts.files and has_consumers(calls)):
+        return calls
+    sequence, parent, kind = pl.col("sequence"), pl.col("parent"), pl.col("kind")
+    holders = calls.filter(kind="consumer")["parent"].drop_nulls().implode()
+    receives = (kind == "consumer") & sequence.is_in(holders).any().over("service", "operation")
+    is_poll = (
+        parent.is_null()
+        & ~sequence.is_in(recording.requests["sequence"].implode())
+        & ((kind == "client") | receives)
+    )
+    is_empty = ~sequence.is_in(parent.drop_nulls().implode()) & (pl.col("outcome") == "ok")
+    return calls.filter(~(is_poll & is_empty).fill_null(value=False))
 
 
 def add_callees(calls: pl.DataFrame) -> pl.DataFrame:

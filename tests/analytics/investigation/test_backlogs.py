@@ -154,3 +154,39 @@ def test_the_report_of_a_stalled_consumer_draws_its_messages(tmp_path):
     page = render(pipeline(tmp_path, "batch", "stall"))
     assert "Messages over time" in page
     assert "Requests over time" not in page
+
+
+DATABASE = [{"key": "db.system", "value": {"stringValue": "postgresql"}}]
+
+
+@pytest.mark.parametrize("poll", [CLIENT, CONSUMER])
+def test_a_consumer_that_polls_an_empty_queue_has_not_changed(tmp_path, poll):
+    traces, chance = Traces(), random.Random(1)
+    for now in range(240):
+        request = traces.add("api", "GET /", SERVER, now, now + chance.uniform(0.02, 0.03))
+        traces.add("api", "GET /", SERVER, now + 0.5, now + chance.uniform(0.52, 0.53))
+        about = {"attributes": DATABASE} if poll == CLIENT else {}
+        if now < 40 or 120 < now < 150:
+            traces.add("loader", "poll", poll, now, now + 0.9, **about)
+            continue
+        sent = traces.add("api", "send", PRODUCER, now, now + 0.01, parent=request)
+        polled = traces.add("loader", "poll", poll, now + 0.01, now + 0.02, **about)
+        source = {"links": [sent], "parent": polled if poll == CONSUMER else None}
+        traces.add("loader", "process", CONSUMER, now + 0.02, now + 0.05, **source)
+    recording = traces.read(tmp_path)
+    assert "loader" not in str(analytics.investigate(recording))
+    assert analytics.anomalies(recording, by="service").is_empty()
+
+
+def test_anomalies_judges_a_database_without_spans_as_investigate_does(tmp_path):
+    traces, chance = Traces(), random.Random(1)
+    for now in (each / 4 for each in range(480)):
+        query = chance.uniform(0.004, 0.006) * (10 if 60 <= now < 80 else 1)
+        request = traces.add("api", "GET /", SERVER, now, now + chance.uniform(0.5, 0.9) + query)
+        traces.add("api", "SELECT", CLIENT, now, now + query, parent=request, attributes=DATABASE)
+    recording = traces.read(tmp_path)
+    assert analytics.investigate(recording).service == "postgresql"
+    found = analytics.anomalies(recording, by="service")
+    assert found["service", "count"].rows() == [("postgresql", 80)]
+    with pytest.warns(UserWarning, match="the calls of postgresql do; give by='service'"):
+        assert analytics.anomalies(recording).is_empty()
