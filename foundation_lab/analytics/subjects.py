@@ -192,8 +192,7 @@ def note_on_other_work(source: object) -> list[str]:
 
 def note_on_messages(source: object) -> list[str]:
     """Return the note on messages also for a frame, if its recording has consumers."""
-    is_frame = isinstance(source, pl.DataFrame)
-    if is_frame and (leaves_out_consumers(source) or has_consumers(source)):
+    if isinstance(source, pl.DataFrame) and (leaves_out_consumers(source) or has_consumers(source)):
         return [f"for the messages, give recording.work({kinds.MESSAGES.name!r})"]
     return []
 
