@@ -106,6 +106,13 @@ def test_period_has_the_columns_of_its_most_unusual_call(shop):
     assert slow["points"] == len(shop.requests) - slow["count"] - failing["count"]
 
 
+def test_short_slowdowns_that_recur_do_not_hide_each_other(chance):
+    is_slow = np.isin(ROWS % 200, range(100, 120))
+    is_slow &= ROWS % 6 > 0  # some calls do not need the slow part
+    found = periods(calls(chance.lognormal(3, 0.5, 2000) * np.where(is_slow, 4, 1)))
+    assert found == [near(start, start + 20, "slow", within=6) for start in range(100, 2000, 200)]
+
+
 def test_freeze_begins_with_the_first_call_that_waited(chance):
     durations = chance.lognormal(3, 0.3, 2000) + 1000 * (1000 - ROWS) * FAULT
     assert periods(calls(durations)) == [near(800, 1000, "slow", within=0.1)]
