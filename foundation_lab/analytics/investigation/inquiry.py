@@ -117,6 +117,13 @@ class Inquiry:
         """Return whether requests queued at the suspected service while the traffic rose."""
         return verdict.has_queue and self.find_rise_of_traffic(verdict.period) is not None
 
+    def has_queue(self, calls: pl.DataFrame) -> bool:
+        """Return whether some calls are as alike as those that wait in one queue."""
+        if self.table.step or calls.is_empty():  # successive samples are alike without any queue
+            return False
+        correlation = rank_autocorrelation(pl.col("duration"), pl.col("start"))
+        return bool(calls.filter(outcome="ok").select(correlation).item() >= QUEUEING)
+
     @property
     def _has_inner_calls(self) -> bool:
         return len(self.requests) < len(self.recording.calls)
@@ -154,17 +161,14 @@ class Inquiry:
         seen = {each.signal for each in change.episodes}
         if change.kind != "incident" or not seen <= {signals.LATENCY, signals.OWN_TIME}:
             return False
-        if self.table.step:  # successive samples are alike without any queue
-            return False
         if any(change.period.overlaps(each.period) for each in anomalies):
             return False
         calls = self.requests
         if signals.LATENCY not in seen:
             own = self._calls.filter(service=change.lead.service, row=pl.col("visit"))
             calls = own.with_columns(duration="self_time")
-        usual = calls.filter(~change.period.sides[0], outcome="ok")
-        correlation = usual.select(rank_autocorrelation(pl.col("duration"), pl.col("start"))).item()
-        return correlation >= QUEUEING and not self.find_rise_of_traffic(change.period)
+        usual = calls.filter(~change.period.sides[0])
+        return self.has_queue(usual) and not self.find_rise_of_traffic(change.period)
 
     def _find_normal(self, period: Period, unusual: list[Change], margin: float) -> Spans:
         """Return the times around a period; without unusual ones, if enough requests remain."""

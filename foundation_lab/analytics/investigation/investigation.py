@@ -339,7 +339,7 @@ def _report_no_incident(inquiry: Inquiry, table: Table) -> Investigation:
         _start_report(inquiry, None, examined),
         during=Requests.of(requests),
         clues=frame_of(errors),
-        reach=describe_reach(table) if examined else None,
+        reach=describe_reach(table, has_queue=inquiry.has_queue(requests)) if examined else None,
     )
 
 

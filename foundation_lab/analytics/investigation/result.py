@@ -16,7 +16,12 @@ from foundation_lab.analytics.investigation.clues import CLUES, Source
 from foundation_lab.analytics.investigation.period import ENOUGH_REQUESTS
 from foundation_lab.analytics.investigation.search.incidents import CLEARLY_SLOWER
 from foundation_lab.analytics.investigation.sources.metrics import ENOUGH_SAMPLES
-from foundation_lab.analytics.investigation.timeline import INCIDENTS, OTHER_CHANGES, SILENCES
+from foundation_lab.analytics.investigation.timeline import (
+    INCIDENTS,
+    OTHER_CHANGES,
+    SILENCES,
+    explain_silence,
+)
 from foundation_lab.analytics.wording import duration_text, share_text
 from foundation_lab.clock import Clock
 
@@ -338,7 +343,7 @@ class Investigation(Redirecting):
     def _causes(self) -> list[str]:
         reasons = dict(self.services.select("service", "reason").iter_rows())
         if self.is_silence:
-            return ["The system or its logging was down, or nothing reached it."]
+            return [f"{explain_silence(self.incidents['symptom'][0]).capitalize()}."]
         if self.service is None and self.has_one_service:
             return ["The recording shows only one service, so the cause is unknown."]
         if self.service is None:

@@ -43,6 +43,8 @@ _NO_REQUEST, _NO_LINE = "no request was recorded", "nothing was logged"
 SILENCES: Final = (_NO_REQUEST, _NO_LINE)
 """How the symptom of a silence begins."""
 
+_BURST: Final = "more than usual began right afterwards"
+
 _NEARLY_ALL: Final = 0.75
 """Routes are named if they have this share of the harm, but not of the requests."""
 
@@ -119,6 +121,15 @@ def describe_cause(incident: Mapping[str, Any]) -> str:
     if incident["evidence"] == "strong":
         return f"probably {incident['service']}"
     return "unknown" if incident["service"] is None else "unclear"
+
+
+def explain_silence(symptom: str) -> str:
+    """Return what a silence with this symptom may mean, as a clause."""
+    if _BURST in symptom:
+        return (
+            "requests probably waited for a frozen server, and their durations leave out the wait"
+        )
+    return "the system or its logging was down, or nothing reached it"
 
 
 def list_other_changes(changes: list[Change], weight: float, drift: Drift | None) -> pl.DataFrame:
@@ -199,11 +210,12 @@ def _describe(episode: Episode, weight: float) -> str:
     requests = f"requests for {name}" if name else "requests"
     now, usual = share_text(episode.level), share_text(episode.usual)
     missing = f"{weight * episode.observations:,.0f}"
+    burst = f"; {weight * episode.burst:,.0f} {_BURST}" if episode.burst else ""
     place = "" if service is None else f" in {service}"
     texts = {
         signals.FAILURES: f"{now} of the {requests} failed instead of {usual}",
         signals.LATENCY: f"{requests} took {math.exp(episode.rise):,.1f} times as long",
-        signals.SILENCE: f"{_NO_REQUEST}, although about {missing} were due",
+        signals.SILENCE: f"{_NO_REQUEST}, although about {missing} were due{burst}",
         signals.LOG_SILENCE: f"{_NO_LINE}, although about {missing} lines were due",
         signals.MIX: f"{name} had {now} of the requests instead of {usual}",
         signals.OWN_FAILURES: f"{service} failed in {now} of its requests instead of {usual}",

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.analytics.investigation.timeline import explain_silence
 from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS
 from foundation_lab.reporting.answer.trouble import other_trouble
 from foundation_lab.reporting.answer.wording import Answer, Line, as_sentence, listed
@@ -115,7 +116,7 @@ def _change(evidence: Evidence) -> str:
 def _cause(found: Investigation) -> list[str]:
     """Return a clause on the cause of the change, or none if it would add no information."""
     if found.is_silence:
-        return ["the system or its logging was down, or nothing reached it"]
+        return [explain_silence(found.incidents["symptom"][0])]
     if found.has_one_service:  # it is often named after its file, and its callees are not recorded
         return []
     if found.evidence != "strong":

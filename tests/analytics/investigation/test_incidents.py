@@ -1,5 +1,7 @@
 """The incidents of long logs and metrics, and the changes that are none. Seed 1 unless stated."""
 
+import re
+
 import numpy as np
 import polars as pl
 import pytest
@@ -69,6 +71,44 @@ def test_silence_is_an_incident(tmp_path):
     assert periods(found.incidents) == [(12 * HOUR, 12 * HOUR + 2400)]
     assert found.incidents["requests"][0] == pytest.approx(15_000 * 2400 / DAY, rel=0.2)
     assert "no request was recorded" in found.sentences[0]
+
+
+def frozen_server(share):
+    """Return ten requests a second; of those in a pause of 6 s, a share begins when it ends."""
+    rows = traffic(seconds=300, count=3_000).with_columns(start=TIME)
+    is_paused = during(150, 6)
+    is_kept = pl.int_range(pl.len()) % 10 < 10 * share
+    rows = rows.filter(~is_paused | is_kept)
+    rows = rows.with_columns(
+        start=pl.when(is_paused).then(156 + (TIME - 150) / 100).otherwise(TIME)
+    )
+    return rows.with_columns(time=pl.col("start") + pl.col("duration")).sort("time")
+
+
+@pytest.mark.parametrize("share", [1, 0.7])
+def test_gap_with_a_burst_after_it_is_a_freeze(share, tmp_path):
+    recording = read(frozen_server(share).drop("start"), tmp_path)
+    found = analytics.investigate(recording)
+    assert (found.start, found.end) == pytest.approx((150, 156), abs=0.5)
+    assert found.confidence == "high"
+    burst = re.search(r"were due; (\d+) more than usual began right", found.sentences[0])
+    assert int(burst[1]) == pytest.approx(60 * share, abs=15)
+    assert found.sentences[1].startswith("Requests probably waited for a frozen server")
+
+
+@pytest.mark.parametrize("share", [0, 0.3])
+def test_gap_whose_requests_mostly_never_came_is_no_freeze(share):
+    found = analytics.investigate(frozen_server(share))
+    assert found.sentences[0].endswith("were due.")
+    assert "The system or its logging was down, or nothing reached it." in found.sentences
+
+
+def test_search_promises_no_slowdown_where_one_may_pass_for_a_queue():
+    independent = traffic(seconds=600, count=3_000)
+    alike = independent.with_columns(pl.col("duration").rolling_mean(4, min_samples=1))
+    assert "twice the latency" in analytics.investigate(independent).reach
+    assert "an outage" in (reach := analytics.investigate(alike).reach)
+    assert "latency" not in reach
 
 
 def test_silence_goes_on_although_single_requests_get_through(tmp_path):

@@ -97,6 +97,7 @@ class Episode(NamedTuple):
         is_at_end: Whether the series ends with it.
         waiting: For a gap, the number of requests that waited through it.
         longest_wait: The duration of the slowest of these, in seconds.
+        burst: For a gap, the number of requests beyond the usual that began right after it.
     """
 
     signal: Signal
@@ -114,6 +115,7 @@ class Episode(NamedTuple):
     is_at_end: bool = False
     waiting: int = 0
     longest_wait: float = 0.0
+    burst: float = 0.0
 
     @property
     def length(self) -> float:

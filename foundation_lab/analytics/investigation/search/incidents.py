@@ -87,6 +87,10 @@ _FEWEST_DAYS_OF_ERRORS: Final = 3
 """The days on which a change must recur to be a daily job. Errors need more, since two outages may
 begin at the same hour, and to call them harmless would be the worse mistake."""
 
+_CATCHING_UP: Final = 0.25
+"""The share of a gap's length in which a burst is sought after it. Half of the missing requests
+then triple the usual rate, which is five standard deviations even for the smallest gap."""
+
 _ALWAYS_HARMFUL: Final = (signals.FAILURES, *signals.GAPS)
 
 
@@ -367,9 +371,21 @@ def _with_waiting(episode: Episode, table: Table) -> Episode:
         return episode
     waiting = table.find_waiting(episode.period)
     if waiting.is_empty():
-        return episode
+        return _with_burst(episode, table)
     start, end, longest = waiting.select(pl.min("start"), pl.max("time", "duration")).row(0)
     return episode._replace(start=start, end=end, waiting=len(waiting), longest_wait=longest)
+
+
+def _with_burst(gap: Episode, table: Table) -> Episode:
+    """Return a gap; if most of the requests that it lacks began right after it, with their number.
+
+    A frozen server begins its spans only when it goes on, so its own records show no wait.
+    """
+    due = _CATCHING_UP * gap.observations
+    burst = table.count_starts(Period(gap.end, gap.end + _CATCHING_UP * gap.length)) - due
+    if burst < gap.observations / 2:
+        return gap
+    return gap._replace(burst=burst, score=max(gap.score, burst / math.sqrt(due)))
 
 
 def _threshold_for(table: Table, unit: float) -> float:

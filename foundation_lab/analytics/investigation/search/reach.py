@@ -39,11 +39,16 @@ _MOST_STATED: Final = 2
 """The examples that fit into one sentence."""
 
 
-def describe_reach(table: Table) -> str | None:
-    """Return a sentence on the shortest incidents that would have been found, if any would."""
+def describe_reach(table: Table, *, has_queue: bool = False) -> str | None:
+    """Return a sentence on the shortest incidents that would have been found, if any would.
+
+    If the requests always queue, it promises nothing about latency: a slowdown may pass for chance.
+    """
     examples: list[str] = []
     for signal, (fault_name, fault) in _PLANTED.items():
         own = [each for each in table.series if each.signal is signal]
+        if has_queue and signal is signals.LATENCY:
+            continue
         if own and len(examples) < _MOST_STATED:
             busiest = max(own, key=lambda each: (each.counts.sum(), not each.name))
             if (length := _find_shortest(table, busiest, fault)) is not None:

@@ -101,6 +101,11 @@ class Table:
         has_waited = waits_through(gap.start, gap.end, pl.col("start"), _TIME)
         return self._requests.filter(has_waited).collect(engine="streaming")
 
+    def count_starts(self, period: Period) -> int:
+        """Return the number of requests that began in a period."""
+        inside = self._requests.filter(pl.col("start").is_between(period.start, period.end))
+        return int(inside.select(pl.len()).collect(engine="streaming").item())
+
     def add_requests(self, requests: pl.LazyFrame, sample: pl.DataFrame) -> None:
         """Add failures and latency by service and by route, the mix of routes, and arrivals.
 
