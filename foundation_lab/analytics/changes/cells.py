@@ -116,7 +116,7 @@ def _column(labels: pl.Series, side: np.ndarray) -> Column | None:
     is_new = by_side[:-1, BEFORE] < FEWEST
     later = by_side[:-1, AFTER]
     shown = column_without_secrets(values).to_list()
-    return Column(shown, codes, is_new, later[is_new].sum() > later.sum() / 2)
+    return Column(shown, codes, is_new, bool(later[is_new].sum() > later.sum() / 2))
 
 
 def _numbered(codes: list[np.ndarray]) -> tuple[np.ndarray, np.ndarray]:

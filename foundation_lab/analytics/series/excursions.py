@@ -151,7 +151,7 @@ def _join_across_streaks(
         is_streak = False
         if 0 < len(gap) < len(inside):
             standard_error = max(inside.std(), least_noise) / math.sqrt(len(gap))
-            is_streak = inside.mean() - gap.mean() < _LEAST_SCORE * standard_error
+            is_streak = bool(inside.mean() - gap.mean() < _LEAST_SCORE * standard_error)
         if is_streak:
             joined[-1] = Excursion(earlier.begin, later.end, max(earlier.score, later.score))
         else:

@@ -137,7 +137,7 @@ def _test_number(
     evidence = int((waited & was_full).sum())
 
     brief = _BRIEF_OVERLAP * intervals.mean_length / number
-    overlaps = (free - starts > brief).sum()
+    overlaps = int((free - starts > brief).sum())
     if evidence < max(FEWEST_WAITS, _WAITS_PER_OVERLAP * overlaps):
         return None
 

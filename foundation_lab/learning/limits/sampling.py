@@ -314,7 +314,7 @@ def _hidden_chances(
     return chances
 
 
-def mean_waits(rates: Numbers, service_times: Numbers, workers: int) -> Numbers:
+def mean_waits(rates: Numbers | float, service_times: Numbers | float, workers: int) -> Numbers:
     """Return the mean waits in M/M/c, by Erlang's formulas."""
     from scipy.special import pdtr  # noqa: PLC0415  (heavy)
 
