@@ -826,7 +826,13 @@ class VirtualLoop(_Loop):
         for task in tasks:
             task.cancel()
         if tasks:
-            self.run_until_complete(asyncio.gather(*tasks, return_exceptions=True))
+            # From Python 3.14 on, `gather` refuses the tasks if another loop runs, as in Jupyter.
+            outer = suspend_running_loop()
+            try:
+                all_ended = asyncio.gather(*tasks, return_exceptions=True)
+            finally:
+                resume_running_loop(outer)
+            self.run_until_complete(all_ended)
         if len(self._asyncgens):
             self.run_until_complete(self.shutdown_asyncgens())
         if self.network.close(self):

@@ -348,6 +348,17 @@ def test_run_async_works_inside_another_running_loop(sim: Simulation) -> None:
     assert asyncio.run(cell()) == [True, True, 3605]
 
 
+def test_remaining_tasks_are_cancelled_inside_another_running_loop(sim: Simulation) -> None:
+    async def main() -> asyncio.Task[None]:
+        return asyncio.create_task(asyncio.sleep(3600))
+
+    async def cell() -> bool:
+        outer = asyncio.get_running_loop()
+        return sim.run_async(main()).cancelled() and asyncio.get_running_loop() is outer
+
+    assert asyncio.run(cell())
+
+
 def test_task_continues_after_a_stopped_run(sim: Simulation) -> None:
     task = sim.task(asyncio.sleep(10, "slept"))
     sim.call_at(3, sim.stop)
