@@ -106,7 +106,7 @@ test-manual:  ## the examples and commands of README.md, the manual and --help, 
 test-downloads:  ## the tests that download public packages
 	CI=true $(BIN)pytest -q -n auto -m download $(WITHOUT_MANUAL) $$(grep -rl --include='test_*.py' mark.download tests)
 
-test-newer:  ## the tests of `make test`, with fewer cases, on the newest Python for which all dependencies have wheels
+test-newer:  ## the tests of `make test`, and all notebooks, on the newest Python for which all dependencies have wheels
 	.ci/pythons all 3.14 -n $(WORKERS)
 
 test-internals:  ## the tests of virtual time and of the compiled core on the newest Python
