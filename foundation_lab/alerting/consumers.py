@@ -1,7 +1,7 @@
 """The note for rules that may count the batches of consumers as requests.
 
-An import gives the name ``request.finished`` to every outermost span. A rule means what it says,
-and a sum is the sum of its series, so a backtest leaves out nothing. It tells the user instead.
+An import gives the name ``request.finished`` to every outermost span. A backtest evaluates rules
+on all of these events, as Prometheus would, and adds a note if some of them belong to consumers.
 """
 
 from __future__ import annotations

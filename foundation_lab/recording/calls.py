@@ -57,7 +57,7 @@ IMPORTED: Final = ("foundation.request.finished", "call.finished")
 """The events that complete a call in imported recordings; see `foundation_lab.formats.schema`."""
 
 _SORT: Final = ("service", "kind")
-"""The columns that tell imported requests from the work of consumers."""
+"""The columns that distinguish imported requests from the spans of consumers."""
 
 _STARTED: Final = "foundation.request.started"
 _FINISHED: Final = "foundation.request.finished"

@@ -97,7 +97,9 @@ def imported_requests(recording: Recording) -> pl.DataFrame:
         return pl.DataFrame(schema={"route": pl.String} | {name: SCHEMA[name] for name in own})
     optional = [name for name in ("operation", "attributes") if name in recording.schema(_REQUEST)]
     is_work, batches = work_on_messages(recording), []
-    for every in recording.batches(_REQUEST, [*own, *optional, *["kind"] * (is_work is not None)]):
+    if is_work is not None:
+        optional.append("kind")
+    for every in recording.batches(_REQUEST, [*own, *optional]):
         batch = every if is_work is None else every.filter(~is_work).drop("kind")
         rows = batch.drop("attributes", strict=False)
         if "attributes" in batch and _names_routes(batch["attributes"]):

@@ -10,7 +10,8 @@ from foundation_lab import analytics, formats
 from foundation_lab.alerting import AlertRule, assess, backtest_series
 from foundation_lab.analytics.investigation.search.episodes import Episode
 from foundation_lab.analytics.investigation.search.incidents import Change
-from foundation_lab.analytics.investigation.search.signals import LATENCY
+from foundation_lab.analytics.investigation.search.signals import LATENCY, SILENCE
+from foundation_lab.analytics.investigation.timeline import describe_symptom
 from foundation_lab.telemetry.metrics import Series
 from tests.analytics.investigation.days import (
     DAY,
@@ -73,14 +74,14 @@ def test_silence_is_an_incident(tmp_path):
     assert "no request was recorded" in found.sentences[0]
 
 
-def frozen_server(share):
-    """Return ten requests a second; of those in a pause of 6 s, a share begins when it ends."""
+def frozen_server(share, catching_up=0.06):
+    """Return ten requests a second; of those in a pause of 6 s, a share begins after it."""
     rows = traffic(seconds=300, count=3_000).with_columns(start=TIME)
     is_paused = during(150, 6)
     is_kept = pl.int_range(pl.len()) % 10 < 10 * share
     rows = rows.filter(~is_paused | is_kept)
     rows = rows.with_columns(
-        start=pl.when(is_paused).then(156 + (TIME - 150) / 100).otherwise(TIME)
+        start=pl.when(is_paused).then(156 + (TIME - 150) / 6 * catching_up).otherwise(TIME)
     )
     return rows.with_columns(time=pl.col("start") + pl.col("duration")).sort("time")
 
@@ -101,6 +102,17 @@ def test_gap_whose_requests_mostly_never_came_is_no_freeze(share):
     found = analytics.investigate(frozen_server(share))
     assert found.sentences[0].endswith("were due.")
     assert "The system or its logging was down, or nothing reached it." in found.sentences
+
+
+def test_slightly_more_traffic_after_a_gap_is_no_burst():
+    found = analytics.investigate(frozen_server(1, catching_up=4.5))
+    assert found.sentences[0].endswith("were due.")
+
+
+def test_burst_in_a_sample_is_scaled_up():
+    gap = Episode(SILENCE, None, "", 0, 6, 60, 1.0, 0.0, 2.0, 9.0, burst=50)
+    symptom = describe_symptom(Change(0, 6, (gap,)), weight=10)
+    assert "about 600 were due; 500 more than usual" in symptom
 
 
 def test_search_promises_no_slowdown_where_one_may_pass_for_a_queue():

@@ -8,7 +8,9 @@ from foundation_lab import analytics, formats
 from foundation_lab.alerting import AlertRule, RecordingRule, RuleGroup, ThresholdRule, backtest
 from foundation_lab.analytics.display import about_of
 from foundation_lab.reporting import summarise
+from foundation_lab.reporting.imported_tables import for_imports
 from foundation_lab.reporting.of_recordings.comparison import finished_by
+from foundation_lab.reporting.tables import tables
 
 SERVER, CONSUMER, COUNT = 2, 5, 100
 TOTAL = "request_finished_total"
@@ -50,6 +52,13 @@ def test_routes_timings_and_charts_have_only_the_requests(tmp_path, consumer):
     assert [(each.route, each.time_share) for each in summary.routes] == [("POST /", 1)]
     assert {each.service: each.duration.count for each in summary.timings}["api"] == COUNT
     assert len(finished_by(recording, None)) == len(finished_by(recording, "api")) == COUNT
+
+
+def test_tables_of_a_report_do_not_call_batches_requests(recording):
+    summary = summarise(recording)
+    shown = {table.name: table for table in for_imports(tables(summary), summary)}
+    (failed_batches,) = shown["errors"].rows
+    assert "outermost spans" in failed_batches
 
 
 def test_a_chart_of_a_consumer_has_its_batches(recording):

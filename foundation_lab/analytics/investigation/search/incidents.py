@@ -379,7 +379,7 @@ def _with_waiting(episode: Episode, table: Table) -> Episode:
 def _with_burst(gap: Episode, table: Table) -> Episode:
     """Return a gap; if most of the requests that it lacks began right after it, with their number.
 
-    A frozen server begins its spans only when it goes on, so its own records show no wait.
+    A frozen server starts no span until it resumes, so its own spans do not include the wait.
     """
     due = _CATCHING_UP * gap.observations
     burst = table.count_starts(Period(gap.end, gap.end + _CATCHING_UP * gap.length)) - due
