@@ -29,6 +29,7 @@ Facts: TypeAlias = dict[str, Any]
 MODULES: dict[str, tuple[str, ...]] = {
     "foundation_lab": (),
     "foundation_lab.agents": (),
+    "foundation_lab.agents.protocols": (),
     "foundation_lab.alerting": (),
     "foundation_lab.analytics": (),
     "foundation_lab.errors": (),
