@@ -28,6 +28,7 @@ MOVED: Final = {
     "recording.reader": "recording.recording",
     "recording.tables": "recording.storage.tables",
     "reporting.figure": "reporting.figures.figure",
+    "reporting.units": "formatting",
     "simulation.active_queue_management": "simulation.queues.shedding",
     "simulation.distributions": "distributions",
     "simulation.events": "simulation.kernel.events",

@@ -263,8 +263,8 @@ def _conclude(
 ) -> None:
     """Write the report of a saved recording, print its summary, and end the command."""
     from foundation_lab.reporting import summarise
-    from foundation_lab.reporting.summary.objectives import objectives
     from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.summary.objectives import objectives
 
     as_json, quiet = saving.as_json, saving.quiet
     if quiet and not (saving.has_report or as_json):

@@ -10,8 +10,8 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.recording.aggregates.aggregates import latency_of_merged, merged
-from foundation_lab.reporting.summary.measures import latency_of
-from foundation_lab.reporting.summary.requests import Client, client_of
+from foundation_lab.summary.measures import latency_of
+from foundation_lab.summary.requests import Client, client_of
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:

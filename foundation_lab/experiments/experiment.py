@@ -31,12 +31,12 @@ from foundation_lab.experiments.running import forwarding
 from foundation_lab.experiments.running.pool import Job, Pool, Task
 from foundation_lab.experiments.running.shipment import Finished
 from foundation_lab.experiments.settings import INT64, Overrides, Setting, labels, printable
+from foundation_lab.formatting import count_text
 from foundation_lab.output.progress import Progress
 from foundation_lab.output.reservation import expanded, uninterrupted
 from foundation_lab.output.scratch import DiskFull
 from foundation_lab.recording.retention import Keep
 from foundation_lab.recording.storage.parquet_folder import versions
-from foundation_lab.reporting.units import count_text
 from foundation_lab.simulation.arguments import whole_or_none
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 

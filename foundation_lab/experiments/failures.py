@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from foundation_lab.errors import ModelFailed, SimulationFailed, TaskFailed
 from foundation_lab.experiments.own_code import PRODUCT, is_installed_file
 from foundation_lab.experiments.settings import labels, noted, printable
-from foundation_lab.reporting.units import count_text
+from foundation_lab.formatting import count_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -14,11 +14,11 @@ from foundation_lab.experiments.intervals import Interval
 from foundation_lab.experiments.outcome import BUILT_IN, LATENCY, RESULT, Outcome
 from foundation_lab.experiments.resources import is_further, too_few_granted
 from foundation_lab.experiments.unfinished import Backlog, too_few_ended
+from foundation_lab.formatting import duration_text, number_text, share_text
 from foundation_lab.instants import equal
 from foundation_lab.quantities import as_seconds
 from foundation_lab.recording.work.kinds import only_publish
-from foundation_lab.reporting.summary.objectives import LATENCIES, LEAST_SUCCESS
-from foundation_lab.reporting.units import duration_text, number_text, share_text
+from foundation_lab.summary.objectives import LATENCIES, LEAST_SUCCESS
 from foundation_lab.telemetry import catalogue
 from foundation_lab.telemetry.events.queue import Published
 from foundation_lab.telemetry.events.simpy import is_simpy_model

@@ -34,8 +34,8 @@ from foundation_lab.recording.work.kinds import (
     main_work,
     only_publish,
 )
-from foundation_lab.reporting.summary import aggregate_summary, objectives, requests, spans
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.summary import aggregate_summary, objectives, requests, spans
 from foundation_lab.telemetry.events import fault, queue
 from foundation_lab.telemetry.events.simpy import ResourceChanged, is_simpy_model
 

@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from foundation_lab.analytics.queues.resource_usage import resource_usage
+from foundation_lab.formatting import share_text
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting.units import share_text
 
 USUAL: Final = ("utilisation", "mean_wait", "p95_wait", "still_waiting")
 """The figures of a resource that are shown by default."""

@@ -31,9 +31,9 @@ from foundation_lab.experiments.metrics import (
 from foundation_lab.experiments.outcome import LATENCY, RESULT, RUN_COLUMNS
 from foundation_lab.experiments.settings import column, labels, printable
 from foundation_lab.experiments.unfinished import cautions_of
+from foundation_lab.formatting import count_text
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting.units import count_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

@@ -10,15 +10,15 @@ import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.experiments.resources import overload_cautions
+from foundation_lab.formatting import share_text
 from foundation_lab.recording.work.kinds import MESSAGES, OVERDUE
-from foundation_lab.reporting.units import share_text
 from foundation_lab.telemetry.events.coordination import PeerEndedAgain
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from foundation_lab.experiments.outcome import Outcome
-    from foundation_lab.reporting.summary.requests import Client
+    from foundation_lab.summary.requests import Client
 
 _SPARE_WORK: Final = 10
 """The pieces of work that may be open at the end of a healthy run, however light its load, because

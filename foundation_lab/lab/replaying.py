@@ -19,11 +19,11 @@ from foundation_lab.alerting.on_series.rules import alert_rules
 from foundation_lab.alerting.promql import PROMETHEUS
 from foundation_lab.errors import warn
 from foundation_lab.experiments.models.source import repeatable
+from foundation_lab.formatting import count_text
 from foundation_lab.recording.difference import Difference, first_difference, note_on
 from foundation_lab.recording.overview import cells
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.replay import Player
-from foundation_lab.reporting.units import count_text
 from foundation_lab.scenario.alerts import notifications
 from foundation_lab.scenario.alerts.alert_rules import recorded_rules, sample_interval
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 import polars as pl
 
+from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.traces.requests import NANO
-from foundation_lab.reporting.units import duration_text, share_text
 from foundation_lab.scenario.build import build
 
 if TYPE_CHECKING:

@@ -18,6 +18,7 @@ import polars as pl
 from foundation_lab.analytics.investigation.survey import Survey
 from foundation_lab.errors import InvalidFile, InvalidRecording
 from foundation_lab.formats import read
+from foundation_lab.formatting import count_text, duration_text, share_text
 from foundation_lab.learning.assessment import (
     DRAWING,
     MORE_LOAD,
@@ -53,7 +54,6 @@ from foundation_lab.quantities import many
 from foundation_lab.recording.calls import imported_calls
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.traces.requests import MAX_SPANS, requests_in, table_of, valid_name
-from foundation_lab.reporting.units import count_text, duration_text, share_text
 from foundation_lab.scenario.documents.document import read_yaml
 from foundation_lab.scenario.documents.yaml_text import MAX_DEPTH
 from foundation_lab.scenario.load import load_scenario

@@ -11,12 +11,12 @@ Start with `report`. It shows the `summary`, the `views`, and the charts `of_rec
 
 from foundation_lab.reporting.export import FORMATS, export
 from foundation_lab.reporting.report import write_report
-from foundation_lab.reporting.summary.aggregate_summary import (
+from foundation_lab.reporting.tables import Table, cell_text, tables
+from foundation_lab.summary.aggregate_summary import (
     AggregateSummary,
     summarise_aggregates,
 )
-from foundation_lab.reporting.summary.summary import Summary, summarise
-from foundation_lab.reporting.tables import Table, cell_text, tables
+from foundation_lab.summary.summary import Summary, summarise
 
 __all__ = [
     "FORMATS",

@@ -14,15 +14,7 @@ from weakref import WeakKeyDictionary
 
 import polars as pl
 
-from foundation_lab.recording import overview
-from foundation_lab.reporting.answer import Answer, answer
-from foundation_lab.reporting.of_agents.findings import key_figures
-from foundation_lab.reporting.palette import GREEN, RED
-from foundation_lab.reporting.summary.description import Column, cell_text
-from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL, total
-from foundation_lab.reporting.summary.summary import summarise
-from foundation_lab.reporting.tables import Table, tables
-from foundation_lab.reporting.units import (
+from foundation_lab.formatting import (
     count_text,
     duration_text,
     event_text,
@@ -30,8 +22,16 @@ from foundation_lab.reporting.units import (
     number_text,
     share_text,
 )
+from foundation_lab.recording import overview
+from foundation_lab.reporting.answer import Answer, answer
+from foundation_lab.reporting.of_agents.findings import key_figures
+from foundation_lab.reporting.palette import GREEN, RED
+from foundation_lab.reporting.tables import Table, tables
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.resources import resources_of
+from foundation_lab.summary.description import Column, cell_text
+from foundation_lab.summary.requests import ONLY_SUCCESSFUL, total
+from foundation_lab.summary.summary import summarise
 from foundation_lab.telemetry.events.simpy import is_simpy_model
 
 if TYPE_CHECKING:
@@ -39,9 +39,9 @@ if TYPE_CHECKING:
 
     from foundation_lab.alerting.history import AlertHistory
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.summary.description import Kind
-    from foundation_lab.reporting.summary.requests import Client
-    from foundation_lab.reporting.summary.summary import Summary
+    from foundation_lab.summary.description import Kind
+    from foundation_lab.summary.requests import Client
+    from foundation_lab.summary.summary import Summary
 
 MOST_EVENTS: Final = 1_000_000
 """The answer for more events takes too long for showing a variable."""

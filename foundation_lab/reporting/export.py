@@ -30,9 +30,9 @@ from foundation_lab.output.ownership import export_of, mark_unchanged
 from foundation_lab.output.reservation import reserved
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.storage.batches import written
-from foundation_lab.reporting.summary.summary import summarise
 from foundation_lab.reporting.tables import Table, tables
 from foundation_lab.reporting.workbook import workbook
+from foundation_lab.summary.summary import summarise
 
 Format = Literal["parquet", "csv", "xlsx", "json", "otlp", "chrome"]
 

@@ -19,6 +19,7 @@ import msgspec
 
 from foundation_lab._guesses import explains_keywords
 from foundation_lab.clock import Clock
+from foundation_lab.formatting import duration_text, event_text, number_text, share_text
 from foundation_lab.output.memory import free_bytes
 from foundation_lab.output.ownership import REPORT
 from foundation_lab.output.pages import write_page
@@ -39,11 +40,10 @@ from foundation_lab.reporting.answer.work import USUAL_FAILURES
 from foundation_lab.reporting.imported_tables import for_imports
 from foundation_lab.reporting.of_agents.findings import key_figures
 from foundation_lab.reporting.of_agents.tables import for_agents
-from foundation_lab.reporting.summary.objectives import LEAST_SUCCESS
-from foundation_lab.reporting.summary.summary import service_kinds, summarise
 from foundation_lab.reporting.tables import MAX_ROWS, cell_text, tables
-from foundation_lab.reporting.units import duration_text, event_text, number_text, share_text
 from foundation_lab.reporting.workbook import workbook
+from foundation_lab.summary.objectives import LEAST_SUCCESS
+from foundation_lab.summary.summary import service_kinds, summarise
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -56,11 +56,11 @@ if TYPE_CHECKING:
     from foundation_lab.reporting.answer.wording import Line
     from foundation_lab.reporting.documents.sections import Sections
     from foundation_lab.reporting.drawing.chart import Chart
-    from foundation_lab.reporting.summary.description import Kind
-    from foundation_lab.reporting.summary.summary import Summary
     from foundation_lab.reporting.tables import Table
     from foundation_lab.reporting.views.evidence import Evidence
     from foundation_lab.reporting.views.view import View
+    from foundation_lab.summary.description import Kind
+    from foundation_lab.summary.summary import Summary
     from foundation_lab.telemetry.metrics import Metric
 
 _MOST_BYTES = 2e9

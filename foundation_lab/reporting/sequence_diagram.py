@@ -6,11 +6,11 @@ import re
 from bisect import bisect_left, bisect_right
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.reporting.drawing.canvas import empty_chart
 from foundation_lab.reporting.figures.writing import base_layout, label
 from foundation_lab.reporting.palette import BLACK, BLUE, CREAM, GREEN, GREY, RED, SKY, translucent
 from foundation_lab.reporting.sequence_rows import Row, places_of, rows_of
-from foundation_lab.reporting.units import count_text, duration_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -13,9 +13,9 @@ import polars as pl
 from foundation_lab.analytics.arguments import require_columns
 from foundation_lab.analytics.calls.messages import messages, select_messages
 from foundation_lab.analytics.frames import require_recording, seconds_in
+from foundation_lab.formatting import count_text, moment_text
 from foundation_lab.instants import passed, reached
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting.units import count_text, moment_text
 
 MOST_ROWS: Final = 300
 MOST_FOLDED: Final = 20_000

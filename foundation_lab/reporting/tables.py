@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from foundation_lab.recording.dataframes import is_pandas
-from foundation_lab.reporting.summary.description import Column, cell_text, columns_of, figures
-from foundation_lab.reporting.summary.incidents import fault_plans
-from foundation_lab.reporting.summary.summary import Summary, service_kinds
+from foundation_lab.summary.description import Column, cell_text, columns_of, figures
+from foundation_lab.summary.incidents import fault_plans
+from foundation_lab.summary.summary import Summary, service_kinds
 
 __all__ = ["Column", "Table", "cell_text", "descriptions", "table_of", "tables"]
 

@@ -6,7 +6,7 @@ import html
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
-from foundation_lab.reporting.units import count_text
+from foundation_lab.formatting import count_text
 
 _MOST_ROWS: Final = 24
 """The rows of a table in a notebook, which fill about one screen."""

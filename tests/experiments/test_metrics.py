@@ -15,7 +15,7 @@ from foundation_lab.experiments.metrics import (
     why_no_limit_is_met,
 )
 from foundation_lab.experiments.outcome import Outcome, Sample
-from foundation_lab.reporting.summary.objectives import LEAST_SUCCESS
+from foundation_lab.summary.objectives import LEAST_SUCCESS
 
 SAMPLE = Sample.of(np.arange(1.0, 1001))
 OF_FUNCTION = Outcome(

@@ -8,8 +8,8 @@ from foundation_lab.experiments.metrics import metric_named, why_no_limit_is_met
 from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.unfinished import Backlog, cautions_of, overdue_in_aggregates
 from foundation_lab.recording.work.kinds import MESSAGES, SESSIONS
-from foundation_lab.reporting.summary.measures import Latency
-from foundation_lab.reporting.summary.requests import client_of
+from foundation_lab.summary.measures import Latency
+from foundation_lab.summary.requests import client_of
 from foundation_lab.telemetry.events.coordination import PeerEndedAgain
 from tests.experiments.messaging import messages
 

@@ -2,8 +2,8 @@
 
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.imported_tables import for_imports
-from foundation_lab.reporting.summary.description import Column
 from foundation_lab.reporting.tables import Table
+from foundation_lab.summary.description import Column
 from tests.reporting.worlds import play
 
 

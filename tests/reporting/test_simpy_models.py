@@ -9,9 +9,9 @@ from foundation_lab import lab
 from foundation_lab.reporting import summarise, tables
 from foundation_lab.reporting.answer import answer, reasons
 from foundation_lab.reporting.report import render
-from foundation_lab.reporting.summary.bottleneck import finding
 from foundation_lab.reporting.views.evidence import Evidence
 from foundation_lab.reporting.views.resources import resources_of
+from foundation_lab.summary.bottleneck import finding
 
 
 def recorded(visits, until=120, gets=0, **options):

@@ -9,9 +9,9 @@ from decimal import Decimal
 import pytest
 from python_calamine import CalamineWorkbook
 
-from foundation_lab.reporting.summary.description import Column
 from foundation_lab.reporting.tables import Table
 from foundation_lab.reporting.workbook import workbook
+from foundation_lab.summary.description import Column
 
 
 def read_back(*values):

@@ -10,26 +10,26 @@ from rich.table import Table
 from rich.text import Text
 
 from foundation_lab.clock import Clock
-from foundation_lab.reporting.summary.description import times
-from foundation_lab.reporting.summary.incidents import fault_plans
-from foundation_lab.reporting.summary.objectives import LATENCIES
-from foundation_lab.reporting.tables import cell_text, descriptions, tables as summary_tables
-from foundation_lab.reporting.units import (
+from foundation_lab.formatting import (
     duration_text,
     event_text,
     number_text,
     share_text,
 )
+from foundation_lab.reporting.tables import cell_text, descriptions, tables as summary_tables
+from foundation_lab.summary.description import times
+from foundation_lab.summary.incidents import fault_plans
+from foundation_lab.summary.objectives import LATENCIES
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from rich.console import RenderableType
 
-    from foundation_lab.reporting.summary.aggregate_summary import AggregateSummary, CountedError
-    from foundation_lab.reporting.summary.measures import Latency
-    from foundation_lab.reporting.summary.requests import Client, Failure
-    from foundation_lab.reporting.summary.summary import Summary
+    from foundation_lab.summary.aggregate_summary import AggregateSummary, CountedError
+    from foundation_lab.summary.measures import Latency
+    from foundation_lab.summary.requests import Client, Failure
+    from foundation_lab.summary.summary import Summary
 
 
 def render(summary: Summary) -> RenderableType:

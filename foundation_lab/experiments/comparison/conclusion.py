@@ -9,7 +9,7 @@ from foundation_lab.experiments.comparison.trends import Trend
 from foundation_lab.experiments.comparison.verdicts import FINAL_SUCCESS
 from foundation_lab.experiments.settings import printable
 from foundation_lab.experiments.unfinished import ended_twice
-from foundation_lab.reporting.units import count_text
+from foundation_lab.formatting import count_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -11,8 +11,8 @@ from foundation_lab.experiments.comparison.paths import Paths
 from foundation_lab.experiments.comparison.verdicts import Course
 from foundation_lab.experiments.metrics import Metric
 from foundation_lab.experiments.outcome import LATENCY, WINDOWS
+from foundation_lab.formatting import number_text, share_text
 from foundation_lab.reporting.drawing.scales import Tick
-from foundation_lab.reporting.units import number_text, share_text
 from foundation_lab.reporting.views.drawing import Windows, x_axis
 
 if TYPE_CHECKING:

@@ -32,9 +32,9 @@ from foundation_lab.experiments.forecasts.ranges import meaning
 from foundation_lab.experiments.forecasts.trust import COLLAPSE_MEANS
 from foundation_lab.experiments.outcome import WINDOWS
 from foundation_lab.experiments.settings import VARIANT
+from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.reporting.picture.page import picture
 from foundation_lab.reporting.tables import table_of
-from foundation_lab.reporting.units import count_text, duration_text
 from foundation_lab.reporting.views.drawing import Windows, area, legend, safe, stretched
 from foundation_lab.reporting.views.view import Opening, View
 

@@ -9,8 +9,8 @@ from typing import Final, Literal, TypeAlias
 
 import numpy as np
 
+from foundation_lab.formatting import nice_width
 from foundation_lab.reporting.drawing.scales import Scale, Tick, multiples
-from foundation_lab.reporting.units import nice_width
 from foundation_lab.reporting.views.drawing import y_axis
 
 Point: TypeAlias = tuple[float, float | None]

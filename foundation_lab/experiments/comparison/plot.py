@@ -17,12 +17,12 @@ from foundation_lab.experiments.comparison.parameters import (
 )
 from foundation_lab.experiments.comparison.verdicts import own_first
 from foundation_lab.experiments.metrics import SECONDS
+from foundation_lab.formatting import count_text, unit_of
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Margins
 from foundation_lab.reporting.drawing.marks import Intervals, Line, Marker, Points
 from foundation_lab.reporting.drawing.texts import LONGEST_TITLE, shortened, text_width
 from foundation_lab.reporting.palette import SERIES_COLOURS, translucent
-from foundation_lab.reporting.units import count_text, unit_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence

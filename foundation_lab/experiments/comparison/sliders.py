@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from foundation_lab.experiments.comparison.courses import WIDTH, charts_of
 from foundation_lab.experiments.comparison.paths import Paths
 from foundation_lab.experiments.comparison.tables import difference_text, estimate_text
+from foundation_lab.formatting import count_text
 from foundation_lab.reporting.drawing.scales import Tick
 from foundation_lab.reporting.drawing.texts import shortened
-from foundation_lab.reporting.units import count_text
 from foundation_lab.reporting.views.drawing import legend, safe, stretched, x_axis
 from foundation_lab.reporting.views.view import asset
 

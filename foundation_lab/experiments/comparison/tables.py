@@ -9,9 +9,9 @@ from foundation_lab.experiments.consumers import FROM_PUBLISHING
 from foundation_lab.experiments.forecasts.ranges import meaning, range_of
 from foundation_lab.experiments.forecasts.trust import COLLAPSE_MEANS
 from foundation_lab.experiments.settings import as_text
-from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL
+from foundation_lab.formatting import number_text
 from foundation_lab.reporting.text_tables import Table, Tables
-from foundation_lab.reporting.units import number_text
+from foundation_lab.summary.requests import ONLY_SUCCESSFUL
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -14,9 +14,9 @@ import polars as pl
 
 from foundation_lab.experiments.forecasts.ranges import meaning, range_of
 from foundation_lab.experiments.settings import printable
-from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL
+from foundation_lab.formatting import count_text, share_text
 from foundation_lab.reporting.text_tables import Table, Tables
-from foundation_lab.reporting.units import count_text, share_text
+from foundation_lab.summary.requests import ONLY_SUCCESSFUL
 
 if TYPE_CHECKING:
     from foundation_lab.experiments.results import Results

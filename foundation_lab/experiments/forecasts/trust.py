@@ -6,7 +6,7 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from foundation_lab.experiments.settings import printable
-from foundation_lab.reporting.units import share_text
+from foundation_lab.formatting import share_text
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from foundation_lab.experiments.forecasts.basis import Basis, Caution
     from foundation_lab.experiments.outcome import Outcome
-    from foundation_lab.reporting.summary.requests import Client
+    from foundation_lab.summary.requests import Client
 
 _BUSIER: Final = 1.2
 """The factor on the requests in progress from which a service is busier than in the traces. Seeds

@@ -28,10 +28,10 @@ from foundation_lab.experiments.outcome import Outcome
 from foundation_lab.experiments.results import Results
 from foundation_lab.experiments.settings import SEEDS, VARIANT, Overrides, printable
 from foundation_lab.experiments.sweep import sweep
-from foundation_lab.reporting.summary.objectives import Verdict
-from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL
+from foundation_lab.formatting import count_text
 from foundation_lab.reporting.text_tables import Table, Tables
-from foundation_lab.reporting.units import count_text
+from foundation_lab.summary.objectives import Verdict
+from foundation_lab.summary.requests import ONLY_SUCCESSFUL
 
 _MOST_SEEDS: Final = 5
 """The seeds that are named in a cell or a sentence; one is enough to repeat a run."""

@@ -13,8 +13,8 @@ from foundation_lab.reporting.answer.wording import LISTED, Answer, Line, listed
 from foundation_lab.reporting.of_agents import findings as of_agents
 
 if TYPE_CHECKING:
-    from foundation_lab.reporting.summary.summary import Summary
     from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.summary.summary import Summary
 
 __all__ = ["Answer", "answer", "reasons"]
 

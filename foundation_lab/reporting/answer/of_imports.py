@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.investigation.timeline import explain_silence
+from foundation_lab.formatting import count_text, share_text
 from foundation_lab.recording.work.kinds import MESSAGES, REQUESTS
 from foundation_lab.reporting.answer.trouble import other_trouble
 from foundation_lab.reporting.answer.wording import Answer, Line, as_sentence, listed
@@ -23,12 +24,11 @@ from foundation_lab.reporting.answer.work import (
     rise,
     slowest_within,
 )
-from foundation_lab.reporting.units import count_text, share_text
 
 if TYPE_CHECKING:
     from foundation_lab.analytics import Investigation
-    from foundation_lab.reporting.summary.summary import Summary
     from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.summary.summary import Summary
 
 _MOST_LATE_REQUESTS: Final = 3
 """A period lasts to the end of the recording if at most this many sampled requests end after it. So

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.formatting import duration_text
 from foundation_lab.recording.work.kinds import (
     KINDS,
     MESSAGES,
@@ -34,13 +35,12 @@ from foundation_lab.reporting.answer.work import (
 )
 from foundation_lab.reporting.impact.periods import overlaps_any
 from foundation_lab.reporting.of_agents.idle_agents import silence
-from foundation_lab.reporting.summary import bottleneck
-from foundation_lab.reporting.units import duration_text
+from foundation_lab.summary import bottleneck
 
 if TYPE_CHECKING:
     from foundation_lab.reporting.impact.account import Account
-    from foundation_lab.reporting.summary.summary import Summary
     from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.summary.summary import Summary
 
 _MOST_FAULTS: Final = 4
 """The number of faults whose sentences leave room for the picture on the first screen."""

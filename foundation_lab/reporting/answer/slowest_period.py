@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.reporting.units import duration_text, window_for
+from foundation_lab.formatting import duration_text, window_for
 
 if TYPE_CHECKING:
     from foundation_lab.clock import Clock

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from foundation_lab.formatting import count_text
 from foundation_lab.reporting.answer.wording import listed
 from foundation_lab.reporting.of_agents import findings as of_agents
-from foundation_lab.reporting.units import count_text
 
 if TYPE_CHECKING:
-    from foundation_lab.reporting.summary.summary import Summary
     from foundation_lab.reporting.views.evidence import Evidence
+    from foundation_lab.summary.summary import Summary
 
 _IN_FLIGHT_FACTOR: Final = 2
 """Requests hang if this many times as many are in flight as the throughput and the longest latency

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
-from foundation_lab.reporting.units import duration_text
+from foundation_lab.formatting import duration_text
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.series.drift import Drift

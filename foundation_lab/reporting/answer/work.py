@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Final
 import polars as pl
 
 from foundation_lab.analytics.series.drift import drift_of
+from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.texts.shown import shown_errors
 from foundation_lab.recording.traces.attributes import with_routes
 from foundation_lab.recording.work.kinds import REQUESTS
 from foundation_lab.reporting.answer.wording import Line, drift_text, listed
-from foundation_lab.reporting.units import duration_text, share_text
 
 if TYPE_CHECKING:
     from foundation_lab.clock import Clock

@@ -13,11 +13,11 @@ from foundation_lab import analytics
 from foundation_lab.analytics.investigation.blame import find_inner_services
 from foundation_lab.analytics.series.drift import LEAST_CHANGE, Drift, drift_of
 from foundation_lab.analytics.series.excursions import FEWEST_VALUES
+from foundation_lab.formatting import share_text
 from foundation_lab.recording.call_roles import kinds_with_role
 from foundation_lab.recording.calls import incoming_among
 from foundation_lab.recording.sessions.words import noun_for
 from foundation_lab.reporting.answer.wording import drift_text, listed
-from foundation_lab.reporting.units import share_text
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording

@@ -8,6 +8,7 @@ from typing import Final
 
 import numpy as np
 
+from foundation_lab.formatting import count_text
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.reporting.drawing.chart import (
     USUAL_MARGINS,
@@ -34,7 +35,6 @@ from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.thinning import thinned
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.palette import SOFT
-from foundation_lab.reporting.units import count_text
 
 MAX_POINTS: Final = 2_000
 """The largest number of points in a mark: about two for each pixel of a chart's width."""

@@ -18,7 +18,7 @@ from foundation_lab.reporting.palette import (
     RESOLVED_COLOUR,
     translucent,
 )
-from foundation_lab.reporting.summary.spans import alert_spans, fault_spans, merge_spans
+from foundation_lab.summary.spans import alert_spans, fault_spans, merge_spans
 
 if TYPE_CHECKING:
     from foundation_lab.reporting.drawing.chart import Chart

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
 import numpy as np
 
+from foundation_lab.formatting import nice_width, number_text
 from foundation_lab.quantities import date_of
 from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.units import nice_width, number_text
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -5,7 +5,7 @@ from __future__ import annotations
 import unicodedata
 from typing import Any, Final
 
-from foundation_lab.reporting.units import duration_text, moment_text
+from foundation_lab.formatting import duration_text, moment_text
 
 LONGEST_NAME: Final = 40
 """The number of characters of a name at which a line of the legend still has room for three."""

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import polars as pl
 
+from foundation_lab.formatting import nice_width, unit_of
 from foundation_lab.quantities import seconds as in_seconds
 from foundation_lab.reporting.drawing.chart import Axis
-from foundation_lab.reporting.units import nice_width, unit_of
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording

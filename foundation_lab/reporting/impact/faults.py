@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import polars as pl
 
-from foundation_lab.reporting.summary.spans import fault_spans
+from foundation_lab.summary.spans import fault_spans
 
 if TYPE_CHECKING:
     from collections.abc import Collection

@@ -24,7 +24,7 @@ from foundation_lab.reporting.impact.excess import are_equal, excess_of, rows_of
 from foundation_lab.reporting.impact.faults import InjectedFault, fault_of
 from foundation_lab.reporting.impact.result import Impact
 from foundation_lab.reporting.impact.twins import model_for_twins, twin_without
-from foundation_lab.reporting.summary.spans import fault_spans
+from foundation_lab.summary.spans import fault_spans
 
 
 @explains_keywords

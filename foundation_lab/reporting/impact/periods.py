@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 import polars as pl
 
+from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.reporting.impact.amplifiers import amplifiers_during
 from foundation_lab.reporting.impact.effect import Figures
-from foundation_lab.reporting.units import duration_text, share_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from foundation_lab.analytics.series.drift import LEAST_CHANGE
+from foundation_lab.formatting import duration_text
 from foundation_lab.reporting.impact.amplifiers import is_clearly_more
-from foundation_lab.reporting.units import duration_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

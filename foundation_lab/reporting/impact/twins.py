@@ -7,7 +7,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from foundation_lab.errors import InvalidRecording
-from foundation_lab.reporting.summary.spans import fault_spans
+from foundation_lab.summary.spans import fault_spans
 
 if TYPE_CHECKING:
     from foundation_lab.recording.origin import Repeatable

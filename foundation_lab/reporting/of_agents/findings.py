@@ -12,6 +12,7 @@ from foundation_lab.analytics.calls.session_causes import (
     absences,
     explain,
 )
+from foundation_lab.formatting import count_text, duration_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import later_ends, open_sessions, sessions_of
 from foundation_lab.recording.sessions.words import ending_text, noun_for
@@ -19,8 +20,7 @@ from foundation_lab.recording.texts.secrets import without_secrets
 from foundation_lab.recording.work.kinds import OVERDUE
 from foundation_lab.reporting.of_agents import idle_agents
 from foundation_lab.reporting.of_agents.models import failed_calls
-from foundation_lab.reporting.summary.summary import Summary
-from foundation_lab.reporting.units import count_text, duration_text
+from foundation_lab.summary.summary import Summary
 from foundation_lab.telemetry.events import agent, fault
 
 _NAMED: Final = 2

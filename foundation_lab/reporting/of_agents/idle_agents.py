@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
-from foundation_lab.reporting.units import count_text
+from foundation_lab.formatting import count_text
 from foundation_lab.telemetry.events import agent, coordination
 
 if TYPE_CHECKING:

@@ -7,10 +7,10 @@ from typing import Final
 import polars as pl
 
 from foundation_lab.analytics.calls.model_calls import model_calls_of, usage_of
+from foundation_lab.formatting import count_text
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting.summary.description import Column
 from foundation_lab.reporting.tables import Table
-from foundation_lab.reporting.units import count_text
+from foundation_lab.summary.description import Column
 from foundation_lab.telemetry.events import model
 
 _COLUMNS: Final = {

@@ -11,9 +11,9 @@ from foundation_lab.analytics.calls.session_causes import absences
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.sessions.table import NO_PROTOCOL, sessions_of
 from foundation_lab.reporting.of_agents.models import token_tables
-from foundation_lab.reporting.summary.description import Column, Kind, columns_of
-from foundation_lab.reporting.summary.summary import Protocol, Summary
 from foundation_lab.reporting.tables import Table
+from foundation_lab.summary.description import Column, Kind, columns_of
+from foundation_lab.summary.summary import Protocol, Summary
 
 _OF_PROTOCOLS: Final = (
     "protocol, sessions = started, completed, failed, open = running, p50 = duration.p50, "

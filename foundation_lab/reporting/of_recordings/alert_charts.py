@@ -10,6 +10,7 @@ import polars as pl
 
 from foundation_lab.alerting import Assessment
 from foundation_lab.analytics.frames import Timed, require_result
+from foundation_lab.formatting import number_text, share_text, unit_of
 from foundation_lab.recording.dataframes import is_frame, to_polars
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
@@ -33,7 +34,6 @@ from foundation_lab.reporting.palette import (
     FAULT_COLOUR,
     SERIES_COLOURS,
 )
-from foundation_lab.reporting.units import number_text, share_text, unit_of
 
 MOST_ALERTS = 2_000
 """The largest number of alerts in a chart; the longest ones are drawn."""

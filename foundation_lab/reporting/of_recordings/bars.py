@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import polars as pl
 
 from foundation_lab.analytics.frames import require_recording
+from foundation_lab.formatting import duration_text
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Bars, Line
@@ -18,8 +19,7 @@ from foundation_lab.reporting.palette import (
     SERIES_COLOURS,
     STATE_COLOURS,
 )
-from foundation_lab.reporting.summary.spans import alert_spans, breaker_spans, fault_spans
-from foundation_lab.reporting.units import duration_text
+from foundation_lab.summary.spans import alert_spans, breaker_spans, fault_spans
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording

@@ -10,6 +10,7 @@ import polars as pl
 from foundation_lab.analytics import tumbling
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.errors import UnknownName
+from foundation_lab.formatting import duration_text, unit_of
 from foundation_lab.recording.calls import finished_requests
 from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.overview import sample_text
@@ -20,8 +21,7 @@ from foundation_lab.reporting.drawing.marks import Line, Marker
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.palette import SERIES_COLOURS
-from foundation_lab.reporting.summary.measures import QUANTILES
-from foundation_lab.reporting.units import duration_text, unit_of
+from foundation_lab.summary.measures import QUANTILES
 from foundation_lab.telemetry import events
 
 MAX_RUNS = len(SERIES_COLOURS)

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import polars as pl
 
+from foundation_lab.formatting import duration_text, unit_of, window_for
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker
@@ -13,7 +14,6 @@ from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.of_recordings.comparison import marker_sizes, windows_of
 from foundation_lab.reporting.palette import BLACK, BLUE, GREEN, ORANGE, PINK
-from foundation_lab.reporting.units import duration_text, unit_of, window_for
 
 if TYPE_CHECKING:
     from foundation_lab.reporting.drawing.chart import Chart

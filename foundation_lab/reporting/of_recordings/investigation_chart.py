@@ -8,6 +8,7 @@ import polars as pl
 
 from foundation_lab.analytics import Investigation
 from foundation_lab.analytics.frames import require_result
+from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.dates import dates
 from foundation_lab.reporting.drawing.canvas import Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Chart, Margins
@@ -23,7 +24,6 @@ from foundation_lab.reporting.palette import (
     RED,
     translucent,
 )
-from foundation_lab.reporting.units import duration_text, share_text
 
 _MOST_SERVICES: Final = 6
 _MOST_EVENTS: Final = 100

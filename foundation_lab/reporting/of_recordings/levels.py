@@ -9,6 +9,7 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.frames import require_recording
+from foundation_lab.formatting import duration_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
@@ -17,7 +18,6 @@ from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.of_recordings.comparison import windows_of
 from foundation_lab.reporting.palette import SERIES_COLOURS
-from foundation_lab.reporting.units import duration_text
 from foundation_lab.telemetry import events
 from foundation_lab.telemetry.event import Event
 

@@ -11,6 +11,7 @@ import polars as pl
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
 from foundation_lab.analytics.frames import require_recording
 from foundation_lab.errors import UnknownName
+from foundation_lab.formatting import duration_text, unit_of
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis, Chart
@@ -26,13 +27,12 @@ from foundation_lab.reporting.palette import (
     PERCENTILE_COLOURS,
     SERIES_COLOURS,
 )
-from foundation_lab.reporting.summary.requests import OUTCOMES
-from foundation_lab.reporting.summary.spans import (
+from foundation_lab.summary.requests import OUTCOMES
+from foundation_lab.summary.spans import (
     active_connections,
     capacities,
     waiting_owners,
 )
-from foundation_lab.reporting.units import duration_text, unit_of
 
 MAX_POOLS = 4
 """The largest number of pools in a chart."""

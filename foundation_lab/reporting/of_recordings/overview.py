@@ -6,6 +6,7 @@ from typing import Final
 
 import polars as pl
 
+from foundation_lab.formatting import duration_text, window_for
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.work.kinds import Kind
 from foundation_lab.reporting.drawing.canvas import Canvas
@@ -13,7 +14,6 @@ from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.timeline import Timeline
 from foundation_lab.reporting.of_recordings.comparison import windows_of
 from foundation_lab.reporting.of_recordings.line_charts import outcome_bars, percentile_lines
-from foundation_lab.reporting.units import duration_text, window_for
 
 _PERCENTILES: Final = ("p50", "p99")
 """The picture shows the same percentiles as the key figures above it."""

@@ -11,6 +11,7 @@ import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import by_parent, follow_request, request_calls
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
+from foundation_lab.formatting import Unit, duration_text, moment_text, unit_of
 from foundation_lab.recording.traces.attributes import shown_calls
 from foundation_lab.recording.traces.placed import served_calls
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
@@ -18,7 +19,6 @@ from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.marks import Bars
 from foundation_lab.reporting.drawing.texts import call_name
 from foundation_lab.reporting.palette import OUTCOME_COLOURS
-from foundation_lab.reporting.units import Unit, duration_text, moment_text, unit_of
 from foundation_lab.reporting.views.examples import Example, in_tree_order
 from foundation_lab.reporting.views.waterfalls import by_importance
 

@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 
 from foundation_lab.analytics.changes.private import for_pages
+from foundation_lab.formatting import unit_of
 from foundation_lab.reporting.drawing.canvas import Canvas, empty_chart
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import Line, Marker, period
 from foundation_lab.reporting.drawing.texts import shortened
 from foundation_lab.reporting.palette import BLACK, BLUE, GREY, RED, translucent
-from foundation_lab.reporting.units import unit_of
 
 if TYPE_CHECKING:
     from foundation_lab.analytics.changes.result import Change, Changes

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.formatting import duration_text, number_text
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import (
@@ -34,7 +35,6 @@ from foundation_lab.reporting.of_results.parts import (
     parts_of,
 )
 from foundation_lab.reporting.palette import BLACK, BLUE, GREY, RED, SERIES_COLOURS, translucent
-from foundation_lab.reporting.units import duration_text, number_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -10,7 +10,7 @@ from typing import Final
 
 import polars as pl
 
-from foundation_lab.reporting.units import count_text
+from foundation_lab.formatting import count_text
 
 _COUNTS: Final = ("count", "rate")
 

@@ -11,6 +11,7 @@ import polars as pl
 
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.series.unusual_periods import IS_OK
+from foundation_lab.formatting import count_text, number_text, share_text
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.marks import (
@@ -33,7 +34,6 @@ from foundation_lab.reporting.of_results.parts import (
     over_time,
 )
 from foundation_lab.reporting.palette import BLACK, BLUE, FAULT_COLOUR, GREY, RED, translucent
-from foundation_lab.reporting.units import count_text, number_text, share_text
 
 _MOST_WINDOWS: Final = 100
 """The windows of a line, which are then still several pixels wide."""

@@ -10,6 +10,11 @@ import polars as pl
 from foundation_lab.analytics.display import About
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.relations.correlation_matrix import SIGNIFICANT
+from foundation_lab.formatting import (
+    duration_text,
+    event_text,
+    unit_of,
+)
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS, Canvas
 from foundation_lab.reporting.drawing.chart import Axis, Chart
 from foundation_lab.reporting.drawing.marks import (
@@ -27,11 +32,6 @@ from foundation_lab.reporting.palette import (
     ORANGE,
     OUTCOME_COLOURS,
     translucent,
-)
-from foundation_lab.reporting.units import (
-    duration_text,
-    event_text,
-    unit_of,
 )
 
 _CORRELATION_COLOURS: Final = (

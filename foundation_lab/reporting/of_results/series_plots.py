@@ -10,6 +10,7 @@ import polars as pl
 
 from foundation_lab.analytics.frames import Timed
 from foundation_lab.analytics.series.trends import course_text, evidence_text
+from foundation_lab.formatting import count_text
 from foundation_lab.reporting.drawing.canvas import MAX_POINTS
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.marks import (
@@ -44,7 +45,6 @@ from foundation_lab.reporting.palette import (
     SERIES_COLOURS,
     translucent,
 )
-from foundation_lab.reporting.units import count_text
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

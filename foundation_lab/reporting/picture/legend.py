@@ -6,6 +6,7 @@ from typing import Final, NamedTuple, assert_never
 
 import numpy as np
 
+from foundation_lab.formatting import number_text
 from foundation_lab.reporting.drawing.chart import Chart
 from foundation_lab.reporting.drawing.marks import (
     Band,
@@ -19,7 +20,6 @@ from foundation_lab.reporting.drawing.marks import (
     Symbol,
 )
 from foundation_lab.reporting.picture import elements, shades
-from foundation_lab.reporting.units import number_text
 
 KEY_WIDTH: Final = 20
 """The width in pixels of the widest shape."""

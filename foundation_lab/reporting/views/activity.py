@@ -9,8 +9,8 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.recording.call_roles import kinds_with_role
-from foundation_lab.reporting.summary.spans import breaker_spans, capacities
 from foundation_lab.reporting.views.drawing import words
+from foundation_lab.summary.spans import breaker_spans, capacities
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import numpy as np
 
+from foundation_lab.formatting import nice_width
 from foundation_lab.reporting.drawing.chart import Axis
 from foundation_lab.reporting.drawing.scales import Scale, Tick, round_step
 from foundation_lab.reporting.drawing.texts import text_width
-from foundation_lab.reporting.summary.spans import fault_spans, merge_spans
-from foundation_lab.reporting.units import nice_width
+from foundation_lab.summary.spans import fault_spans, merge_spans
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable

@@ -13,11 +13,11 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics.calls.call_trees import add_inner_calls, by_parent, path_steps
+from foundation_lab.formatting import duration_text
 from foundation_lab.recording.call_roles import ends_of_waits, kinds_with_role
 from foundation_lab.recording.traces.attributes import shown_calls, with_routes
 from foundation_lab.recording.traces.placed import served_calls
 from foundation_lab.recording.traces.routes import OTHER
-from foundation_lab.reporting.units import duration_text
 from foundation_lab.reporting.views.drawing import Windows
 
 if TYPE_CHECKING:

@@ -11,11 +11,11 @@ import polars as pl
 
 from foundation_lab import analytics
 from foundation_lab.analytics.calls.recordings import Calls, as_recording
+from foundation_lab.formatting import duration_text, share_text
 from foundation_lab.recording.dataframes import is_frame
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.recording.recording import Recording
 from foundation_lab.reporting.drawing.scales import Scale, Tick
-from foundation_lab.reporting.units import duration_text, share_text
 from foundation_lab.reporting.views.drawing import (
     Numbers,
     Row,

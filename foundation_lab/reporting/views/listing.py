@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final, NamedTuple
 
-from foundation_lab.reporting.units import duration_text, event_text
+from foundation_lab.formatting import duration_text, event_text
 from foundation_lab.reporting.views.drawing import Row, Windows, safe
 from foundation_lab.reporting.views.examples import MOST_ROWS, SHOWN, Example
 from foundation_lab.reporting.views.view import output_bytes

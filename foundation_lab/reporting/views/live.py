@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Self
 import numpy as np
 
 from foundation_lab.clock import Clock
+from foundation_lab.formatting import duration_text, number_text, share_text
 from foundation_lab.recording.metrics.new_rows import NewRows
 from foundation_lab.recording.metrics.rows import Wanted
-from foundation_lab.reporting.units import duration_text, number_text, share_text
 from foundation_lab.reporting.views.drawing import Windows, area, stretched
 from foundation_lab.reporting.views.view import View
 from foundation_lab.telemetry import events

@@ -8,18 +8,18 @@ from typing import TYPE_CHECKING, Final
 import numpy as np
 import polars as pl
 
+from foundation_lab.formatting import count_text, number_text, share_text
 from foundation_lab.reporting.drawing.scales import Scale
-from foundation_lab.reporting.summary.simpy_models import OWN_UNIT
-from foundation_lab.reporting.units import count_text, number_text, share_text
 from foundation_lab.reporting.views.drawing import area, safe, stretched, stripe, x_axis
 from foundation_lab.reporting.views.view import View
+from foundation_lab.summary.simpy_models import OWN_UNIT
 from foundation_lab.telemetry.events.simpy import ResourceChanged
 
 if TYPE_CHECKING:
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.summary.simpy_models import ModelResource
-    from foundation_lab.reporting.summary.summary import Summary
     from foundation_lab.reporting.views.drawing import Numbers
+    from foundation_lab.summary.simpy_models import ModelResource
+    from foundation_lab.summary.summary import Summary
 
 MOST_RESOURCES: Final = 12
 """The rows that fit on a screen; those with the longest queues are shown."""

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import numpy as np
 
+from foundation_lab.formatting import duration_text
 from foundation_lab.recording.overview import sample_text
 from foundation_lab.reporting.drawing.layout import Layout, Room, layers
-from foundation_lab.reporting.units import duration_text
 from foundation_lab.reporting.views.activity import activity, add_states
 from foundation_lab.reporting.views.drawing import (
     Windows,

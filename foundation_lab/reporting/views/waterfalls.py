@@ -12,9 +12,9 @@ from functools import lru_cache
 from string import ascii_lowercase, ascii_uppercase
 from typing import Any, Final, NamedTuple, TypeVar
 
+from foundation_lab.formatting import count_text, duration_text, unit_of
 from foundation_lab.reporting.drawing.scales import Scale, Tick
 from foundation_lab.reporting.drawing.texts import call_name
-from foundation_lab.reporting.units import count_text, duration_text, unit_of
 from foundation_lab.reporting.views.drawing import Row, safe, x_axis
 from foundation_lab.reporting.views.examples import MOST_ROWS, Example
 

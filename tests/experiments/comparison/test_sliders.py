@@ -11,8 +11,8 @@ from foundation_lab.experiments.comparison.grid import grid_of
 from foundation_lab.experiments.comparison.paths import Paths
 from foundation_lab.experiments.outcome import Outcome, Sample
 from foundation_lab.experiments.results import Results, Runs
-from foundation_lab.reporting.summary.measures import Latency
-from foundation_lab.reporting.summary.requests import client_of
+from foundation_lab.summary.measures import Latency
+from foundation_lab.summary.requests import client_of
 from tests.cli.running import command_line
 from tests.experiments.failing import with_failing_runs
 from tests.experiments.made_up import shifted

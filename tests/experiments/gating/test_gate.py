@@ -12,7 +12,7 @@ from markdown_it import MarkdownIt
 from foundation_lab import lab
 from foundation_lab.errors import SimulationFailed
 from foundation_lab.experiments.models.scenario import ScenarioModel
-from foundation_lab.reporting.summary.objectives import objectives
+from foundation_lab.summary.objectives import objectives
 from tests.cli.running import ROOT, command_line, refused
 from tests.experiments.failing import with_failing_runs
 from tests.experiments.models import shop

@@ -7,9 +7,9 @@ import polars as pl
 import pytest
 
 from foundation_lab.analytics.series.drift import Drift
+from foundation_lab.formatting import duration_text
 from foundation_lab.reporting import summarise
 from foundation_lab.reporting.answer import answer, reasons
-from foundation_lab.reporting.units import duration_text
 from foundation_lab.reporting.views.evidence import Evidence
 from tests.reporting.worlds import imported_incident
 

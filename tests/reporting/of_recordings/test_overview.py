@@ -3,9 +3,9 @@
 import polars as pl
 import pytest
 
+from foundation_lab.formatting import window_for
 from foundation_lab.recording.work.kinds import MESSAGES
 from foundation_lab.reporting.of_recordings.overview import overview
-from foundation_lab.reporting.units import window_for
 from tests.reporting.worlds import play
 
 

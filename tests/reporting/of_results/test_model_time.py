@@ -7,10 +7,10 @@ import pytest
 
 from foundation_lab import analytics
 from foundation_lab.analytics.display import About
+from foundation_lab.formatting import window_for
 from foundation_lab.reporting.of_results import period_plots, relation_plots, series_plots
 from foundation_lab.reporting.of_results.parts import over_time
 from foundation_lab.reporting.of_results.plots import plot
-from foundation_lab.reporting.units import window_for
 from tests.analytics import kinds
 
 MODEL_TIME = "time (model units)"

@@ -9,8 +9,8 @@ import pytest
 
 from foundation_lab.recording.aggregates.aggregates import Aggregates
 from foundation_lab.reporting import AggregateSummary, Summary, summarise, summarise_aggregates
-from foundation_lab.reporting.summary.aggregate_summary import CountedError
 from foundation_lab.simulation.engine import Simulation
+from foundation_lab.summary.aggregate_summary import CountedError
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import Script, checkout_under_outage, play
 

@@ -8,8 +8,8 @@ from typing import ClassVar
 import polars as pl
 
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting.summary.description import Description, Share
-from foundation_lab.reporting.summary.measures import (
+from foundation_lab.summary.description import Description, Share
+from foundation_lab.summary.measures import (
     Latency,
     Others,
     ServiceSummary,
@@ -21,7 +21,7 @@ from foundation_lab.reporting.summary.measures import (
     other,
     ratio,
 )
-from foundation_lab.reporting.summary.spans import (
+from foundation_lab.summary.spans import (
     active_connections,
     capacities,
     time_average,

@@ -10,9 +10,9 @@ import msgspec
 import polars as pl
 
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting.summary.description import Description, Seconds, Time
-from foundation_lab.reporting.summary.measures import FAMILIES
-from foundation_lab.reporting.summary.spans import (
+from foundation_lab.summary.description import Description, Seconds, Time
+from foundation_lab.summary.measures import FAMILIES
+from foundation_lab.summary.spans import (
     Tally,
     alert_spans,
     down_spans,

@@ -6,8 +6,8 @@ from msgspec.structs import replace
 from foundation_lab import Backend, Server, Simulation, Timeout, Workload, constant, poisson
 from foundation_lab.recording.work.kinds import work_named
 from foundation_lab.reporting import summarise
-from foundation_lab.reporting.summary.requests import work_total
-from foundation_lab.reporting.summary.services.abandoned import wasted_seconds
+from foundation_lab.summary.requests import work_total
+from foundation_lab.summary.services.abandoned import wasted_seconds
 from foundation_lab.telemetry import events as e
 from tests.reporting.worlds import play
 

@@ -8,12 +8,12 @@ from typing import Any, ClassVar, Final
 
 import msgspec
 
+from foundation_lab.formatting import duration_text, moment_text, number_text, share_text
 from foundation_lab.instants import equal, passed, reached
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.schema import Facts
-from foundation_lab.reporting.summary.description import Description
-from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL, Client, FinishedRequests
-from foundation_lab.reporting.units import duration_text, moment_text, number_text, share_text
+from foundation_lab.summary.description import Description
+from foundation_lab.summary.requests import ONLY_SUCCESSFUL, Client, FinishedRequests
 
 LATENCIES: Final = ("mean", "p50", "p95", "p99", "max")
 """The metrics that are latencies of successful requests, in seconds."""

@@ -9,17 +9,17 @@ import msgspec
 import polars as pl
 
 from foundation_lab.instants import passed
-from foundation_lab.reporting.summary.description import Description, Share, Time
-from foundation_lab.reporting.summary.incidents import fault_plans
-from foundation_lab.reporting.summary.measures import Latency
-from foundation_lab.reporting.summary.requests import ONLY_SUCCESSFUL, FinishedRequests
+from foundation_lab.summary.description import Description, Share, Time
+from foundation_lab.summary.incidents import fault_plans
+from foundation_lab.summary.measures import Latency
+from foundation_lab.summary.requests import ONLY_SUCCESSFUL, FinishedRequests
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.summary.incidents import Fault
-    from foundation_lab.reporting.summary.objectives import Verdict
+    from foundation_lab.summary.incidents import Fault
+    from foundation_lab.summary.objectives import Verdict
 
 MOST_SPANS: Final = 4
 """The number of faults and other spans above which they form a single period."""

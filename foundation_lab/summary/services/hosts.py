@@ -7,8 +7,8 @@ from typing import ClassVar
 import polars as pl
 
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting.summary.description import Description, Seconds, Share, shares_text
-from foundation_lab.reporting.summary.measures import (
+from foundation_lab.summary.description import Description, Seconds, Share, shares_text
+from foundation_lab.summary.measures import (
     Latency,
     Others,
     ServiceSummary,
@@ -20,7 +20,7 @@ from foundation_lab.reporting.summary.measures import (
     ratio,
     shares,
 )
-from foundation_lab.reporting.summary.services.abandoned import wasted_seconds
+from foundation_lab.summary.services.abandoned import wasted_seconds
 from foundation_lab.telemetry import events as e
 
 MAX_EVENTS_OF_CALLS = 2_000_000

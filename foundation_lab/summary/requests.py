@@ -15,9 +15,9 @@ from foundation_lab.recording import calls
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.texts.shown import shown_errors
 from foundation_lab.recording.work.kinds import Work
-from foundation_lab.reporting.summary.description import Description, Share, Time
-from foundation_lab.reporting.summary.measures import Latency
-from foundation_lab.reporting.summary.spans import with_service
+from foundation_lab.summary.description import Description, Share, Time
+from foundation_lab.summary.measures import Latency
+from foundation_lab.summary.spans import with_service
 from foundation_lab.telemetry import events
 
 OUTCOMES = calls.OUTCOMES

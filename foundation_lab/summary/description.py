@@ -17,7 +17,7 @@ from typing import (
     get_type_hints as hints_of,
 )
 
-from foundation_lab.reporting.units import duration_text, moment_text, number_text, share_text
+from foundation_lab.formatting import duration_text, moment_text, number_text, share_text
 
 Kind = Literal["text", "count", "number", "seconds", "time", "share"]
 """The type of a value: text, integer, number, duration or point in time in virtual seconds, or
@@ -75,7 +75,7 @@ def columns_of(entry: type, columns: str) -> list[tuple[Column, Callable[[Any], 
 def figures(entry: Any, sentence: str) -> list[str]:
     """Return the figures of `Description.sentence` for an entry.
 
-    >>> from foundation_lab.reporting.summary.services.limits import Limiter
+    >>> from foundation_lab.summary.services.limits import Limiter
     >>> figures(Limiter("edge", 7, 0, 0.0), "{allowed} allowed, [{denied} denied], {denied_share}")
     ['7 allowed', '0 %']
     """

@@ -9,8 +9,8 @@ import polars as pl
 
 from foundation_lab.recording.recording import Recording
 from foundation_lab.recording.traces.attributes import imported_requests
-from foundation_lab.reporting.summary.description import Description, Share
-from foundation_lab.reporting.summary.measures import Latency, latencies
+from foundation_lab.summary.description import Description, Share
+from foundation_lab.summary.measures import Latency, latencies
 from foundation_lab.telemetry import events
 
 NO_ROUTE = "(no route)"

@@ -19,14 +19,14 @@ import numpy as np
 import polars as pl
 
 from foundation_lab.analytics import percentiles
-from foundation_lab.reporting.summary.description import Description, Seconds
+from foundation_lab.summary.description import Description, Seconds
 from foundation_lab.telemetry.event import subject_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from foundation_lab.recording.recording import Recording
-    from foundation_lab.reporting.summary.spans import Tally
+    from foundation_lab.summary.spans import Tally
     from foundation_lab.telemetry.event import Event
 
 

@@ -13,16 +13,16 @@ import msgspec
 import polars as pl
 
 from foundation_lab.recording.aggregates.aggregates import latency_of_merged, merged
-from foundation_lab.reporting.summary.incidents import of_kind
-from foundation_lab.reporting.summary.measures import Latency, latency_of
-from foundation_lab.reporting.summary.objectives import Verdict, objectives_of_totals
-from foundation_lab.reporting.summary.requests import (
+from foundation_lab.summary.incidents import of_kind
+from foundation_lab.summary.measures import Latency, latency_of
+from foundation_lab.summary.objectives import Verdict, objectives_of_totals
+from foundation_lab.summary.requests import (
     ERROR_FIELDS,
     OUTCOMES,
     Client,
     client_of,
 )
-from foundation_lab.reporting.summary.summary import WITH_OWN_TABLES, Run, run_of
+from foundation_lab.summary.summary import WITH_OWN_TABLES, Run, run_of
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:

@@ -7,8 +7,8 @@ from typing import ClassVar
 import polars as pl
 
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting.summary.description import Description, Seconds, Share
-from foundation_lab.reporting.summary.measures import (
+from foundation_lab.summary.description import Description, Seconds, Share
+from foundation_lab.summary.measures import (
     Latency,
     Others,
     ServiceSummary,
@@ -19,7 +19,7 @@ from foundation_lab.reporting.summary.measures import (
     other,
     ratio,
 )
-from foundation_lab.reporting.summary.spans import breaker_spans
+from foundation_lab.summary.spans import breaker_spans
 from foundation_lab.telemetry import events as e
 
 _FIRST = pl.col("attempt") == 1

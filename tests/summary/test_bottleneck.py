@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from foundation_lab.reporting.summary.bottleneck import _has_backlog
+from foundation_lab.summary.bottleneck import _has_backlog
 
 
 @pytest.mark.parametrize(

@@ -11,13 +11,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from foundation_lab.reporting.summary.simpy_models import OWN_UNIT
-from foundation_lab.reporting.units import count_text, number_text, share_text
+from foundation_lab.formatting import count_text, number_text, share_text
+from foundation_lab.summary.simpy_models import OWN_UNIT
 from foundation_lab.telemetry.events.simpy import UNKNOWN_FIGURES, ResourceChanged
 
 if TYPE_CHECKING:
-    from foundation_lab.reporting.summary.simpy_models import ModelResource
-    from foundation_lab.reporting.summary.summary import Summary
+    from foundation_lab.summary.simpy_models import ModelResource
+    from foundation_lab.summary.summary import Summary
 
 NEGLIGIBLE: Final = 0.05
 """A resource is not a bottleneck if requests spend less than this share of their hold waiting."""

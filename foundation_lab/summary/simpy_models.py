@@ -9,7 +9,7 @@ import polars as pl
 
 from foundation_lab.analytics.queues.resource_usage import has_first_states, resource_usage
 from foundation_lab.recording.recording import Recording
-from foundation_lab.reporting.summary.description import Description, Share
+from foundation_lab.summary.description import Description, Share
 from foundation_lab.telemetry.events.simpy import ProcessChanged, ProcessWaited, ResourceChanged
 
 OWN_UNIT: Final = "Times are in the model's own unit."

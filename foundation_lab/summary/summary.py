@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, get_args
 import msgspec
 import polars as pl
 
+from foundation_lab.formatting import length_text
 from foundation_lab.recording.calls import finished_requests, imported_calls
 from foundation_lab.recording.overview import cells, understood
 from foundation_lab.recording.sessions.table import (
@@ -17,8 +18,8 @@ from foundation_lab.recording.sessions.table import (
     has_peer_sessions,
     sessions_of,
 )
-from foundation_lab.reporting.summary.description import Description
-from foundation_lab.reporting.summary.incidents import (
+from foundation_lab.summary.description import Description
+from foundation_lab.summary.incidents import (
     Alert,
     Fault,
     Notifier,
@@ -28,18 +29,18 @@ from foundation_lab.reporting.summary.incidents import (
     notifiers,
     services,
 )
-from foundation_lab.reporting.summary.measures import Latency, ServiceSummary, latencies, summaries
-from foundation_lab.reporting.summary.objectives import Verdict, objectives
-from foundation_lab.reporting.summary.periods import Period, periods
-from foundation_lab.reporting.summary.requests import (
+from foundation_lab.summary.measures import Latency, ServiceSummary, latencies, summaries
+from foundation_lab.summary.objectives import Verdict, objectives
+from foundation_lab.summary.periods import Period, periods
+from foundation_lab.summary.requests import (
     Client,
     Failures,
     clients,
     failures,
     total,
 )
-from foundation_lab.reporting.summary.routes import Route, routes
-from foundation_lab.reporting.summary.services.hosts import (
+from foundation_lab.summary.routes import Route, routes
+from foundation_lab.summary.services.hosts import (
     Autoscaler,
     Backend,
     Balancer,
@@ -47,7 +48,7 @@ from foundation_lab.reporting.summary.services.hosts import (
     Server,
     Supervisor,
 )
-from foundation_lab.reporting.summary.services.limits import (
+from foundation_lab.summary.services.limits import (
     AdaptiveLimit,
     Bulkhead,
     Limiter,
@@ -56,7 +57,7 @@ from foundation_lab.reporting.summary.services.limits import (
     Resource,
     Shedder,
 )
-from foundation_lab.reporting.summary.services.wrappers import (
+from foundation_lab.summary.services.wrappers import (
     Breaker,
     Cache,
     Fallback,
@@ -64,14 +65,13 @@ from foundation_lab.reporting.summary.services.wrappers import (
     Retry,
     Timeout,
 )
-from foundation_lab.reporting.summary.simpy_models import (
+from foundation_lab.summary.simpy_models import (
     ModelProcess,
     ModelResource,
     model_processes,
     model_resources,
 )
-from foundation_lab.reporting.summary.spans import Tally, with_service
-from foundation_lab.reporting.units import length_text
+from foundation_lab.summary.spans import Tally, with_service
 from foundation_lab.telemetry import events
 
 if TYPE_CHECKING:
